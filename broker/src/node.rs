@@ -24,7 +24,7 @@ use prometheus_client::registry::Registry;
 use tokio::{runtime::Handle, time::timeout};
 
 use crate::{
-    api::{self, authorize::Authorizer, context::Services},
+    api::{self, authorizer::Authorizer, context::Services},
     config::{Config, quorum::QuorumRole},
     coordinator::{Coordinator, transaction::Transactions},
     disk::DiskPool,
@@ -278,6 +278,15 @@ fn log_context(config: &Config, dir: &LogDir, files_max: usize) -> LogContext {
     }
 }
 
+fn start_disk_pool(config: &Config, machine: &Machine) -> Result<Arc<DiskPool>, StartError> {
+    let threads = NonZeroUsize::new(config.network.disk_threads).unwrap_or(NonZeroUsize::MIN);
+    let disk = DiskPool::start(threads, machine.threads.clone())
+        .map_err(StartError::system("start the disk threads"))?;
+    disk.start_cleaning(config.storage.cleaner.threads)
+        .map_err(StartError::system("start the threads for compaction"))?;
+    Ok(disk)
+}
+
 fn start_services(
     config: &Arc<Config>,
     machine: &Machine,
@@ -287,11 +296,7 @@ fn start_services(
     files_max: usize,
     registry: &mut Registry,
 ) -> Result<(Arc<Services>, Arc<replica::Manager>), StartError> {
-    let threads = NonZeroUsize::new(config.network.disk_threads).unwrap_or(NonZeroUsize::MIN);
-    let disk = DiskPool::start(threads, machine.threads.clone())
-        .map_err(StartError::system("start the disk threads"))?;
-    disk.start_cleaning(config.storage.cleaner.threads)
-        .map_err(StartError::system("start the threads for compaction"))?;
+    let disk = start_disk_pool(config, machine)?;
     let metadata = metadata.handle().clone();
     let metrics = Arc::new(Metrics::new(registry, api::SERVED.iter().copied()));
     let logs = logs(config, machine, dir, files_max);

@@ -13,7 +13,7 @@ use odradek_metadata::AclsImage;
 use parking_lot::Mutex;
 use uuid::Uuid;
 
-use super::{authorize::Authorizer, sasl::SaslSession, turns::Turns};
+use super::{authorizer::Authorizer, sasl::SaslSession, turns::Turns};
 use crate::{
     clock::Clock,
     config::Config,

@@ -88,8 +88,8 @@ fn check(text: &str, operation: &str, topic: &str, expected: Answer) {
     );
 }
 
-/// Whether alice may do that to the topic, and the rules that there are. Where a rule is `configured`,
-/// `allow.everyone.if.no.acl.found` decides.
+/// Whether alice may do that to the topic, and the rules that there are. Where a rule is
+/// `configured`, `allow.everyone.if.no.acl.found` decides.
 const TRAPS: &str = "
 configured read foo:
 yes        read foo: allow alice * read topic literal foo

@@ -216,12 +216,8 @@ async fn records_are_copied_exactly_once_while_brokers_are_killed() {
             consumer.seek("source", 0, first, PATIENCE).unwrap();
         }
         if victim.is_some() {
-            for topic in [
-                "copy",
-                "source",
-                "__transaction_state",
-                "__consumer_offsets",
-            ] {
+            let internal = ["__transaction_state", "__consumer_offsets"];
+            for topic in [["copy", "source"], internal].concat() {
                 cluster
                     .wait_for(topic, |partition| partition.isr.len() == 3)
                     .await;

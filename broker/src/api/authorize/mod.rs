@@ -22,7 +22,7 @@ mod groups;
 mod topics;
 mod transactions;
 
-use std::{collections::BTreeSet, net::IpAddr, sync::Arc};
+use std::{net::IpAddr, sync::Arc};
 
 use odradek_metadata::{
     MetadataImage,
@@ -35,16 +35,6 @@ use odradek_protocol::{
 use uuid::Uuid;
 
 use super::{authorized_operations, context::RequestContext};
-use crate::{config::security::Authorization, telemetry::log_limiter::LogLimiter};
-
-/// Decides about requests, if the configuration asks for that.
-#[derive(Debug)]
-pub(crate) struct Authorizer {
-    super_users: BTreeSet<String>,
-    allow_without_rules: bool,
-    /// Lines about what was denied.
-    denials: LogLimiter,
-}
 
 /// A request that is judged before it is served.
 pub(super) trait Guarded: Request {
@@ -68,36 +58,6 @@ pub(super) struct Judge {
     image: Arc<MetadataImage>,
     principal: String,
     host: IpAddr,
-}
-
-impl Authorizer {
-    /// What the configuration says.
-    pub(crate) fn new(config: &Authorization) -> Self {
-        Self {
-            super_users: config.super_users.clone(),
-            allow_without_rules: config.allow_without_rules,
-            denials: LogLimiter::default(),
-        }
-    }
-
-    /// Decides. A no comes with the decision behind it.
-    pub(crate) fn decide(
-        &self,
-        image: &MetadataImage,
-        asker: Asker<'_>,
-        operation: Operation,
-        resource_type: ResourceType,
-        name: &str,
-    ) -> Result<(), Decision> {
-        if self.super_users.contains(asker.principal) {
-            return Ok(());
-        }
-        let decision = image.acls.decide(asker, operation, resource_type, name);
-        if decision.is_yes(self.allow_without_rules) {
-            return Ok(());
-        }
-        Err(decision)
-    }
 }
 
 /// Judges a request. Without an authorizer everybody may do everything, and brokers may anyway.

@@ -111,7 +111,8 @@ pub(super) const KEYS: &[Key] = &[
         Some("GSSAPI"),
         "How clients can log in on listeners with SASL: `PLAIN`, `SCRAM-SHA-256`, `SCRAM-SHA-512`. \
          The default is Kafka's and has to be changed: Kerberos is not supported. The users of \
-         PLAIN stand in `listener.name.NAME.plain.sasl.jaas.config`, those of SCRAM in the metadata.",
+         PLAIN stand in `listener.name.NAME.plain.sasl.jaas.config`, those of SCRAM in the \
+         metadata.",
     ),
     key(
         "sasl.mechanism.inter.broker.protocol",
@@ -156,8 +157,8 @@ pub(super) const KEYS: &[Key] = &[
         Some(""),
         "Who decides what clients may do. Empty: everybody may do everything. \
          `org.apache.kafka.metadata.authorizer.StandardAuthorizer`: the access rules in the \
-         metadata, which `kafka-acls.sh` changes, are obeyed as Kafka obeys them. Classes of your own cannot \
-         run here.",
+         metadata, which `kafka-acls.sh` changes, are obeyed as Kafka obeys them. Classes of your \
+         own cannot run here.",
     ),
     key(
         "super.users",
