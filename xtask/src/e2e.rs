@@ -10,11 +10,7 @@ use std::{
 use anyhow::{Context, bail, ensure};
 use serde_json::Value;
 
-use crate::{
-    image::{self, DEBUG_VARIABLE},
-    kubernetes::Kubernetes,
-    workspace,
-};
+use crate::{image, kubernetes::Kubernetes, workspace};
 
 /// The image of the client that puts load on a cluster.
 const LOAD_IMAGE: &str = "localhost/odradek-load:test";
@@ -100,7 +96,7 @@ impl Stage {
             .env("REPORT", &report)
             .env("LOAD_IMAGE", LOAD_IMAGE);
         if self.debug {
-            steps.env(DEBUG_VARIABLE, "1");
+            steps.env(workspace::DEBUG_VARIABLE, "1");
         }
         let status = steps.status().context("start bash")?;
         if status.code() == Some(SKIPPED) {

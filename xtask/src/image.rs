@@ -34,11 +34,8 @@ pub(crate) struct Arguments {
     load: bool,
 }
 
-/// Set by those who have no time for an optimised build: the same as `--debug`.
-pub(crate) const DEBUG_VARIABLE: &str = "ODRADEK_IMAGE_DEBUG";
-
 pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    let debug = arguments.debug || std::env::var_os(DEBUG_VARIABLE).is_some();
+    let debug = arguments.debug || workspace::is_debug_wanted();
     let build = if debug {
         workspace::build_debug
     } else {

@@ -83,20 +83,38 @@ pub(crate) fn copy_to(copy: &Path) -> anyhow::Result<()> {
 /// dependencies have one set of features and are compiled once.
 const SHIPPED: [&str; 4] = ["--package", "odradek-broker", "--package", "odradek-cli"];
 
-/// The operator has dependencies of its own, which nothing else has to wait for.
-const OPERATOR: [&str; 2] = ["--package", "odradek-operator"];
+/// If this variable is set, debug builds replace optimised builds. They are ready sooner, and their
+/// speed means nothing.
+pub(crate) const DEBUG_VARIABLE: &str = "ODRADEK_DEBUG_BUILD";
 
-/// Builds a program that people install, optimised, and returns its path.
+/// Names a folder of programs that were built elsewhere, which are used without a build.
+const PROGRAMS_VARIABLE: &str = "ODRADEK_PROGRAMS";
+
+/// Whether [`DEBUG_VARIABLE`] is set.
+pub(crate) fn is_debug_wanted() -> bool {
+    std::env::var_os(DEBUG_VARIABLE).is_some()
+}
+
+fn prebuilt(program: &str) -> Option<PathBuf> {
+    let path = Path::new(&std::env::var_os(PROGRAMS_VARIABLE)?).join(program);
+    path.canonicalize().ok()
+}
+
+/// Builds a program, optimised, and returns its path.
 pub(crate) fn build_release(program: &str) -> anyhow::Result<PathBuf> {
-    build_release_in(root(), program)
+    match prebuilt(program) {
+        Some(path) => Ok(path),
+        None if is_debug_wanted() => build_debug(program),
+        None => build_release_in(root(), program),
+    }
 }
 
 /// The same in another copy of the workspace, which has a `target` of its own.
 pub(crate) fn build_release_in(root: &Path, program: &str) -> anyhow::Result<PathBuf> {
-    let packages = if program == "odradek-operator" {
-        &OPERATOR[..]
-    } else {
-        &SHIPPED[..]
+    // These two have dependencies of their own, which nothing else has to wait for.
+    let packages: &[&str] = match program {
+        "odradek-operator" | "odradek-load" => &["--package", program],
+        _ => &SHIPPED,
     };
     build(root, program, &[&["--release"], packages].concat())?;
     Ok(root.join("target/release").join(program))
@@ -110,12 +128,7 @@ pub(crate) fn build_debug_in(root: &Path, program: &str) -> anyhow::Result<PathB
 
 /// Builds the client that puts load on a broker, optimised, and returns its path.
 pub(crate) fn build_load() -> anyhow::Result<PathBuf> {
-    build(
-        root(),
-        "odradek-load",
-        &["--release", "--package", "odradek-load"],
-    )?;
-    Ok(root().join("target/release/odradek-load"))
+    build_release("odradek-load")
 }
 
 /// Builds a program with what the tests have compiled already, and returns its path.
@@ -123,6 +136,9 @@ pub(crate) fn build_load() -> anyhow::Result<PathBuf> {
 /// That takes all programs: for one alone cargo would compile the dependencies again, with the
 /// features that this one needs.
 pub(crate) fn build_debug(program: &str) -> anyhow::Result<PathBuf> {
+    if let Some(path) = prebuilt(program) {
+        return Ok(path);
+    }
     cargo_build(root(), &["--workspace", "--bins"])?;
     Ok(root().join("target/debug").join(program))
 }

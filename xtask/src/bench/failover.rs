@@ -58,9 +58,6 @@ pub(crate) struct Arguments {
     /// Who writes, side by side, separated by commas.
     #[arg(long, value_delimiter = ',', default_value = "probe")]
     writers: Vec<Writer>,
-    /// Measure what the tests have compiled, not an optimised build.
-    #[arg(long)]
-    debug: bool,
     /// The first of nine ports, below 32768.
     #[arg(long, default_value_t = 21092)]
     port: u16,
@@ -136,13 +133,8 @@ struct Created {
 
 pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     println!("building the broker and the client");
-    let (broker, load) = if arguments.debug {
-        let broker = workspace::build_debug("odradek-broker")?;
-        (broker, workspace::build_debug("odradek-load")?)
-    } else {
-        let broker = workspace::build_release("odradek-broker")?;
-        (broker, workspace::build_load()?)
-    };
+    let broker = workspace::build_release("odradek-broker")?;
+    let load = workspace::build_load()?;
     let mut subjects = vec![(Program::Odradek(broker), arguments.kills)];
     if 0 < arguments.kafka_kills {
         match Peer::missing() {

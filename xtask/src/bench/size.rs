@@ -30,9 +30,6 @@ pub(crate) struct Arguments {
     /// Measure Apache Kafka, too.
     #[arg(long)]
     kafka: bool,
-    /// Measure what the tests have compiled, not an optimised build.
-    #[arg(long)]
-    debug: bool,
     /// The first of nine ports, below 32768.
     #[arg(long, default_value_t = 23192)]
     port: u16,
@@ -43,13 +40,8 @@ type Figures = Vec<(&'static str, f64)>;
 
 pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     println!("building the broker and the client");
-    let (broker, load) = if arguments.debug {
-        let broker = workspace::build_debug("odradek-broker")?;
-        (broker, workspace::build_debug("odradek-load")?)
-    } else {
-        let broker = workspace::build_release("odradek-broker")?;
-        (broker, workspace::build_load()?)
-    };
+    let broker = workspace::build_release("odradek-broker")?;
+    let load = workspace::build_load()?;
     let mut programs = vec![Program::Odradek(broker)];
     if arguments.kafka {
         programs.push(Program::Kafka(Peer::fetch()?));
