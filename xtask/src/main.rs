@@ -53,6 +53,7 @@ mod process;
 mod rights;
 mod sim;
 mod tidy;
+mod tools;
 mod upgrade;
 mod vectors;
 mod witness;

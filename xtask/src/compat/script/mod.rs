@@ -4,7 +4,6 @@
 //! where they do not, the script lists it with a reason.
 //!
 //! - [`parse`]: the script
-//! - [`tools`]: the two sets of tools
 //! - [`play`]: one combination, from the first command to the last
 //! - [`view`]: what of an output can be compared
 //! - [`compare`]: what differs, and whether that is known
@@ -12,7 +11,6 @@
 pub(super) mod compare;
 mod parse;
 mod play;
-mod tools;
 mod view;
 
 use std::{
@@ -28,13 +26,13 @@ use self::{
     compare::{Comparison, Transcript},
     parse::Scenario,
     play::{Said, Stage},
-    tools::Tools,
     view::Surroundings,
 };
 use super::{STOP_LIMIT, Subject, remove};
 use crate::{
     broker::{Broker, Kafka, Odradek},
     peer::Peer,
+    tools::Tools,
     workspace,
 };
 

@@ -15,10 +15,9 @@ use rustix::process::{Pid, Signal as UnixSignal, kill_process};
 
 use super::{
     parse::{Action, PATIENCE, Scenario, Signal, Step, Until},
-    tools::Tools,
     view::Surroundings,
 };
-use crate::process::wait_at_most;
+use crate::{process::wait_at_most, tools::Tools};
 
 /// What a command said, as it is compared.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-//! The two sets of tools, under the same names.
+//! Apache Kafka's command-line tools and ours, under the same names.
 
 use std::{
     fs, io,
@@ -60,7 +60,7 @@ const CLASSES: &[(&str, &str)] = &[
 ];
 
 /// One set of tools.
-pub(super) enum Tools {
+pub(crate) enum Tools {
     Kafka(Peer),
     /// A folder with a link to `odradek` under each of Kafka's names.
     Odradek(PathBuf),
@@ -68,7 +68,7 @@ pub(super) enum Tools {
 
 impl Tools {
     /// Our tools, under Kafka's names.
-    pub(super) fn odradek(program: &Path) -> anyhow::Result<Self> {
+    pub(crate) fn odradek(program: &Path) -> anyhow::Result<Self> {
         let folder = workspace::target_folder("compat/tools")?;
         for (name, _) in CLASSES {
             let link = folder.join(format!("kafka-{name}.sh"));
@@ -81,13 +81,13 @@ impl Tools {
     }
 
     /// Apache Kafka's.
-    pub(super) fn kafka(peer: Peer) -> anyhow::Result<Self> {
+    pub(crate) fn kafka(peer: Peer) -> anyhow::Result<Self> {
         peer.archive_classes(&logging())?;
         Ok(Self::Kafka(peer))
     }
 
     /// The tool of that name, about to be started.
-    pub(super) fn command(&self, name: &str) -> anyhow::Result<Command> {
+    pub(crate) fn command(&self, name: &str) -> anyhow::Result<Command> {
         let known = CLASSES.iter().find(|(known, _)| *known == name);
         let (_, class) = known.with_context(|| format!("there is no tool {name}"))?;
         Ok(match self {
