@@ -10,6 +10,7 @@ mod operate;
 mod transactions;
 
 use std::{
+    collections::BTreeMap,
     path::{Path, PathBuf},
     thread::sleep,
     time::{Duration, Instant},
@@ -18,14 +19,31 @@ use std::{
 use anyhow::Context;
 
 use crate::{
-    cluster::{Cluster, Program},
+    cluster::{Cluster, Program, network},
     layout::Layout,
+    tools::Tools,
     witness::Witness,
     workspace,
 };
 
-/// One kill in so many hits while the victim before is still on its way back.
+/// At least one kill in so many hits while the victim before is still catching up.
 const KILLS_PER_RUSH: u32 = 3;
+
+/// The faults of one round, in an order that the seed decides. So a short run has every fault.
+const ROUND: [(Fault, usize); 8] = [
+    (Fault::KillLeader, 4),
+    (Fault::KillController, 3),
+    (Fault::KillAll, 1),
+    (Fault::WipeDisk, 1),
+    (Fault::Pause, 1),
+    (Fault::RollingRestart, 1),
+    (Fault::CutOneWay, 1),
+    (Fault::CutBothWays, 1),
+];
+
+/// The lengths of pauses, in turn: below the session timeout, above it, and above the time for
+/// which a follower may lag.
+const PAUSES_SECONDS: [u64; 10] = [5, 1, 5, 60, 1, 5, 3, 1, 5, 3];
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
@@ -35,7 +53,7 @@ pub(crate) struct Arguments {
     /// How many things the operator does.
     #[arg(long, default_value_t = 30)]
     steps: u32,
-    /// How many brokers are killed; stops and rolling restarts come on top.
+    /// How many brokers are killed; pauses, network partitions and rolling restarts come on top.
     #[arg(long, default_value_t = 20)]
     kills: u32,
     /// Decides who is hit, when and how.
@@ -58,12 +76,20 @@ enum Kind {
     Operate,
 }
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Fault {
     KillLeader,
     KillController,
+    /// All brokers at once, and again while they recover. Counts as one kill.
+    KillAll,
+    /// A broker is killed, and comes back with an empty disk.
+    WipeDisk,
+    /// SIGSTOP.
     Pause,
     RollingRestart,
+    /// A broker cannot reach the others, or they cannot reach it. Clients reach all brokers.
+    CutOneWay,
+    CutBothWays,
 }
 
 pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
@@ -73,17 +99,21 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     println!("building the broker and the clients");
     let broker = Program::Odradek(workspace::build_debug("odradek-broker")?);
     let load = workspace::build_debug("odradek-load")?;
-    let folder = workspace::target_folder("chaos")?;
+    let tools = Tools::preferably_kafka()?;
+    if arguments.nemesis == Kind::Kill {
+        network::enter()?;
+    }
+    let folder = workspace::target_folder(&format!("chaos/{}", arguments.port))?;
     let mut cluster = Cluster::start(&broker, &folder, arguments.port, 3, &[])?;
     let mut witness = Witness::begin(load.clone(), &cluster, arguments.rate)?;
 
     let begin = Instant::now();
     let told = match arguments.nemesis {
-        Kind::Kill => kill(arguments, &load, &mut cluster, &mut witness),
-        Kind::Operate => operate::run(arguments, &load, &mut cluster, &mut witness),
+        Kind::Kill => kill(arguments, &load, &tools, &mut cluster, &mut witness),
+        Kind::Operate => operate::run(arguments, &load, &tools, &mut cluster, &mut witness),
     };
     let seed = arguments.seed;
-    let told = told.and_then(|told| witness.conclude(&mut cluster).map(|()| told));
+    let told = told.and_then(|told| witness.conclude(&mut cluster, &tools).map(|()| told));
     let place = || {
         format!(
             "with --seed {seed}; data and logs are in {}",
@@ -100,10 +130,12 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
 fn kill(
     arguments: &Arguments,
     load: &Path,
+    tools: &Tools,
     cluster: &mut Cluster,
     witness: &mut Witness,
 ) -> anyhow::Result<String> {
     let mut nemesis = Nemesis::new(arguments.seed, load.to_owned(), Instant::now());
+    nemesis.tools = Some(tools.clone());
     while nemesis.kills < arguments.kills {
         witness.check_alive()?;
         nemesis.strike(cluster)?;
@@ -111,14 +143,15 @@ fn kill(
     let Nemesis {
         kills,
         rushed_kills,
+        made,
         ..
     } = nemesis;
     Ok(format!(
-        "{kills} kills, {rushed_kills} of them while a replica was not in sync"
+        "{kills} kills, {rushed_kills} of them while a replica was not in sync: {made:?}"
     ))
 }
 
-/// Whoever makes the faults.
+/// Makes the faults.
 struct Nemesis {
     random: fastrand::Rng,
     load: PathBuf,
@@ -126,6 +159,11 @@ struct Nemesis {
     kills: u32,
     /// Kills that hit while a replica was not in sync.
     rushed_kills: u32,
+    /// Replaces voters. Without tools no disk is wiped.
+    tools: Option<Tools>,
+    /// The rest of this [`ROUND`].
+    round: Vec<Fault>,
+    made: BTreeMap<Fault, usize>,
 }
 
 impl Nemesis {
@@ -136,48 +174,55 @@ impl Nemesis {
             begin,
             kills: 0,
             rushed_kills: 0,
+            tools: None,
+            round: Vec::new(),
+            made: BTreeMap::new(),
         }
     }
 
-    /// One fault, and the return of its victim.
-    fn strike(&mut self, cluster: &mut Cluster) -> anyhow::Result<()> {
-        let fault = match self.random.u8(0..10) {
-            0..5 => Fault::KillLeader,
-            5..7 => Fault::KillController,
-            7..9 => Fault::Pause,
-            _ => Fault::RollingRestart,
-        };
-        if self.random.u32(0..KILLS_PER_RUSH) == 0 {
-            // The victim before has just been started.
-            self.pause(0..300);
-        } else {
-            Layout::heal(&self.load, cluster)?;
-            self.pause(0..1000);
+    fn next_fault(&mut self) -> Fault {
+        if self.round.is_empty() {
+            let possible = ROUND.into_iter().filter(|(fault, _)| match fault {
+                Fault::WipeDisk => self.tools.is_some(),
+                Fault::CutOneWay | Fault::CutBothWays => network::is_own(),
+                _ => true,
+            });
+            let faults = possible.flat_map(|(fault, times)| std::iter::repeat_n(fault, times));
+            self.round = faults.collect();
+            self.random.shuffle(&mut self.round);
         }
-        let layout = Layout::ask(&self.load, cluster)?;
+        self.round.pop().expect("kills are always possible")
+    }
+
+    /// One fault on a whole cluster, and the return of its victim.
+    fn strike(&mut self, cluster: &mut Cluster) -> anyhow::Result<()> {
+        let fault = self.next_fault();
+        let layout = Layout::heal(&self.load, cluster)?;
+        self.pause(0..500);
         let controller = layout.controller.context("there is no controller")?;
         let victim = match fault {
             Fault::KillController => controller,
-            // Just after a restart, the controller may be the only leader.
-            _ => layout.busiest_leader().unwrap_or(controller),
+            Fault::KillLeader => layout.busiest_leader()?,
+            _ => self.random.choice(cluster.ids()).context("no broker")?,
         };
-        let lagging = layout.lagging();
-        println!(
-            "{:6.1} s: {fault:?}, broker {victim}; the controller is {controller}, {lagging} \
-             partitions lack a replica",
-            self.begin.elapsed().as_secs_f64()
-        );
+        let seconds = self.begin.elapsed().as_secs_f64();
+        println!("{seconds:6.1} s: {fault:?}, broker {victim}; the controller is {controller}");
         match fault {
             Fault::KillLeader | Fault::KillController => {
+                self.kill_for_a_moment(cluster, victim)?;
+                self.rush(cluster, victim)?;
+            }
+            Fault::KillAll => self.kill_all(cluster)?,
+            Fault::WipeDisk => {
                 cluster.kill(victim)?;
                 self.kills += 1;
-                self.rushed_kills += u32::from(0 < lagging);
-                self.pause(0..2000);
-                cluster.spawn(victim)?;
+                cluster.replace_disk(victim, self.tools.as_ref().context("there are no tools")?)?;
+                self.rush(cluster, victim)?;
             }
             Fault::Pause => {
+                let turn = self.made.get(&fault).unwrap_or(&0) % PAUSES_SECONDS.len();
                 cluster.pause(victim)?;
-                self.pause(100..6000);
+                sleep(Duration::from_secs(PAUSES_SECONDS[turn]));
                 cluster.resume(victim)?;
             }
             Fault::RollingRestart => {
@@ -187,8 +232,60 @@ impl Nemesis {
                     cluster.spawn(id)?;
                 }
             }
+            Fault::CutOneWay | Fault::CutBothWays => self.cut(cluster, victim, fault)?,
+        }
+        *self.made.entry(fault).or_default() += 1;
+        Ok(())
+    }
+
+    fn kill_for_a_moment(&mut self, cluster: &mut Cluster, victim: i32) -> anyhow::Result<()> {
+        cluster.kill(victim)?;
+        self.kills += 1;
+        self.pause(0..2000);
+        cluster.spawn(victim)
+    }
+
+    /// Kills another broker while `started` is catching up, if there were too few such kills.
+    fn rush(&mut self, cluster: &mut Cluster, started: i32) -> anyhow::Result<()> {
+        if self.kills + 2 < self.rushed_kills * KILLS_PER_RUSH {
+            return Ok(());
+        }
+        self.pause(0..100);
+        let lagging = Layout::ask(&self.load, cluster)?.lagging();
+        if lagging == 0 {
+            return Ok(());
+        }
+        let mut others = cluster.ids();
+        others.retain(|id| *id != started);
+        let victim = self.random.choice(others).context("no other broker")?;
+        println!("          broker {victim} is killed while {lagging} partitions lack a replica");
+        self.rushed_kills += 1;
+        self.kill_for_a_moment(cluster, victim)
+    }
+
+    fn kill_all(&mut self, cluster: &mut Cluster) -> anyhow::Result<()> {
+        self.kills += 1;
+        let ids = cluster.ids();
+        for _ in 0..2 {
+            ids.iter().try_for_each(|id| cluster.kill(*id))?;
+            ids.iter().try_for_each(|id| cluster.spawn(*id))?;
+            self.pause(0..800);
         }
         Ok(())
+    }
+
+    fn cut(&mut self, cluster: &Cluster, victim: i32, fault: Fault) -> anyhow::Result<()> {
+        let (is_outward, is_both) = (self.random.bool(), fault == Fault::CutBothWays);
+        for other in cluster.ids().into_iter().filter(|id| *id != victim) {
+            if is_both || is_outward {
+                cluster.cut(victim, other)?;
+            }
+            if is_both || !is_outward {
+                cluster.cut(other, victim)?;
+            }
+        }
+        self.pause(1000..8000);
+        network::mend()
     }
 
     fn pause(&mut self, range_ms: std::ops::Range<u64>) {

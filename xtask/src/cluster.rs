@@ -3,6 +3,7 @@
 //! Every start begins with empty folders. Brokers are killed when the [`Cluster`] goes away. Ports
 //! are fixed and below 32768, so that a broker finds its own port free when it starts again.
 
+pub(crate) mod network;
 mod program;
 
 use std::{
@@ -20,6 +21,7 @@ use anyhow::{Context, bail, ensure};
 pub(crate) use self::program::Program;
 use crate::{
     process::{Cpu, Running},
+    tools::Tools,
     workspace,
 };
 
@@ -169,6 +171,7 @@ impl Cluster {
         };
         let mut text = format!(
             "node.id={}\nprocess.roles={roles}\nlisteners=PLAINTEXT://{}{listener}\n\
+             controller.listener.names=CONTROLLER\n\
              controller.quorum.bootstrap.servers={}\nlog.dirs={}\n\
              default.replication.factor={replicas}\n\
              offsets.topic.replication.factor={replicas}\n\
@@ -235,6 +238,7 @@ impl Cluster {
         let log = node.log();
         let output = OpenOptions::new().create(true).append(true).open(&log)?;
         let mut command = program.start(&node.properties());
+        network::label(&mut command, id);
         command.stdin(Stdio::null());
         command.stdout(output.try_clone()?).stderr(output);
         node.process = Some(Running::start(&format!("broker {id}"), &mut command)?);
@@ -292,6 +296,49 @@ impl Cluster {
     /// SIGCONT.
     pub(crate) fn resume(&mut self, id: i32) -> anyhow::Result<()> {
         self.node_mut(id)?.running()?.resume()
+    }
+
+    /// Sends a verb such as `drain` to the admin port of the node.
+    pub(crate) fn change_duty(&self, id: i32, verb: &str) -> anyhow::Result<()> {
+        let path = format!("/v1/brokers/{id}/{verb}");
+        let answer = program::request(self.node(id)?.admin(), "POST", &path)?;
+        ensure!(answer.starts_with("HTTP/1.1 2"), "{path}: {answer}");
+        Ok(())
+    }
+
+    /// Silences the connections that broker `from` opens to broker `to`, until [`network::mend`].
+    pub(crate) fn cut(&self, from: i32, to: i32) -> anyhow::Result<()> {
+        let port = self.node(to)?.port;
+        network::cut(from, &(port..=port + PORTS_PER_NODE - 1))
+    }
+
+    /// Gives a stopped voter an empty disk and starts it, with the steps of docs/operations.md.
+    pub(crate) fn replace_disk(&mut self, id: i32, tools: &Tools) -> anyhow::Result<()> {
+        let others = self.nodes.iter().filter(|node| node.id != id);
+        let servers: Vec<_> = others.map(|node| node.client().to_string()).collect();
+        let quorum = || {
+            let mut tool = tools.command("metadata-quorum")?;
+            tool.args(["--bootstrap-server", &servers.join(",")]);
+            anyhow::Ok(tool)
+        };
+        let (data, properties) = (self.data(id)?, self.node(id)?.properties());
+        let identity = fs::read_to_string(data.join("meta.properties"))?;
+        let mut lines = identity.lines();
+        let lost = lines.find_map(|line| line.strip_prefix("directory.id="));
+        let lost = lost.context("find the directory id")?;
+        fs::remove_dir_all(data)?;
+
+        let mut remove = quorum()?;
+        remove.args(["remove-controller", "--controller-id", &id.to_string()]);
+        workspace::output(remove.arg(format!("--controller-directory-id={lost}")))?;
+        let mut format = self.program.format();
+        format.args(["--cluster-id", &self.id, "--no-initial-controllers"]);
+        workspace::output(format.arg("--config").arg(&properties))?;
+        self.spawn(id)?;
+        let mut add = quorum()?;
+        add.arg("--command-config").arg(properties);
+        workspace::output(add.arg("add-controller"))?;
+        Ok(())
     }
 
     /// Processor time of all nodes that run, so far.

@@ -60,6 +60,7 @@ const CLASSES: &[(&str, &str)] = &[
 ];
 
 /// One set of tools.
+#[derive(Debug, Clone)]
 pub(crate) enum Tools {
     Kafka(Peer),
     /// A folder with a link to `odradek` under each of Kafka's names.
@@ -84,6 +85,17 @@ impl Tools {
     pub(crate) fn kafka(peer: Peer) -> anyhow::Result<Self> {
         peer.archive_classes(&logging())?;
         Ok(Self::Kafka(peer))
+    }
+
+    /// Apache Kafka's tools where Java can run them. Otherwise ours, after a line that says why.
+    pub(crate) fn preferably_kafka() -> anyhow::Result<Self> {
+        match Peer::missing() {
+            None => Self::kafka(Peer::fetch()?),
+            Some(missing) => {
+                println!("our own tools replace Apache Kafka's: {missing}");
+                Self::odradek(&workspace::build_debug("odradek")?)
+            }
+        }
     }
 
     /// The tool of that name, about to be started.

@@ -21,6 +21,7 @@ use crate::{
     cluster::{Cluster, Program},
     layout::Layout,
     other_commit::{Build, OtherCommit},
+    tools::Tools,
     witness::Witness,
     workspace,
 };
@@ -66,7 +67,8 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     };
     let mut witness = Witness::begin(load, &upgrade.cluster, arguments.rate)?;
     let steps = upgrade.carry_out(&old, &new, &tools, &mut witness);
-    let done = steps.and_then(|()| witness.conclude(&mut upgrade.cluster));
+    let done =
+        steps.and_then(|()| witness.conclude(&mut upgrade.cluster, &Tools::odradek(&tools)?));
     done.with_context(|| format!("from {from}; data and logs are in {}", folder.display()))?;
     println!(
         "upgraded from {from} under load in {:.0} s: no error, nothing lost",

@@ -2,8 +2,8 @@
 //! that nothing was lost.
 //!
 //! The clients and the checker are `odradek-load history`. No record may be refused for good. When
-//! they are done, the replicas of each partition are compared byte for byte: a follower has the
-//! very batches of its leader.
+//! they are done, the replicas of each partition are compared byte for byte, and then as
+//! `kafka-dump-log` reads them.
 
 use std::{
     collections::BTreeMap,
@@ -21,6 +21,7 @@ use crate::{
     cluster::Cluster,
     dialogue::Dialogue,
     layout::{Layout, Partition},
+    tools::Tools,
     workspace,
 };
 
@@ -95,7 +96,7 @@ impl Witness {
 
     /// Waits until the cluster is whole, ends the clients and compares what they saw with what
     /// there is. Fails if any promise was broken.
-    pub(crate) fn conclude(self, cluster: &mut Cluster) -> anyhow::Result<()> {
+    pub(crate) fn conclude(self, cluster: &mut Cluster, tools: &Tools) -> anyhow::Result<()> {
         let layout = Layout::heal(&self.load, cluster)?;
         let findings: Findings = self.clients.finish()?;
         let Findings {
@@ -104,7 +105,8 @@ impl Witness {
         } = findings;
         println!("{acknowledged} records were acknowledged: {anomalies:?}");
         let bytes = compare_replicas(cluster, &layout)?;
-        println!("the replicas are equal, {bytes} bytes each");
+        let batches = compare_dumps(cluster, &layout, tools)?;
+        println!("the replicas are equal: {bytes} bytes, {batches} valid batches in the dump");
         ensure!(anomalies.is_clean(), "promises were broken");
         Ok(())
     }
@@ -141,9 +143,50 @@ fn compare_replicas(cluster: &Cluster, layout: &Layout) -> anyhow::Result<u64> {
     Ok(bytes)
 }
 
+/// Compares the batches that `kafka-dump-log` finds in the first, second and third replicas of all
+/// partitions. Returns how many batches one copy of the topic has.
+fn compare_dumps(cluster: &Cluster, layout: &Layout, tools: &Tools) -> anyhow::Result<usize> {
+    let mut dumps = Vec::new();
+    for copy in 0..3 {
+        let mut files = Vec::new();
+        for partition in layout.partitions.iter().filter(|it| it.topic == TOPIC) {
+            let id = partition
+                .replicas
+                .get(copy)
+                .context("find three replicas")?;
+            let name = format!("{TOPIC}-{}", partition.index);
+            let found = segments(&cluster.data(*id)?.join(name))?;
+            files.extend(found.iter().map(|path| path.display().to_string()));
+        }
+        let mut tool = tools.command("dump-log")?;
+        let dump = workspace::output(tool.args(["--files", &files.join(",")]))?;
+        let mut batches = Vec::new();
+        for line in dump.lines().filter(|line| line.starts_with("baseOffset")) {
+            ensure!(line.ends_with("isvalid: true"), "a damaged batch: {line}");
+            // The position in the file may differ between replicas.
+            let (before, rest) = line.split_once("position: ").context("read the dump")?;
+            batches.push([before, rest.trim_start_matches(char::is_numeric)].concat());
+        }
+        ensure!(!batches.is_empty(), "the dump shows no batch");
+        dumps.push(batches);
+        dumps.dedup();
+    }
+    ensure!(dumps.len() == 1, "the dumps of the replicas differ");
+    Ok(dumps[0].len())
+}
+
 /// The batches of a partition. Replicas may begin segments at different offsets, so files are
 /// joined.
 fn read_log(folder: &Path) -> anyhow::Result<Vec<u8>> {
+    let mut log = Vec::new();
+    for segment in segments(folder)? {
+        log.extend(fs::read(segment)?);
+    }
+    Ok(log)
+}
+
+/// The segment files of a partition, oldest first.
+fn segments(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
     let entries = folder
         .read_dir()
         .with_context(|| format!("read {}", folder.display()))?;
@@ -155,9 +198,5 @@ fn read_log(folder: &Path) -> anyhow::Result<Vec<u8>> {
         }
     }
     segments.sort();
-    let mut log = Vec::new();
-    for segment in segments {
-        log.extend(fs::read(segment)?);
-    }
-    Ok(log)
+    Ok(segments)
 }

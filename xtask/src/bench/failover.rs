@@ -16,7 +16,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use serde::Deserialize;
 
 use super::clients::build_java;
@@ -25,6 +25,7 @@ use crate::{
     dialogue::Dialogue,
     layout::{Layout, Partition},
     peer::Peer,
+    process::Running,
     workspace,
 };
 
@@ -75,6 +76,8 @@ pub(super) enum Fault {
     Pause,
     /// SIGSTOP of the controller.
     PauseController,
+    /// A leader is drained, while another client writes 5 000 records per second. Not for Kafka.
+    Drain,
 }
 
 /// A client that writes to every partition and notices silences.
@@ -166,6 +169,11 @@ fn measure(
     };
     let mut figures = Figures::new();
     for &fault in faults {
+        let _load = match (fault, program) {
+            (Fault::Drain, Program::Kafka(_)) => continue,
+            (Fault::Drain, _) => Some(failover.start_load()?),
+            _ => None,
+        };
         let count = match fault {
             Fault::KillLeader => kills,
             // As few as Apache Kafka gets would say nothing at a fifth.
@@ -229,6 +237,14 @@ impl Failover {
         Ok(created.seconds)
     }
 
+    /// Writes 5 000 records per second until the result is dropped, for an hour at most.
+    fn start_load(&self) -> anyhow::Result<Running> {
+        let mut command = Command::new(&self.load);
+        command.args(["--broker", &self.cluster.bootstrap_servers(), "latency"]);
+        command.args(["--topic", TOPICS[0].0, "--seconds", "3600"]);
+        Running::start("the load", &mut command)
+    }
+
     /// Waits until the cluster is whole.
     pub(super) fn heal(&mut self) -> anyhow::Result<Layout> {
         Layout::heal(&self.load, &mut self.cluster)
@@ -258,6 +274,7 @@ impl Failover {
             Fault::KillLeader | Fault::KillController => self.cluster.kill(victim)?,
             Fault::Terminate => self.cluster.terminate(victim)?,
             Fault::Pause | Fault::PauseController => self.cluster.pause(victim)?,
+            Fault::Drain => self.cluster.change_duty(victim, "drain")?,
         }
         let after = self.watch(&layout, victim, watch)?;
         rows.extend(
@@ -268,6 +285,11 @@ impl Failover {
         let begin = Instant::now();
         if watch == PAUSE {
             self.cluster.resume(victim)?;
+        } else if fault == Fault::Drain {
+            let partitions = Layout::ask(&self.load, &self.cluster)?.partitions;
+            let leads = partitions.iter().any(|it| it.leader == Some(victim));
+            ensure!(!leads, "the drained broker {victim} still leads");
+            self.cluster.change_duty(victim, "undrain")?;
         } else {
             self.cluster.spawn(victim)?;
             self.cluster.wait_until_ready(victim)?;
@@ -361,6 +383,7 @@ impl fmt::Display for Fault {
             Self::Terminate => "SIGTERM of a leader",
             Self::Pause => "SIGSTOP of a leader",
             Self::PauseController => "SIGSTOP of the controller",
+            Self::Drain => "drain of a leader",
         })
     }
 }

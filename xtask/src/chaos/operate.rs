@@ -1,16 +1,16 @@
 //! An operator at work: partitions move, brokers are drained, added and removed, from three to five
 //! and back, while others are killed.
 //!
-//! Everything is done by the command-line tools, with the names and options of Kafka's. A step ends
-//! when the cluster is whole again. Without a kill no tool may fail, and no partition may have
-//! fewer replicas in sync than `min.insync.replicas` asks for: the controller, which writes every
-//! such change into the metadata log, would say so.
+//! Apache Kafka's own tools move the partitions. `odradek` does what Kafka has no tool for. A step
+//! ends when the cluster is whole again. In a step without a kill, no tool may fail, and no
+//! partition may fall below `min.insync.replicas`. This is not sampled: the controller checks every
+//! entry that it writes to the metadata log, and logs a warning, which is counted here.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
     path::{Path, PathBuf},
-    process::{Command, Output},
+    process::{Command, Output, Stdio},
     thread::sleep,
     time::{Duration, Instant},
 };
@@ -22,6 +22,7 @@ use super::Arguments;
 use crate::{
     cluster::Cluster,
     layout::Layout,
+    tools::Tools,
     witness::{TOPIC, Witness},
     workspace,
 };
@@ -51,22 +52,29 @@ enum Verb {
     /// A broker leads nothing for a while.
     Drain,
     Add,
+    /// A broker is emptied and unregistered with the tools that Kafka has for it.
+    Unregister,
+    /// The same with `odradek broker remove`.
     Remove,
 }
 
-const VERBS: [Verb; 5] = [
+/// Brokers are added as often as they are taken away.
+const VERBS: [Verb; 7] = [
     Verb::Reassign,
     Verb::Rebalance,
     Verb::Drain,
     Verb::Add,
+    Verb::Add,
+    Verb::Unregister,
     Verb::Remove,
 ];
 
 struct Operator<'a> {
     random: fastrand::Rng,
     load: &'a Path,
-    /// The program with all tools.
-    tools: PathBuf,
+    tools: &'a Tools,
+    /// The program `odradek`.
+    odradek: PathBuf,
     /// For the files that tools read.
     folder: PathBuf,
     cluster: &'a mut Cluster,
@@ -78,13 +86,15 @@ struct Operator<'a> {
 pub(super) fn run(
     arguments: &Arguments,
     load: &Path,
+    tools: &Tools,
     cluster: &mut Cluster,
     witness: &mut Witness,
 ) -> anyhow::Result<String> {
     let mut operator = Operator {
         random: fastrand::Rng::with_seed(arguments.seed),
         load,
-        tools: workspace::build_debug("odradek")?,
+        tools,
+        odradek: workspace::build_debug("odradek")?,
         folder: workspace::target_folder("chaos")?,
         cluster,
         done: BTreeMap::new(),
@@ -114,7 +124,8 @@ pub(super) fn run(
         *operator.done.entry(verb).or_default() += 1;
     }
     ensure!(
-        arguments.steps < VERBS.len() as u32 || operator.done.len() == VERBS.len(),
+        arguments.steps < VERBS.len() as u32
+            || VERBS.iter().all(|it| operator.done.contains_key(it)),
         "not every verb had its turn: {:?}",
         operator.done
     );
@@ -132,7 +143,7 @@ impl Operator<'_> {
         let brokers = self.cluster.ids().len();
         match verb {
             Verb::Add if brokers == *BROKERS.end() => Verb::Remove,
-            Verb::Remove if brokers == *BROKERS.start() => Verb::Add,
+            Verb::Remove | Verb::Unregister if brokers == *BROKERS.start() => Verb::Add,
             verb => verb,
         }
     }
@@ -153,6 +164,7 @@ impl Operator<'_> {
                 let victim = self.kill_if(is_killing)?;
                 self.tool(&["rebalance", "--execute"], victim)
             }
+            Verb::Unregister => self.unregister(is_killing),
             Verb::Remove => self.remove(is_killing),
         }
     }
@@ -191,35 +203,46 @@ impl Operator<'_> {
     }
 
     fn drain(&mut self, is_killing: bool) -> anyhow::Result<()> {
-        let broker = self.any_broker();
+        let broker = self.any_broker().to_string();
         let victim = self.kill_if(is_killing)?;
-        self.configure(broker, ["--add-config", "broker.drained=true"], victim)?;
+        self.tool(&["broker", "drain", &broker], victim)?;
         sleep(Duration::from_millis(self.random.u64(0..2000)));
-        self.configure(broker, ["--delete-config", "broker.drained"], None)
+        self.tool(&["broker", "undrain", &broker], None)
     }
 
-    fn configure(
-        &mut self,
-        broker: i32,
-        [change, what]: [&str; 2],
-        victim: Option<i32>,
-    ) -> anyhow::Result<()> {
+    fn configure(&mut self, broker: i32, [change, what]: [&str; 2]) -> anyhow::Result<()> {
         let id = broker.to_string();
         let broker = ["--entity-type", "brokers", "--entity-name", &id];
         let change = ["--alter", change, what];
-        self.tool(&[&["configs"], &broker[..], &change].concat(), victim)
+        self.tool(&[&["configs"], &broker[..], &change].concat(), None)
     }
 
-    /// The last broker goes: nothing new comes there, what it has moves away, it stops and is
-    /// forgotten.
+    /// The cluster empties the last broker by itself, and forgets it when it has stopped.
     fn remove(&mut self, is_killing: bool) -> anyhow::Result<()> {
+        let leaving = self.cluster.ids().pop().context("there are brokers")?;
+        let id = leaving.to_string();
+        let victim = self.kill_if(is_killing)?;
+        self.tool(&["broker", "remove", &id], victim)?;
+        self.cluster.terminate(leaving)?;
+        self.cluster.remove(leaving)?;
+        let deadline = Instant::now() + PATIENCE;
+        let mut status = self.command(&["broker", "status", &id])?;
+        while status.output()?.status.success() {
+            ensure!(Instant::now() < deadline, "broker {id} stays registered");
+            sleep(Duration::from_millis(200));
+        }
+        Ok(())
+    }
+
+    /// The last broker is cordoned, emptied, stopped and unregistered.
+    fn unregister(&mut self, is_killing: bool) -> anyhow::Result<()> {
         let mut others = self.cluster.ids();
         let leaving = others.pop().context("there are brokers")?;
-        self.configure(leaving, ["--add-config", "cordoned.log.dirs=*"], None)?;
+        self.configure(leaving, ["--add-config", "cordoned.log.dirs=*"])?;
         let plan = self.plan_without(&others)?;
         self.reassign(&plan, is_killing)?;
         // Another broker may get its id.
-        self.configure(leaving, ["--delete-config", "cordoned.log.dirs"], None)?;
+        self.configure(leaving, ["--delete-config", "cordoned.log.dirs"])?;
         self.cluster.terminate(leaving)?;
         let id = leaving.to_string();
         self.tool(&["cluster", "unregister", "--id", &id], None)?;
@@ -235,7 +258,7 @@ impl Operator<'_> {
         let file = self.folder.join("topics.json");
         fs::write(&file, json!({"version": 1, "topics": topics}).to_string())?;
         let brokers: Vec<_> = others.iter().map(ToString::to_string).collect();
-        let mut generate = self.command(&["reassign-partitions", "--generate", "--broker-list"]);
+        let mut generate = self.command(&["reassign-partitions", "--generate", "--broker-list"])?;
         generate.arg(brokers.join(","));
         generate.arg("--topics-to-move-json-file").arg(file);
         let proposed = workspace::output(&mut generate)?;
@@ -271,31 +294,41 @@ impl Operator<'_> {
     /// when that broker is back.
     fn tool(&mut self, arguments: &[&str], victim: Option<i32>) -> anyhow::Result<()> {
         let deadline = Instant::now() + PATIENCE;
-        let mut output = self.command(arguments).output()?;
+        let mut command = self.command(arguments)?;
+        command.stdout(Stdio::piped()).stderr(Stdio::piped());
+        let running = command.spawn()?;
         if let Some(victim) = victim {
             self.come_back(victim)?;
+        }
+        let mut output = running.wait_with_output()?;
+        if victim.is_some() {
             while !output.status.success() && Instant::now() < deadline {
                 sleep(Duration::from_millis(200));
-                output = self.command(arguments).output()?;
+                output = command.output()?;
             }
         }
         ensure!(output.status.success(), "{}", said(arguments, &output));
         Ok(())
     }
 
-    fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(&self.tools);
-        let (tool, rest) = arguments.split_at(1);
+    fn command(&self, arguments: &[&str]) -> anyhow::Result<Command> {
+        let (&tool, rest) = arguments.split_first().context("name a tool")?;
+        let mut command = if matches!(tool, "broker" | "rebalance") {
+            let mut ours = Command::new(&self.odradek);
+            ours.arg(tool);
+            ours
+        } else {
+            self.tools.command(tool)?
+        };
         let servers = self.cluster.bootstrap_servers();
-        // Options of a tool's commands stand behind those of the connection.
-        command.args(tool);
+        // A subcommand stands before the options.
         let is_command = rest.first().is_some_and(|word| !word.starts_with('-'));
         let (word, rest) = rest.split_at(usize::from(is_command));
         command
             .args(word)
             .args(["--bootstrap-server", &servers])
             .args(rest);
-        command
+        Ok(command)
     }
 }
 

@@ -32,9 +32,7 @@ impl Program {
     pub(super) fn settings(&self, admin: SocketAddr) -> String {
         match self {
             Self::Odradek(_) => format!("admin.listener={admin}\n"),
-            Self::Kafka(_) => "controller.listener.names=CONTROLLER\n\
-                               transaction.state.log.min.isr=1\n"
-                .to_owned(),
+            Self::Kafka(_) => "transaction.state.log.min.isr=1\n".to_owned(),
         }
     }
 
@@ -70,24 +68,24 @@ impl Program {
 
 /// Whether `/readyz` says yes.
 fn says_ready(address: SocketAddr) -> bool {
-    get(address, "/readyz").is_ok_and(|answer| answer.starts_with("HTTP/1.1 200"))
+    request(address, "GET", "/readyz").is_ok_and(|answer| answer.starts_with("HTTP/1.1 200"))
 }
 
 /// The number that `/metrics` shows under that name.
 pub(super) fn metric(address: SocketAddr, name: &str) -> Option<f64> {
-    let answer = get(address, "/metrics").ok()?;
+    let answer = request(address, "GET", "/metrics").ok()?;
     let mut samples = answer.lines().filter_map(|line| line.split_once(' '));
     let (_, value) = samples.find(|(found, _)| *found == name)?;
     value.trim().parse().ok()
 }
 
 /// Asks the admin port for a page, and returns the answer with its header.
-fn get(address: SocketAddr, page: &str) -> std::io::Result<String> {
+pub(super) fn request(address: SocketAddr, method: &str, page: &str) -> std::io::Result<String> {
     let mut stream = TcpStream::connect_timeout(&address, Duration::from_millis(200))?;
-    stream.set_read_timeout(Some(Duration::from_secs(1)))?;
+    stream.set_read_timeout(Some(Duration::from_secs(5)))?;
     write!(
         stream,
-        "GET {page} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"
+        "{method} {page} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"
     )?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer)?;

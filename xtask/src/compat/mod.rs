@@ -72,7 +72,7 @@ pub(crate) struct Arguments {
     /// Where to look for free ports, from here on; below 32768.
     #[arg(long, default_value_t = 19592)]
     port: u16,
-    /// Run each client against three brokers with three replicas, instead of one.
+    /// Run clients and tools against three brokers with three replicas, instead of one.
     #[arg(long, conflicts_with = "save")]
     cluster: bool,
     /// With `--cluster`: kill one broker after the other while the cases run.
@@ -258,6 +258,7 @@ impl Run {
             odradek: self.odradek.clone().context("Odradek was built")?,
             folder: self.folder.clone(),
             port: self.port,
+            is_cluster: self.ground != Brokers::One,
         };
         let comparison = script::run(&ground, &arguments.cases)?;
         println!("\n{}", comparison.text());

@@ -31,6 +31,7 @@ use self::{
 use super::{STOP_LIMIT, Subject, remove};
 use crate::{
     broker::{Broker, Kafka, Odradek},
+    cluster::{Cluster, Program},
     peer::Peer,
     tools::Tools,
     workspace,
@@ -66,6 +67,9 @@ impl Side {
 /// group waits for more members: each console consumer would wait for it.
 const SETTINGS: &[&str] = &["group.initial.rebalance.delay.ms=0"];
 
+/// The names of the scenarios for three brokers begin with this.
+const CLUSTER_PREFIX: &str = "three-";
+
 /// What a run of the script needs.
 pub(super) struct Ground {
     pub(super) peer: Peer,
@@ -75,12 +79,15 @@ pub(super) struct Ground {
     pub(super) folder: PathBuf,
     /// Where to look for free ports.
     pub(super) port: u16,
+    /// Whether to play the scenarios for three brokers instead of those for one.
+    pub(super) is_cluster: bool,
 }
 
 /// Plays the scenarios of these names, or all, in all combinations at the same time.
 pub(super) fn run(ground: &Ground, names: &[String]) -> anyhow::Result<Comparison> {
     let mut scenarios = parse::all()?;
     compare::check_reasons(&scenarios)?;
+    scenarios.retain(|scenario| scenario.name.starts_with(CLUSTER_PREFIX) == ground.is_cluster);
     let unknown = |name: &&String| scenarios.iter().all(|scenario| scenario.name != **name);
     ensure!(
         !names.iter().any(|name| unknown(&name)),
@@ -94,9 +101,9 @@ pub(super) fn run(ground: &Ground, names: &[String]) -> anyhow::Result<Compariso
     let mut port = ground.port;
     let mut places = Vec::new();
     for side in Side::ALL {
-        port = super::free_ports(port, 2)?;
+        port = super::free_ports(port, 9)?;
         places.push((side, port));
-        port += 2;
+        port += 9;
     }
     let transcripts = thread::scope(|scope| {
         let sides: Vec<_> = places
@@ -156,8 +163,20 @@ impl Ground {
         remove(&folder)?;
         let log = folder.with_extension("broker.log");
         fs::create_dir_all(&folder)?;
-        let broker = self.broker(side.broker, port, &data)?;
-        let (running, _) = broker.start(&log).context(name.clone())?;
+        let (single, cluster) = if self.is_cluster {
+            let program = match side.broker {
+                Subject::Odradek => Program::Odradek(self.odradek.clone()),
+                Subject::Kafka => Program::Kafka(self.peer.clone()),
+            };
+            let settings = [SETTINGS, &["auto.leader.rebalance.enable=false"]].concat();
+            (
+                None,
+                Some(Cluster::start(&program, &data, port, 3, &settings)?),
+            )
+        } else {
+            let broker = self.broker(side.broker, port, &data)?;
+            (Some(broker.start(&log).context(name.clone())?.0), None)
+        };
         let stage = Stage {
             tools,
             surroundings: Surroundings { port, data: &data },
@@ -169,7 +188,10 @@ impl Ground {
             transcript.push(stage.play(scenario).context(name.clone())?);
         }
         println!("{name}: {} s", begin.elapsed().as_secs());
-        running.terminate(STOP_LIMIT)?;
+        if let Some(running) = single {
+            running.terminate(STOP_LIMIT)?;
+        }
+        drop(cluster);
         remove(&data)?;
         let _ = fs::remove_file(data.with_extension("properties"));
         write(&folder.with_extension("txt"), scenarios, &transcript)?;

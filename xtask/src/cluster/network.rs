@@ -1,0 +1,77 @@
+//! A network namespace for one run, in which the connections between brokers can be cut.
+//!
+//! The namespace has only loopback, and ends with its last process, so no rule is ever left behind.
+//! Each broker runs with a group id of its own. nftables finds the sender of a packet by this id,
+//! and the receiver by the port. Packets are dropped in silence, as by a broken switch.
+
+use std::{env, ops::RangeInclusive, os::unix::process::CommandExt, process::Command};
+
+use anyhow::{Context, ensure};
+
+use crate::workspace;
+
+/// Holds the namespace that this program has left.
+const OUTER_VARIABLE: &str = "ODRADEK_OUTER_NETWORK";
+
+/// A broker's group id is this number plus its node id.
+const GROUP_BASE: u32 = 61_000;
+
+/// Packets are marked when they leave and dropped when they arrive: the sender notices nothing.
+const TABLE: &str = "add table ip cuts; \
+    add chain ip cuts sent { type filter hook output priority 0; }; \
+    add chain ip cuts received { type filter hook input priority 0; }; \
+    add rule ip cuts received meta mark 1 drop";
+
+/// Starts this program again in a new namespace, with the same arguments. Returns in the new
+/// namespace, or after a line that says why there is none. Nothing can be downloaded afterwards.
+pub(crate) fn enter() -> anyhow::Result<()> {
+    if is_own() {
+        workspace::output(Command::new("ip").args(["link", "set", "lo", "up"]))?;
+        return nft(TABLE);
+    }
+    let trial = workspace::output(Command::new("unshare").args(["--net", "nft", TABLE]));
+    if trial.is_err() || !workspace::is_installed("ip", "-V") {
+        println!("skipped: network partitions need root, nftables and iproute2");
+        return Ok(());
+    }
+    let mut again = Command::new("unshare");
+    again.arg("--net").args(env::args_os());
+    again.env(OUTER_VARIABLE, std::fs::read_link("/proc/self/ns/net")?);
+    Err(again.exec()).context("start again in a network namespace")
+}
+
+/// Whether this program runs in a namespace that [`enter`] made.
+pub(crate) fn is_own() -> bool {
+    let present = std::fs::read_link("/proc/self/ns/net");
+    env::var_os(OUTER_VARIABLE).is_some_and(|outer| present.is_ok_and(|it| it != outer))
+}
+
+/// Lets [`cut`] recognise the packets of the broker that `command` starts.
+pub(super) fn label(command: &mut Command, broker: i32) {
+    if is_own() {
+        command.gid(group(broker));
+    }
+}
+
+/// Drops every packet that the broker sends to these ports, until [`mend`].
+pub(super) fn cut(broker: i32, ports: &RangeInclusive<u16>) -> anyhow::Result<()> {
+    let (group, first, last) = (group(broker), ports.start(), ports.end());
+    nft(&format!(
+        "add rule ip cuts sent meta skgid {group} tcp dport {first}-{last} meta mark set 1"
+    ))
+}
+
+/// Ends all cuts.
+pub(crate) fn mend() -> anyhow::Result<()> {
+    nft("flush chain ip cuts sent")
+}
+
+fn group(broker: i32) -> u32 {
+    GROUP_BASE + broker.unsigned_abs()
+}
+
+fn nft(commands: &str) -> anyhow::Result<()> {
+    ensure!(is_own(), "the machine's own network must not be changed");
+    workspace::output(Command::new("nft").arg(commands))?;
+    Ok(())
+}
