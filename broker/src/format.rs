@@ -168,6 +168,9 @@ pub(crate) fn format_on(
         new_cluster_id: options.cluster_id,
         new_directory_id,
     };
-    LogDir::open(Arc::clone(disk), path, &expected)?.mark_clean()?;
+    let dir = LogDir::open(Arc::clone(disk), path, &expected)?;
+    // Otherwise a first start that is killed early would look like a failed sync.
+    dir.mark_recovered()?;
+    dir.mark_clean()?;
     Ok(format!("Formatted {shown} for node {node_id}."))
 }

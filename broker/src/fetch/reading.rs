@@ -220,9 +220,10 @@ async fn look(
         }
     }
     is_far_behind &= candidate.wanted.fetch_offset < reading.high_watermark;
-    if is_far_behind {
+    if is_far_behind && let Reader::Follower(follower) = reader {
         reading.held_back = partition.pause_of_sending();
         if !reading.held_back.is_zero() {
+            partition.held_back(follower);
             return reading;
         }
     }

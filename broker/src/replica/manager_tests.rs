@@ -365,9 +365,8 @@ async fn a_log_that_the_disk_has_damaged_is_copied_anew_once_another_replica_lea
     assert!(broker.replicas().offline().is_empty());
 }
 
-/// The kernel may have dropped what it could not write, and take the rest for written.
-#[tokio::test]
-async fn after_a_failed_sync_a_follower_believes_only_what_was_synced_before() {
+/// A broker with one synced record, and one whose sync has failed.
+async fn with_a_failed_sync() -> TestBroker {
     let mut broker = TestBroker::new().await;
     broker.create("t", 1, &[]).await;
     append(&broker, "t", 0, "synced").await;
@@ -382,15 +381,28 @@ async fn after_a_failed_sync_a_follower_believes_only_what_was_synced_before() {
     broker.disk.fail_syncs();
     broker.partition("t", 0).flush_in_background().unwrap_err();
     broker.disk.let_syncs_recover();
+    broker
+}
 
-    let mut broker = broker.crash().await;
-    let replica = broker.partition("t", 0);
-    assert_eq!(
-        replica.view().log_end_offset(),
-        2,
-        "a leader keeps what it can read"
-    );
+#[tokio::test]
+async fn after_a_failed_sync_a_leader_keeps_its_records_when_it_follows_later() {
+    let mut broker = with_a_failed_sync().await.crash().await;
+    broker.create("new", 1, &[]).await;
+    for (topic, end) in [("t", 3), ("new", 1)] {
+        append(&broker, topic, 0, "acknowledged").await;
+        let replica = broker.partition(topic, 0);
+        broker.elect(topic, 0, 2, &[1, 2]);
+        assert_eq!(replica.sound_end(), end);
+    }
+}
+
+/// The kernel may have dropped what it could not write, and take the rest for written.
+#[tokio::test]
+async fn after_a_failed_sync_a_follower_believes_only_what_was_synced_before() {
+    let mut broker = with_a_failed_sync().await;
     broker.elect("t", 0, 2, &[2]);
+    let broker = broker.crash().await;
+    let replica = broker.replicas().online().remove(0);
     assert_eq!(replica.sound_end(), 1);
     let epoch = replica.following().unwrap().epoch;
     replica.prepare_truncation(epoch, 1);

@@ -311,6 +311,12 @@ impl Replicas {
         matches!(slot, Some(Slot::Offline(offline)) if !offline.needs_space)
     }
 
+    /// Whether an open log is damaged while the cluster still counts on the damaged records.
+    pub(super) fn must_report_damage(&self, topic: &str, index: i32) -> bool {
+        let partition = self.catalog.read().open(topic, index);
+        partition.is_some_and(|partition| partition.must_report_damage())
+    }
+
     pub(super) fn has_offline(&self) -> bool {
         let catalog = self.catalog.read();
         let mut slots = catalog.slots();

@@ -10,7 +10,7 @@ use odradek_protocol::Offset;
 
 use crate::{
     cleaner::swap::finish_swap,
-    error::{IoError, LogError},
+    error::{IoError, LogError, ReadError},
     index::time::TimeEntry,
     log::Log,
     positions::BatchStart,
@@ -39,15 +39,13 @@ impl Log {
         let mut flushing = state.flushing.lock();
         let _deleted = finish_swap(&state, &mut flushing)?;
         let segments = Arc::clone(&*state.segments());
-        // Whatever fails from here on leaves a log that only opening it again can put in order.
-        self.broken = true;
         let index = segments
             .index_of(offset)
             .expect("above the first base offset");
         let segment = segments.get(index).expect("just found");
-        let cut_at = segment.find_batch(offset)?;
-        let end_offset = cut_at.map_or(offset, |batch| offset.min(batch.header.base_offset));
-        let position = cut_at.map_or_else(|| segment.size(), |batch| batch.position);
+        let (end_offset, position) = place_of_cut(segment, offset)?;
+        // Whatever fails from here on leaves a log that only opening it again can put in order.
+        self.broken = true;
 
         // Readers first: they must not be sent to what is about to go.
         state.set_log_start_offset(state.log_start_offset().min(end_offset));
@@ -124,6 +122,24 @@ impl Log {
         synced
             .and_then(|()| segment.sync())
             .map_err(|error| state.poison(error))
+    }
+}
+
+/// The end offset and the size of a segment without the batch that holds `offset`. The header of
+/// that batch may be damaged.
+fn place_of_cut(segment: &Segment, offset: i64) -> Result<(i64, u32), ReadError> {
+    let mut walk = segment.walk_to(offset)?;
+    let mut kept = (segment.base_offset(), 0);
+    loop {
+        match walk.next_batch() {
+            Ok(Some(batch)) if offset <= batch.header.last_offset() => {
+                return Ok((offset.min(batch.header.base_offset), batch.position));
+            }
+            Ok(Some(batch)) => kept = (batch.header.next_offset(), batch.end_position()),
+            Ok(None) => return Ok((offset, segment.size())),
+            Err(ReadError::Corrupt { .. }) if kept.0 == offset => return Ok(kept),
+            Err(error) => return Err(error),
+        }
     }
 }
 

@@ -162,6 +162,13 @@ async fn a_disk_that_hangs_leads_nothing_until_it_answers_again() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_whose_disk_has_changed_a_record_yields_and_copies_it_from_another_replica() {
+    let (in_value, magic) = (65, 16);
+    check_repair_of_byte(in_value).await;
+    check_repair_of_byte(magic).await;
+}
+
+/// Changes this byte of a batch on the leader's disk.
+async fn check_repair_of_byte(byte: u64) {
     let cluster = Cluster::start("replica.lag.time.max.ms=1000").await;
     cluster.create("t", &ALL, &[]).await;
     let leader = cluster.replica(1, "t");
@@ -173,11 +180,10 @@ async fn a_leader_whose_disk_has_changed_a_record_yields_and_copies_it_from_anot
     produce_soon(&leader, "c").await;
     until(|| in_sync(&cluster) == [1, 2]).await;
     let segment = Path::new("/data/t-0/00000000000000000000.log");
-    let in_value = sound + 65;
     cluster
         .disk(1)
         .memory
-        .corrupt(segment, in_value, 0xff)
+        .corrupt(segment, sound + byte, 0xff)
         .unwrap();
 
     // Broker 3 gets both batches at once, and refuses them both.
@@ -186,6 +192,24 @@ async fn a_leader_whose_disk_has_changed_a_record_yields_and_copies_it_from_anot
     until(|| in_sync(&cluster).len() == 3).await;
     cluster.agree("t", &ALL).await;
     assert_eq!(produce_soon(&cluster.replica(2, "t"), "d").await, 3);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_damaged_follower_drops_nothing_while_it_could_be_elected() {
+    let cluster = Cluster::start("replica.fetch.backoff.ms=50").await;
+    cluster.create("t", &[1, 2], &[]).await;
+    let (leader, follower) = (cluster.replica(1, "t"), cluster.replica(2, "t"));
+    produce_soon(&leader, "a").await;
+    let before = cluster.partition("t").partition_epoch;
+    follower.doubt_from(0);
+    produce_soon(&leader, "b").await;
+    cluster.agree("t", &[1, 2]).await;
+    assert_eq!(follower.sound_end(), 2);
+    let after = cluster.partition("t").partition_epoch;
+    assert!(
+        before < after,
+        "it truncated its log within the in-sync set"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

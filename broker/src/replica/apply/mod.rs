@@ -304,6 +304,7 @@ impl Applier {
             leader: partition.leader.filter(|leader| *leader != me || is_me),
             leader_epoch: partition.leader_epoch,
             partition_epoch: partition.partition_epoch,
+            is_electable: partition.isr.contains(&me) || partition.elr.contains(&me),
             others: others
                 .map(|id| OtherReplica {
                     broker: *id,

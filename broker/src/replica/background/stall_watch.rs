@@ -25,11 +25,16 @@ pub(super) async fn run(replicas: &Arc<Replicas>, shutdown: &CancellationToken) 
 
 async fn watch(replicas: &Arc<Replicas>) {
     let lag_max = replicas.config.replication.lag_time_max;
-    let mut stalls = 0;
+    let (mut stalls, mut flushed, mut flushed_at) = (0, 0, Instant::now());
     loop {
         sleep(lag_max / LOOKS).await;
         let (partitions, now) = (replicas.online(), Instant::now());
-        let is_late = |since: Instant| lag_max < now.saturating_duration_since(since);
+        // Appends also wait for a disk that is merely slow. Such a disk still finishes flushes.
+        let flushed_now = replicas.services.unflushed.flushed();
+        if flushed < flushed_now {
+            (flushed, flushed_at) = (flushed_now, now);
+        }
+        let is_late = |since: Instant| lag_max < now.duration_since(since.max(flushed_at));
         let mut since = partitions.iter().filter_map(|it| it.stuck_since());
         stalls = if since.any(is_late) { stalls + 1 } else { 0 };
         if stalls == 2 {

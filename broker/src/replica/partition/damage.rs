@@ -6,57 +6,82 @@
 //!
 //! **Invariant:** a follower never tells its leader that it has records which may be damaged. The
 //! leader would count them as copied, and could acknowledge them.
+//!
+//! **Invariant:** a replica drops damaged records only after it has left the in-sync set and the
+//! eligible replicas (ELR). Until then the controller may elect it, and the other replicas would
+//! drop these records too.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicI64, Ordering},
-};
+use std::sync::Arc;
+
+use rustix::io::Errno;
 
 use super::Partition;
 use crate::error_chain::ErrorChain;
 
-/// The offset where the damage begins.
-#[derive(Debug)]
+/// Where the damage of a log begins, and whether the log may be truncated there.
+#[derive(Debug, Default)]
 pub(super) struct Damage {
-    /// Records from this offset on may be damaged; `i64::MAX` if there is no damage.
-    from: AtomicI64,
-}
-
-impl Default for Damage {
-    fn default() -> Self {
-        Self {
-            from: AtomicI64::new(i64::MAX),
-        }
-    }
+    /// The first batch that the disk has changed.
+    changed_from: Option<i64>,
+    /// The recovery point at the time of a failed sync.
+    unsynced_from: Option<i64>,
+    /// Whether the replica is known to be neither in sync nor eligible.
+    is_dispensable: bool,
+    /// Whether the replica was dispensable at some time since the damage was found. If it is in
+    /// sync again, its leader has counted only the records below the damage.
+    may_truncate: bool,
 }
 
 impl Damage {
-    /// The log ends at `log_end` now.
-    pub(super) fn is_cut_at(&self, log_end: i64) {
-        let gone = |from: i64| (log_end <= from).then_some(i64::MAX);
-        // If this fails, damage below the new end was found in the meantime.
-        let _ = self
-            .from
-            .fetch_update(Ordering::AcqRel, Ordering::Acquire, gone);
+    fn start(&self) -> Option<i64> {
+        self.changed_from
+            .into_iter()
+            .chain(self.unsynced_from)
+            .min()
     }
 
-    /// The log has nothing any more.
-    pub(super) fn is_all_gone(&self) {
-        self.from.store(i64::MAX, Ordering::Release);
+    fn found_at(&mut self, offset: i64) {
+        self.changed_from = Some(self.changed_from.map_or(offset, |from| from.min(offset)));
+        self.may_truncate = self.is_dispensable;
+    }
+
+    /// Follows the replica's role in the metadata.
+    pub(super) fn assign(&mut self, is_leader: bool, is_electable: bool) {
+        self.is_dispensable = !is_electable;
+        self.may_truncate |= !is_electable;
+        if is_leader {
+            // Recovery has verified these records and written them again. Followers copy them now.
+            self.unsynced_from = None;
+            self.may_truncate = false;
+        }
+    }
+
+    /// The log has no records at or above `offset` any more.
+    pub(super) fn is_cut_at(&mut self, offset: i64) {
+        self.changed_from.take_if(|from| offset <= *from);
+        self.unsynced_from.take_if(|from| offset <= *from);
     }
 }
 
 impl Partition {
     /// The end of the log without damaged records.
     pub(crate) fn sound_end(&self) -> i64 {
-        let damaged_from = self.damage.from.load(Ordering::Acquire);
+        let damaged_from = self.damage.lock().start().unwrap_or(i64::MAX);
         self.view.log_end_offset().min(damaged_from)
     }
 
-    /// Records from `offset` on may be damaged.
-    pub(crate) fn doubt_from(&self, offset: i64) {
-        let offset = offset.max(self.log_start());
-        self.damage.from.fetch_min(offset, Ordering::AcqRel);
+    /// Whether the log is damaged while the cluster still counts on the damaged records.
+    pub(crate) fn must_report_damage(&self) -> bool {
+        let damage = self.damage.lock();
+        damage.start().is_some() && !damage.may_truncate
+    }
+
+    /// A sync has failed before this start, so records from `recovery_point` on may be damaged.
+    pub(crate) fn doubt_from(&self, recovery_point: i64) {
+        let offset = recovery_point.max(self.log_start());
+        if offset < self.view.log_end_offset() {
+            self.damage.lock().unsynced_from = Some(offset);
+        }
     }
 
     /// Checks the batch with `offset` on a disk thread, because a reader had a problem with it.
@@ -73,12 +98,19 @@ impl Partition {
         let damaged_from = match self.view.find_damage(offset) {
             Ok(None) => return,
             Ok(Some(damaged_from)) => damaged_from,
+            // Other errors, such as too many open files, say nothing about the records.
+            Err(error) if Errno::from_io_error(&error.source) != Some(Errno::IO) => {
+                let error = ErrorChain(&error);
+                return tracing::warn!(%partition, offset, %error, "cannot examine the log");
+            }
             Err(error) => {
                 tracing::error!(%partition, offset, error = %ErrorChain(&error), "examine the log");
                 offset
             }
         };
-        self.doubt_from(damaged_from);
+        self.damage
+            .lock()
+            .found_at(damaged_from.max(self.log_start()));
         let others = self.replica_counts().map_or(0, |counts| counts.in_sync - 1);
         if others == 0 {
             tracing::error!(
@@ -94,5 +126,25 @@ impl Partition {
             );
         }
         self.services.resign(partition);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_replica_that_can_be_elected_keeps_its_damaged_records() {
+        let mut damage = Damage::default();
+        damage.assign(false, false);
+        damage.assign(false, true);
+        damage.found_at(7);
+        assert!(!damage.may_truncate);
+        damage.assign(false, false);
+        assert!(damage.may_truncate);
+        damage.assign(false, true);
+        assert!(damage.may_truncate, "it joined without these records");
+        damage.assign(true, true);
+        assert!(!damage.may_truncate, "a leader commits all that it has");
     }
 }

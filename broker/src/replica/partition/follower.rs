@@ -116,6 +116,11 @@ impl Follower {
         });
     }
 
+    /// The last fetch got no records, so the follower has a good reason to repeat it.
+    pub(super) const fn held_back(&mut self) {
+        self.repeats = self.repeats.saturating_sub(1);
+    }
+
     /// Whether its last fetch was one too many from the same place. Then again after twice as many.
     pub(super) const fn is_stuck(&self) -> bool {
         REPEATS_OF_STUCK <= self.repeats && self.repeats.is_power_of_two()
@@ -280,6 +285,17 @@ mod tests {
         let expected = [false, false, false, false, true, false, false, false, true];
         assert_eq!(stuck, expected);
         assert!(!fetch(8, 9));
+    }
+
+    #[test]
+    fn a_throttled_follower_is_not_stuck() {
+        let now = Instant::now();
+        let mut follower = follower(false, now);
+        for _ in 0..9 {
+            follower.fetched(to(7), None, 8, now);
+            assert!(!follower.is_stuck());
+            follower.held_back();
+        }
     }
 
     #[test]

@@ -182,7 +182,7 @@ impl Partition {
             log.truncate_to(Offset(offset), now_ms)?;
             let log_end = self.view.log_end_offset();
             self.standing.cut_at(log_end);
-            self.damage.is_cut_at(log_end);
+            self.damage.lock().is_cut_at(log_end);
             Ok(())
         })
     }
@@ -194,7 +194,7 @@ impl Partition {
         self.change_log(epoch, |log, now_ms| {
             log.truncate_fully_and_start_at(Offset(offset), now_ms)?;
             self.standing.started_over_at(offset);
-            self.damage.is_all_gone();
+            self.damage.lock().is_cut_at(i64::MIN);
             Ok(())
         })
     }

@@ -186,6 +186,14 @@ impl Leader {
         followers.any(|follower| follower.replica.broker == broker && follower.is_stuck())
     }
 
+    /// A throttle has left the last fetch of this broker without records.
+    pub(super) fn held_back(&mut self, broker: BrokerId) {
+        let mut followers = self.followers.iter_mut();
+        if let Some(follower) = followers.find(|it| it.replica.broker == broker) {
+            follower.held_back();
+        }
+    }
+
     /// The follower on one of `brokers` that is in sync, has the record at `offset`, and lacks
     /// least.
     pub(super) fn nearest(&self, brokers: &[BrokerId], offset: i64) -> Option<BrokerId> {

@@ -41,6 +41,11 @@ impl Partition {
         Ok(progress.is_awaited)
     }
 
+    /// A throttle has left the last fetch of a follower without records.
+    pub(crate) fn held_back(&self, follower: FollowerIdentity) {
+        self.standing.held_back(follower.broker);
+    }
+
     /// Takes over which limits hold for copies, here and at followers.
     pub(in crate::replica) fn limit_copies(&self, limited: Limited) {
         *self.limited.lock() = limited;

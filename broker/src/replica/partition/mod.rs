@@ -148,7 +148,7 @@ pub(crate) struct Partition {
     limited: Mutex<Limited>,
     /// A truncation that is about to happen.
     cut: Mutex<Option<Cut>>,
-    damage: Damage,
+    damage: Mutex<Damage>,
     /// Locked over I/O: by the drain, and between drains by the upkeep. Empty once the log is
     /// closed or deleted.
     log: Mutex<Option<Log>>,
@@ -190,7 +190,7 @@ impl Partition {
             deleted: AtomicBool::new(false),
             limited: Mutex::default(),
             cut: Mutex::default(),
-            damage: Damage::default(),
+            damage: Mutex::default(),
             log: Mutex::new(Some(log)),
         });
         partition.announce_role();
@@ -296,7 +296,13 @@ impl Partition {
     /// Applies the role from the metadata, in memory and at once. If a leader epoch ends, its
     /// appends are refused, and requests that wait for a commit in it fail.
     pub(super) fn assign(self: &Arc<Self>, assignment: &Assignment) {
-        match self.standing.assign(assignment, Instant::now()) {
+        let change = self.standing.assign(assignment, Instant::now());
+        if change != Change::Nothing {
+            self.damage
+                .lock()
+                .assign(self.is_leader(), assignment.is_electable);
+        }
+        match change {
             Change::Nothing => return,
             Change::Replicas => {}
             Change::Epoch => {

@@ -38,6 +38,8 @@ pub(crate) struct Assignment {
     pub(crate) leader: Option<BrokerId>,
     pub(crate) leader_epoch: LeaderEpoch,
     pub(crate) partition_epoch: PartitionEpoch,
+    /// Whether this replica is in sync or eligible (ELR).
+    pub(crate) is_electable: bool,
     /// The replicas on other brokers.
     pub(crate) others: SmallVec<[OtherReplica; 2]>,
     /// How many replicas must be in sync before anything is committed.
@@ -319,6 +321,13 @@ impl Standing {
             is_stuck,
             is_awaited,
         })
+    }
+
+    /// A throttle has left the last fetch of a follower without records.
+    pub(super) fn held_back(&self, follower: BrokerId) {
+        if let Role::Leader(leader) = &mut self.state.lock().role {
+            leader.held_back(follower);
+        }
     }
 
     /// The in-sync set that the leader proposes, if it differs from the current one, or if a

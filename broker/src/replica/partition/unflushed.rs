@@ -32,6 +32,8 @@ use tokio::{sync::Notify, time::Instant};
 pub(crate) struct Unflushed<P> {
     /// Bytes appended and not flushed, over all partitions.
     bytes: AtomicU64,
+    /// Bytes that were flushed since the start.
+    flushed: AtomicU64,
     /// The flusher starts at once when this many bytes are unflushed.
     bytes_max: u64,
     /// Whether the flusher is awake already, so that appends need not wake it.
@@ -55,6 +57,7 @@ impl<P> Unflushed<P> {
     pub(crate) fn new(bytes_max: u64) -> Self {
         Self {
             bytes: AtomicU64::new(0),
+            flushed: AtomicU64::new(0),
             bytes_max,
             is_noted: AtomicBool::new(false),
             due: Mutex::default(),
@@ -78,6 +81,7 @@ impl<P> Unflushed<P> {
     #[must_use]
     pub(super) fn subtract(&self, bytes: u64) -> Vec<Arc<P>> {
         self.bytes.fetch_sub(bytes, Ordering::AcqRel);
+        self.flushed.fetch_add(bytes, Ordering::Relaxed);
         if self.are_too_many() {
             return Vec::new();
         }
@@ -117,6 +121,11 @@ impl<P> Unflushed<P> {
     /// Bytes appended and not flushed.
     pub(crate) fn bytes(&self) -> u64 {
         self.bytes.load(Ordering::Acquire)
+    }
+
+    /// Bytes that were flushed since the start. The number grows as long as the disk works.
+    pub(crate) fn flushed(&self) -> u64 {
+        self.flushed.load(Ordering::Relaxed)
     }
 
     /// Whether there are so many unflushed bytes that the flusher must start at once.

@@ -66,7 +66,17 @@ pub(super) async fn take_over(
             let Some(followed) = session.get(key) else {
                 continue;
             };
-            match demand(&followed.partition, data) {
+            let demand = demand(&followed.partition, data);
+            // Checked after the demand, which may depend on damage that was just found.
+            if followed.partition.must_report_damage() {
+                replicas.services.resign(followed.partition.identity());
+                copied.push((
+                    key,
+                    failed(followed, &"the damaged replica is still eligible"),
+                ));
+                continue;
+            }
+            match demand {
                 Demand::Append(records, told) => {
                     doing.push((key, followed, append(replicas, followed, records, told)));
                 }

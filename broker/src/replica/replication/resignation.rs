@@ -2,8 +2,8 @@
 //! disk is nearly full or the log is broken.
 //!
 //! Another replica leads then, and no commit waits for this one. It comes back as every follower
-//! does: once it has what its leader has. A replica whose log cannot be opened has lost what it had
-//! ([`RECOVERING`]), so it is not eligible either.
+//! does: once it has what its leader has. A replica whose log is damaged or cannot be opened has
+//! lost records ([`RECOVERING`]), so it is not eligible either.
 //!
 //! **Invariant:** the last replica that is known to have every record never resigns.
 
@@ -58,7 +58,10 @@ async fn carry_all(
     resigning.retain(|identity| {
         let topic = image.topic_by_id(identity.topic_id);
         let partition = topic.and_then(|topic| topic.partition(identity.index));
-        let has_lost = replicas.has_lost(&identity.topic, identity.index);
+        // A damaged leader does not yield to a replica that is only eligible: it may be down.
+        let has_substitute = partition.is_some_and(|it| it.isr.iter().any(|id| *id != me));
+        let has_lost = replicas.has_lost(&identity.topic, identity.index)
+            || has_substitute && replicas.must_report_damage(&identity.topic, identity.index);
         let wanted = partition.and_then(|it| without(image, identity.index, it, me, has_lost));
         let is_needed = wanted.is_some();
         topics.entry(identity.topic_id).or_default().extend(wanted);
