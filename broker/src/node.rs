@@ -26,7 +26,7 @@ use tokio::{runtime::Handle, time::timeout};
 use crate::{
     api::{self, authorizer::Authorizer, context::Services},
     config::{Config, quorum::QuorumRole},
-    coordinator::{Coordinator, transaction::Transactions},
+    coordinator::{Coordinator, internal_topic, transaction::Transactions},
     disk::DiskPool,
     fetch::SessionCache,
     initial_users,
@@ -111,7 +111,8 @@ impl Node {
             let founders = founders(machine, &dir, controller_address)?;
             joins_later = matches!(&founders, Founders::Voters(voters) if voters.is_empty());
             let rules = config.topic_defaults.election_rules();
-            Metadata::start(machine, dir.path(), dialler.clone(), founders, rules).await
+            let (dialler, topics) = (dialler.clone(), internal_topic::all(config));
+            Metadata::start(machine, dir.path(), dialler, founders, rules, topics).await
         };
         let metadata = metadata.map_err(StartError::state("open the metadata"))?;
         let (services, replicas) = start_services(

@@ -6,12 +6,12 @@
 
 use std::time::Duration;
 
-use odradek_metadata::decide::create_topics::NewTopic;
+use odradek_metadata::decide::{create_topics::NewTopic, internal_topics::InternalTopic};
 use odradek_protocol::ErrorCode;
 
 use super::state_log::StateTopic;
 use crate::{
-    config::{Offsets, Transactions},
+    config::{Config, Offsets, Transactions},
     metadata::{ChangeError, MetadataHandle, request::TopicSettings},
 };
 
@@ -23,6 +23,21 @@ pub(crate) const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 
 /// How long whoever asks first waits until the partitions are served here.
 const CREATION_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Both topics, with the number of replicas that they should have.
+pub(crate) fn all(config: &Config) -> Vec<InternalTopic> {
+    let topic = |name, replicas: i16| InternalTopic {
+        name,
+        replicas: replicas as usize,
+    };
+    vec![
+        topic(OFFSETS_TOPIC, config.offsets.topic_replication_factor),
+        topic(
+            TRANSACTIONS_TOPIC,
+            config.transactions.topic_replication_factor,
+        ),
+    ]
+}
 
 /// How the topic of groups is written.
 pub(super) fn offsets_log(config: &Offsets) -> StateTopic {

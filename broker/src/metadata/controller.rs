@@ -19,7 +19,9 @@ use odradek_metadata::{
         duties,
         elect_leaders::{self},
         election::ElectionRules,
-        election_configs, fencing, producer_ids,
+        election_configs, fencing,
+        internal_topics::{self, InternalTopic},
+        producer_ids,
         reassign_partitions::reassign_partitions,
         registration::{self},
         removal, scram,
@@ -80,6 +82,7 @@ pub(super) struct Controller {
     quorum: Quorum,
     /// The defaults for elections, for settings that neither the topic nor the cluster has.
     rules: ElectionRules,
+    internal_topics: Vec<InternalTopic>,
     random: Random,
 }
 
@@ -89,12 +92,14 @@ impl Controller {
         images: Images,
         quorum: Quorum,
         rules: ElectionRules,
+        internal_topics: Vec<InternalTopic>,
         random: Random,
     ) -> Self {
         Self {
             images,
             quorum,
             rules,
+            internal_topics,
             random,
         }
     }
@@ -125,8 +130,7 @@ impl Controller {
         let voters = self.voters();
         let (mut payloads, mut answers, mut short) = (Vec::new(), Vec::new(), Vec::new());
         for request in group {
-            let Decided { records, answer } =
-                decide(&image, request, &voters, self.rules, &self.random);
+            let Decided { records, answer } = self.decide(&image, request, &voters);
             answers.push(answer);
             if records.is_empty() {
                 continue;
@@ -190,6 +194,21 @@ impl Controller {
         let members = self.quorum.view().status().members.into_iter();
         let voters = members.filter(|member| member.is_voter);
         voters.map(|voter| BrokerId(voter.key.node_id)).collect()
+    }
+
+    /// Decides a request. A new broker also gets the replicas that internal topics lack.
+    fn decide(&self, image: &MetadataImage, request: Request, voters: &[BrokerId]) -> Decided {
+        let registering = match &request {
+            Request::RegisterBroker { registration, .. } => Some(registration.broker.broker_id),
+            _ => None,
+        };
+        let mut decided = decide(image, request, voters, self.rules, &self.random);
+        if let Some(broker) = registering.filter(|_| !decided.records.is_empty()) {
+            let topics = &self.internal_topics;
+            let moves = internal_topics::extend_to(image, BrokerId(broker), topics, self.rules);
+            decided.records.extend(moves);
+        }
+        decided
     }
 }
 

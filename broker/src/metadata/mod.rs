@@ -38,7 +38,7 @@ use std::{collections::BTreeMap, io, path::Path, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use odradek_connection::Address;
-use odradek_metadata::decide::election::ElectionRules;
+use odradek_metadata::decide::{election::ElectionRules, internal_topics::InternalTopic};
 use odradek_quorum::{Quorum, QuorumConfig, QuorumHealth, ReplicaKey};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -126,6 +126,7 @@ impl Metadata {
         dialler: Dialler,
         founders: Founders,
         rules: ElectionRules,
+        internal_topics: Vec<InternalTopic>,
     ) -> Result<Self, StartError> {
         let log = log_directory.join(DIRECTORY);
         let is_lost = voter_file::is_log_lost(&*machine.disk, log_directory, &log);
@@ -163,6 +164,7 @@ impl Metadata {
             images.clone(),
             quorum.clone(),
             rules,
+            internal_topics,
             machine.random.clone(),
         );
         let (voter, stopped) = (quorum.clone(), stop.clone());

@@ -40,5 +40,13 @@ pub(crate) async fn start_alone(
         allow_unclean: false,
     };
     let machine = Machine::real();
-    Metadata::start(&machine, directory, dialler(voter), founders, rules).await
+    Metadata::start(
+        &machine,
+        directory,
+        dialler(voter),
+        founders,
+        rules,
+        Vec::new(),
+    )
+    .await
 }

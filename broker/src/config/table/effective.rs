@@ -459,7 +459,7 @@ const OFFSETS: &[Key] = &[
         Kind::Short(1, i16::MAX),
         Some("3"),
         "Replicas of `__consumer_offsets`. A cluster with fewer brokers at that moment gives it \
-         one on each.",
+         one on each, and one on each new broker until there are enough.",
     ),
     key(
         "offsets.topic.segment.bytes",

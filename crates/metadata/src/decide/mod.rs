@@ -41,6 +41,7 @@ pub mod elect_leaders;
 pub mod election;
 pub mod election_configs;
 pub mod fencing;
+pub mod internal_topics;
 mod placement;
 pub mod producer_ids;
 pub mod reassign_partitions;

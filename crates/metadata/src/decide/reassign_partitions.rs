@@ -94,7 +94,11 @@ fn reassign(
 /// The partition with its old and its new replicas. Replicas that an earlier move has added are
 /// removed, unless they may have records that no other replica has. Those are removed when this
 /// move ends.
-fn on_the_way(present: &PartitionImage, from: &[BrokerId], to: &[BrokerId]) -> PartitionImage {
+pub(super) fn on_the_way(
+    present: &PartitionImage,
+    from: &[BrokerId],
+    to: &[BrokerId],
+) -> PartitionImage {
     let mut replicas = from.to_vec();
     let complete = present.isr.iter().chain(&present.elr);
     let others = to.iter().chain(complete).chain(&present.last_known_leader);

@@ -43,7 +43,7 @@ pub(super) const KEYS: &[Key] = &[
         Kind::Short(1, i16::MAX),
         Some("3"),
         "Replicas of `__transaction_state`. A cluster with fewer brokers at that moment gives it \
-         one on each.",
+         one on each, and one on each new broker until there are enough.",
     ),
     key(
         "transaction.state.log.min.isr",

@@ -1,0 +1,94 @@
+//! Gives internal topics the replicas that they lack because the cluster was too small.
+//!
+//! A single broker creates `__consumer_offsets` with one replica. Without this, a cluster that has
+//! grown to three would lose all committed offsets with the disk of its first broker.
+//!
+//! Only the first registration of a broker adds replicas. So an administrator can still lower the
+//! number of replicas, for example to shrink the cluster.
+
+use odradek_protocol::BrokerId;
+
+use super::{
+    election::{Brokers, ElectionRules, assign},
+    reassign_partitions::on_the_way,
+};
+use crate::{
+    features::MOVES,
+    image::{MetadataImage, partition_record},
+    records::Record,
+};
+
+/// An internal topic and its configured number of replicas.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct InternalTopic {
+    /// The topic's name.
+    pub name: &'static str,
+    /// The value of its `replication.factor` key, at least 1.
+    pub replicas: usize,
+}
+
+/// Starts a move to `broker` for each partition that lacks replicas although it is on all brokers.
+/// `image` is the metadata before the registration; the records belong behind its records.
+pub fn extend_to(
+    image: &MetadataImage,
+    broker: BrokerId,
+    topics: &[InternalTopic],
+    rules: ElectionRules,
+) -> Vec<Record> {
+    if image.brokers.contains_key(&broker) || image.metadata_version() < MOVES {
+        return Vec::new();
+    }
+    let mut records = Vec::new();
+    for internal in topics {
+        let Some(topic) = image.topic(internal.name) else {
+            continue;
+        };
+        let rules = rules.of_topic(image, internal.name);
+        for (index, present) in (0..).zip(&topic.partitions) {
+            let replicas = present.replicas_to_be();
+            if replicas.len() < image.brokers.len() || internal.replicas <= replicas.len() {
+                continue;
+            }
+            let moving = present.moving.as_deref();
+            let from = moving.map_or(&present.replicas, |moving| &moving.from);
+            let assigned = on_the_way(present, from, &[replicas, &[broker]].concat());
+            let next = assign(present, &assigned, &Brokers::of(image), rules);
+            records.extend(next.map(|next| Record::from(partition_record(topic.id, index, &next))));
+        }
+    }
+    records
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::decide::sample_cluster::{Cluster, RULES};
+
+    /// Registers a broker, and returns the replicas that partition 0 then has or gets.
+    fn register(cluster: &mut Cluster, broker: i32) -> Vec<i32> {
+        let topics = [InternalTopic {
+            name: "t",
+            replicas: 3,
+        }];
+        let moves = extend_to(&cluster.image, BrokerId(broker), &topics, RULES);
+        cluster.register(cluster.registration(broker));
+        cluster.commit(moves);
+        BrokerId::list_to_wire(cluster.partition(0).replicas_to_be())
+    }
+
+    #[test]
+    fn new_brokers_get_replicas_until_there_are_enough() {
+        let mut cluster = Cluster::new(1, &[&[1]]);
+        assert_eq!(register(&mut cluster, 2), [1, 2]);
+        assert_eq!(register(&mut cluster, 2), [1, 2]);
+        assert_eq!(register(&mut cluster, 3), [1, 2, 3]);
+        assert_eq!(register(&mut cluster, 4), [1, 2, 3]);
+        assert_eq!(cluster.state(0), (Some(1), vec![1], vec![]));
+    }
+
+    #[test]
+    fn a_number_of_replicas_that_was_chosen_stays() {
+        let mut cluster = Cluster::new(3, &[&[1, 2]]);
+        assert_eq!(register(&mut cluster, 4), [1, 2]);
+    }
+}
