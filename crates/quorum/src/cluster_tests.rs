@@ -384,3 +384,106 @@ async fn a_voter_that_is_alone_can_move_before_others_join() {
         quorum.stop();
     }
 }
+
+/// Commits lines one by one, so that several snapshots replace the log before them.
+async fn outgrow_log(nodes: &[Node], lines: std::ops::Range<u64>) {
+    for line in lines {
+        commit(&leader(nodes, &[]).await.quorum, payloads(line..line + 1)).await;
+    }
+}
+
+/// Takes a voter that does not lead out of the list, and stops it.
+async fn stop_a_follower(nodes: &mut Vec<Node>) -> Node {
+    let led = leader(nodes, &[]).await.quorum.view().me();
+    let at = nodes.iter().position(|it| it.quorum.view().me() != led);
+    let node = nodes.remove(at.unwrap());
+    node.quorum.stop();
+    node
+}
+
+fn restart(board: &Switchboard, node: &Node) -> Node {
+    Node::start(board, node.disk.clone(), node.quorum.view().me())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_voter_with_an_old_snapshot_catches_up() {
+    let board = Switchboard::default();
+    let mut nodes = three(&board).await;
+    outgrow_log(&nodes, 0..300).await;
+    let away = stop_a_follower(&mut nodes).await;
+    outgrow_log(&nodes, 300..1000).await;
+    nodes.push(restart(&board, &away));
+    nodes[2].wait_for_lines(&lines(0..1000)).await;
+    stop(&nodes);
+}
+
+/// KAFKA-19850: the removal must not be forgotten together with its log entry.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_removed_voter_stays_out_after_snapshots_and_restarts() {
+    let board = Switchboard::default();
+    let mut nodes = three(&board).await;
+    let removed = stop_a_follower(&mut nodes).await;
+    let gone = removed.quorum.view().me();
+    let leading = &leader(&nodes, &[]).await.quorum;
+    leading.remove_voter(gone).await.unwrap();
+    outgrow_log(&nodes, 0..500).await;
+    stop(&nodes);
+    nodes.push(removed);
+    let nodes: Vec<_> = nodes.iter().map(|node| restart(&board, node)).collect();
+    for node in &nodes {
+        let founders = members(&[key(1), key(2), key(3)]);
+        node.quorum.bootstrap(founders).await.unwrap();
+    }
+    outgrow_log(&nodes, 500..501).await;
+    for member in leader(&nodes, &[]).await.quorum.view().status().members {
+        assert_eq!(member.is_voter, member.key != gone, "{member:?}");
+    }
+    stop(&nodes);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_removal_leaves_a_quorum_without_a_living_majority() {
+    let board = Switchboard::default();
+    let mut nodes = three(&board).await;
+    let away = stop_a_follower(&mut nodes).await.quorum.view().me();
+    let leading = &leader(&nodes, &[]).await.quorum;
+    let me = leading.view().me();
+    let other = (1..=3)
+        .map(key)
+        .find(|it| ![me, away].contains(it))
+        .unwrap();
+    let refused = leading.remove_voter(other).await;
+    assert!(
+        matches!(refused, Err(ChangeVotersError::MostAreAway { .. })),
+        "{refused:?}"
+    );
+    leading.remove_voter(away).await.unwrap();
+    leading.remove_voter(other).await.unwrap();
+    let last = leading.remove_voter(me).await;
+    assert!(
+        matches!(last, Err(ChangeVotersError::Impossible)),
+        "{last:?}"
+    );
+    commit(leading, payloads(0..1)).await;
+    stop(&nodes);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_second_change_of_voters_waits_for_the_first() {
+    let board = Switchboard::default();
+    let mut nodes = three(&board).await;
+    let leading = leader(&nodes, &[]).await.quorum.clone();
+    let add = |node| leading.add_voter(key(node), address_of(key(node)), SOON);
+    let (first, second) = tokio::join!(add(4), async {
+        leading.view().wait_for(|it| it.members.len() == 4).await;
+        let second = add(5).await;
+        nodes.push(Node::start(&board, disk(), key(4)));
+        second
+    });
+    first.unwrap();
+    assert!(
+        matches!(second, Err(ChangeVotersError::InProgress)),
+        "{second:?}"
+    );
+    stop(&nodes);
+}

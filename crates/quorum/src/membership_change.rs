@@ -28,7 +28,8 @@ const LAG_MAX: u64 = 100;
 const ALIVE_WITHIN: Duration = Duration::from_secs(5);
 
 /// Within this time a leader hears of every voter that is there.
-const HEARD_WITHIN: Duration = Duration::from_secs(1);
+const HEARD_WITHIN: Duration = Duration::from_secs(3);
+
 /// Why a quorum was not created.
 #[derive(Debug, Clone, Error)]
 pub enum BootstrapError {
@@ -332,17 +333,18 @@ async fn wait_until_caught_up(
     }
 }
 
-/// Waits until most of `voters` have answered of late. A new leader has to hear of them first.
+/// Waits until most of `voters` have answered since this call. An earlier answer proves nothing: a
+/// change that needs a voter that has just died would block the quorum until that voter is back.
 async fn wait_for_majority(
     view: &QuorumView,
     voters: &BTreeSet<ReplicaKey>,
 ) -> Result<(), ChangeVotersError> {
-    let mut away = None;
+    let (mut away, began) = (None, tokio::time::Instant::now());
     let majority = view.wait_for(|status| {
         let is_away = |key: &&ReplicaKey| {
             let member = status.members.iter().find(|member| member.key == **key);
             let contact = member.and_then(|member| member.last_contact);
-            contact.is_none_or(|contact| HEARD_WITHIN <= contact)
+            **key != view.me() && contact.is_none_or(|contact| began.elapsed() <= contact)
         };
         let all_away: Vec<_> = voters.iter().filter(is_away).collect();
         let has_majority = voters.len() / 2 < voters.len() - all_away.len();
