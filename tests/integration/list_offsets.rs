@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// Asks about one partition.
-fn look_up(
+pub(crate) fn look_up(
     wire: &mut Wire,
     topic: &str,
     partition: ListOffsetsPartition,

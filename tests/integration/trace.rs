@@ -2,6 +2,7 @@
 
 use std::{
     fs,
+    path::Path,
     process::{Child, Command, Stdio},
 };
 
@@ -18,19 +19,25 @@ pub(crate) struct Trace {
 impl Trace {
     /// Traces these system calls. `None`, with the reason printed, where nobody may be traced.
     pub(crate) fn begin(broker: &Broker, calls: &str) -> Option<Self> {
-        Self::attach(broker, &format!("trace={calls}"))
+        Self::attach(broker, &format!("trace={calls}"), None)
     }
 
     /// Makes these system calls fail with EIO from now on. `None` as [`begin`](Self::begin).
     pub(crate) fn fail(broker: &Broker, calls: &str) -> Option<Self> {
-        Self::attach(broker, &format!("inject={calls}:error=EIO"))
+        Self::attach(broker, &format!("inject={calls}:error=EIO"), None)
     }
 
-    fn attach(broker: &Broker, expression: &str) -> Option<Self> {
+    /// Makes the syncs of one file fail with EIO. `None` as [`begin`](Self::begin).
+    pub(crate) fn fail_syncs_of(broker: &Broker, file: &Path) -> Option<Self> {
+        Self::attach(broker, "inject=fdatasync:error=EIO", Some(file))
+    }
+
+    fn attach(broker: &Broker, expression: &str, file: Option<&Path>) -> Option<Self> {
         let directory = TempDir::new().unwrap();
         let spawned = Command::new("strace")
             .args(["-f", "-y", "-e", expression])
             .args(["-p", &broker.pid().to_string()])
+            .args(file.into_iter().flat_map(|file| [Path::new("-P"), file]))
             .arg("-o")
             .arg(directory.path().join("trace"))
             .stdin(Stdio::null())

@@ -380,6 +380,21 @@ mod tests {
     }
 
     #[test]
+    fn clients_never_evict_the_session_of_a_follower() {
+        let cache = SessionCache::new(1, Random::System);
+        started(&cache, 0);
+        let follower = Some(BrokerId(2));
+        let opened = cache.open(0, INITIAL_EPOCH, true, follower, 0).unwrap();
+        let late = 3 * EVICTION_IDLE_MS_MIN;
+        assert!(0 < started(&cache, EVICTION_IDLE_MS_MIN) && 0 < started(&cache, late));
+        assert!(
+            cache
+                .open(opened.session.id, 1, true, follower, late)
+                .is_ok()
+        );
+    }
+
+    #[test]
     fn sessions_that_follow_too_much_together_are_ended_one_by_one() {
         let cache = SessionCache::new(10, Random::System);
         let open = || cache.open(0, INITIAL_EPOCH, true, None, 0).unwrap().session;

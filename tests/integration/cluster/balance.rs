@@ -135,3 +135,25 @@ async fn a_throttled_move_takes_its_time_and_no_write_waits_for_it() {
     );
     assert!(!configured.contains("throttled"), "{configured}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_interrupted_rebalance_can_be_cancelled_or_continued() {
+    let cluster = Cluster::start();
+    create(&cluster, "slow", 1, 2).await;
+    let records: Vec<_> = (0..500).map(|_| (None, "x".repeat(10_000))).collect();
+    send_all(&cluster.producer(), "slow", None, &records).await;
+    let grow = "rebalance --topic slow --replication-factor 3 --execute";
+    let faster = format!("{grow} --throttle 100000000");
+    for (afterwards, replicas) in [("rebalance --cancel", 2), (&faster, 3)] {
+        let mut tool = std::process::Command::new(odradek_tests::program::cli());
+        tool.args(grow.split(' ')).args(["--throttle", "200000"]);
+        tool.args(["--bootstrap-server", &cluster.bootstrap()]);
+        let mut running = tool.stdout(std::process::Stdio::null()).spawn().unwrap();
+        cluster.wait_for("slow", |it| it.replicas.len() == 3).await;
+        running.kill().unwrap();
+        running.wait().unwrap();
+        ok(&cluster, afterwards);
+        let is_settled = |it: &Partition| [it.replicas.len(), it.isr.len()] == [replicas; 2];
+        cluster.wait_for("slow", is_settled).await;
+    }
+}

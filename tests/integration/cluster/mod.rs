@@ -2,6 +2,7 @@
 //! survives.
 //!
 //! - [`records`]: what was acknowledged stays, whoever is killed.
+//! - [`degraded`]: what clients and operators are told while replicas are missing.
 //! - [`coordination`]: groups and new topics while a coordinator or the controller is gone.
 //! - [`transactions`]: whole or not at all, whoever is killed.
 //! - [`membership`]: who belongs to the cluster, and who does not.
@@ -15,6 +16,7 @@
 
 mod balance;
 mod coordination;
+mod degraded;
 mod followers;
 mod membership;
 mod moves;

@@ -47,7 +47,7 @@ fn wait_until_done(asked: &Broker, broker: i32) -> Value {
     done.unwrap_or_else(|_| panic!("{last}"))
 }
 
-async fn create(cluster: &Cluster, name: &str, replicas: &[i32]) {
+pub(super) async fn create(cluster: &Cluster, name: &str, replicas: &[i32]) {
     let topic = NewTopic {
         assignments: vec![replicas.to_vec()],
         ..NewTopic::new(name)
@@ -100,6 +100,7 @@ async fn what_can_never_come_true_is_refused_and_changes_nothing() {
         reason.contains("everywhere-0") && reason.contains("add a broker"),
         "{reason}"
     );
+    assert_eq!(change(asked, 1, "cordon")["duty"], "cordoned");
     change(asked, 1, "drain");
     change(asked, 2, "drain");
     let reason = refusal(asked, 3, "drain");

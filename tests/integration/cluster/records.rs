@@ -84,7 +84,7 @@ pub(super) fn check_all_are_there(broker: &Broker, topic: &str, count: usize) {
     }
 }
 
-fn log_file(broker: &Broker, topic: &str) -> PathBuf {
+pub(super) fn log_file(broker: &Broker, topic: &str) -> PathBuf {
     let partition = broker.log_dir().join(format!("{topic}-0"));
     partition.join("00000000000000000000.log")
 }

@@ -11,6 +11,7 @@ use super::{
     place,
     records::{Load, check_all_are_there},
 };
+use crate::{cli::said_by, client::watermarks, golden};
 
 const LATER: &[&str] = &["--no-initial-controllers"];
 
@@ -89,6 +90,13 @@ async fn one_broker_grows_to_three_and_is_then_no_longer_needed() {
     let plan = Plan::new();
     let mut first = plan.launch_as(1, &["--standalone"]);
     first.wait_until_ready();
+    // Creates `__consumer_offsets`, with one replica.
+    said_by(
+        &first.bootstrap(),
+        "consumer-groups --describe --group any",
+        "",
+    );
+    wait_for_words(&first, "created the topic of groups");
     let mut brokers = vec![first];
     for node in &NODES[1..] {
         let mut new = plan.launch_as(*node, LATER);
@@ -98,6 +106,9 @@ async fn one_broker_grows_to_three_and_is_then_no_longer_needed() {
         brokers.push(new);
     }
     let mut cluster = Cluster { plan, brokers };
+    cluster
+        .wait_for("__consumer_offsets", |it| it.isr.len() == 3)
+        .await;
     cluster.create_topic("grown").await;
     let load = Load::start(cluster.producer(), "grown");
     load.wait_for_more(50);
@@ -120,4 +131,31 @@ async fn one_broker_grows_to_three_and_is_then_no_longer_needed() {
     load.wait_for_more(50);
     let (count, _) = load.end().await;
     check_all_are_there(cluster.broker(2), "grown", count);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_folder_of_an_old_single_broker_grows_into_a_cluster() {
+    let mut plan = Plan::new();
+    let setup = plan.setup(1).controller_port(plan.voters[0].1);
+    let first = setup.start_on(golden::restore);
+    let status = crate::admin::status(&first);
+    plan.cluster_id = status["cluster_id"].as_str().unwrap().to_owned();
+    let before = watermarks(&first, "every-codec", 0);
+    let others = [2, 3].map(|node| {
+        let mut new = plan.launch_as(node, LATER);
+        add(&first, &new);
+        new.wait_until_ready();
+        new
+    });
+    for command in [
+        "features upgrade --release-version 4.0",
+        "rebalance --topic every-codec --replication-factor 3 --execute",
+    ] {
+        let (code, said, problem) = said_by(&first.bootstrap(), command, "");
+        assert_eq!(code, 0, "{command}: {said}{problem}");
+    }
+    let brokers = std::iter::once(first).chain(others).collect();
+    let mut cluster = Cluster { plan, brokers };
+    cluster.broker_mut(1).stop();
+    assert_eq!(watermarks(cluster.broker(2), "every-codec", 0), before);
 }

@@ -72,6 +72,8 @@ fn measure(
     let created = failover.create("idle", count)?;
     // Everybody has its replicas, and leaders are where they will stay.
     failover.heal()?;
+    let fenced = failover.cluster.count_in_logs("fenced a broker")?;
+    anyhow::ensure!(fenced == 0, "the creation has stalled heartbeats");
     let after = largest(failover.cluster.memory_mb()?);
     let mut figures = vec![
         ("creation, s", created),

@@ -13,6 +13,7 @@
 //!
 //! A broker's life:
 //! - [`registration`]: it starts
+//! - [`internal_topics`]: a new broker gets the replicas that internal topics lack
 //! - [`fencing`]: it is taken for dead, or shows that it lives
 //! - [`controlled_shutdown`]: it wants to stop
 //! - [`duties`]: an operator takes new replicas, leaders or everything from it

@@ -165,3 +165,15 @@ fn an_unclean_election_does_not_end_a_move_with_the_little_that_has_arrived() {
     cluster.unfence(1);
     assert_eq!(cluster.state(0).0, Some(1));
 }
+
+#[test]
+fn no_partition_moves_to_a_drained_or_cordoned_broker() {
+    for (key, value) in [(DRAINED, "true"), ("cordoned.log.dirs", "*")] {
+        let mut cluster = Cluster::new(3, &[&[1, 2]]);
+        let third = ConfigResource::broker(BrokerId(3));
+        cluster.commit(vec![config_record(&third, key, Some(value)).into()]);
+        let wanted = reassignment(0, Some(&[1, 3]));
+        let refusal = reassign(&cluster.image, &wanted, true, RULES).unwrap_err();
+        assert_eq!(refusal.code, ErrorCode::InvalidReplicaAssignment);
+    }
+}

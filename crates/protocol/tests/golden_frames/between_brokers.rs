@@ -1,8 +1,14 @@
-//! The APIs that only we have, between brokers of one cluster. Written by hand: these bytes are a
+//! The APIs between brokers of one cluster. Written by hand: these bytes are a
 //! promise to brokers of other versions.
 
 use super::{check_request, check_response};
 use bytes::Bytes;
+use odradek_protocol::messages::broker_heartbeat::{
+    BrokerHeartbeatRequest, BrokerHeartbeatResponse,
+};
+use odradek_protocol::messages::broker_registration::{
+    BrokerRegistrationRequest, BrokerRegistrationResponse, Feature, Listener,
+};
 use odradek_protocol::messages::metadata_log::{MetadataLogRequest, MetadataLogResponse};
 use odradek_protocol::messages::peer_hello::{self, PeerHelloRequest, PeerHelloResponse};
 use odradek_protocol::messages::quorum_log::{self, Entry, LogId, SnapshotChunk};
@@ -327,6 +333,96 @@ fn a_snapshot_for_a_broker_without_a_vote() {
             "01003a0000000000000006000000000000005a000000000000000001000000000000000000047768",
             "6f000000000000000a000000000000000803696f00",
         ],
+        &response,
+    );
+}
+
+#[test]
+fn a_registration() {
+    let request = BrokerRegistrationRequest {
+        broker_id: 2,
+        cluster_id: "c".to_owned(),
+        incarnation_id: Uuid::from_u128(0x11),
+        listeners: vec![Listener {
+            name: "L".to_owned(),
+            host: "h".to_owned(),
+            port: 9092,
+            security_protocol: 1,
+        }],
+        features: vec![Feature {
+            name: "f".to_owned(),
+            min_supported_version: 3,
+            max_supported_version: 4,
+        }],
+        rack: Some("r".to_owned()),
+        is_migrating_zk_broker: false,
+        log_dirs: vec![Uuid::from_u128(0xd2)],
+        previous_broker_epoch: 6,
+    };
+    check_request(
+        4,
+        1,
+        &[
+            "00000056",
+            "003e0004000000010006676f6c64656e00",
+            "000000020263",
+            "00000000000000000000000000000011",
+            "02024c02682384000100",
+            "0202660003000400",
+            "027200",
+            "02000000000000000000000000000000d2",
+            "000000000000000600",
+        ],
+        &request,
+    );
+    let response = BrokerRegistrationResponse {
+        broker_epoch: 7,
+        ..Default::default()
+    };
+    check_response(
+        4,
+        1,
+        &[
+            "00000014",
+            "0000000100",
+            "000000000000",
+            "000000000000000700",
+        ],
+        &response,
+    );
+}
+
+#[test]
+fn a_heartbeat() {
+    let request = BrokerHeartbeatRequest {
+        broker_id: 2,
+        broker_epoch: 7,
+        current_metadata_offset: 9,
+        want_shut_down: true,
+        ..Default::default()
+    };
+    check_request(
+        1,
+        1,
+        &[
+            "00000028",
+            "003f0001000000010006676f6c64656e00",
+            "000000020000000000000007",
+            "0000000000000009",
+            "000100",
+        ],
+        &request,
+    );
+    let response = BrokerHeartbeatResponse {
+        is_caught_up: true,
+        is_fenced: false,
+        should_shut_down: true,
+        ..Default::default()
+    };
+    check_response(
+        1,
+        1,
+        &["0000000f", "0000000100", "000000000000", "01000100"],
         &response,
     );
 }

@@ -1,5 +1,5 @@
-//! No move of a partition takes it below `min.insync.replicas`: neither its beginning, nor its end,
-//! nor its being called off.
+//! No step of an operator takes a partition below `min.insync.replicas`: not the beginning, the end
+//! or the cancellation of a move, not a drain, and not a removal.
 
 use odradek_broker::simulation::MetadataImage;
 
@@ -7,6 +7,8 @@ use crate::cluster::MIN_IN_SYNC;
 
 /// `now` is the metadata after the entry that follows `before`.
 pub(crate) fn check(before: &MetadataImage, now: &MetadataImage) -> Result<(), String> {
+    // Drains and removals are changes of the configuration.
+    let is_configured = !now.configs.changed_since(&before.configs).is_empty();
     for topic in now.topics.iter() {
         let Some(earlier) = before.topic_by_id(topic.id) else {
             continue;
@@ -16,10 +18,10 @@ pub(crate) fn check(before: &MetadataImage, now: &MetadataImage) -> Result<(), S
             let has_moved = was.replicas != is.replicas || was.moving != is.moving;
             // A partition that lacked replicas before may lack them still.
             let enough = MIN_IN_SYNC.min(is.replicas.len()).min(was.isr.len());
-            if has_moved && is.isr.len() < enough {
+            if (has_moved || is_configured) && is.isr.len() < enough {
                 let (name, at) = (&topic.name, now.applied_index);
                 return Err(format!(
-                    "a move has left {name}-{index} with {is:?} of {was:?}, as of entry {at}"
+                    "an operator has left {name}-{index} with {is:?} of {was:?}, as of entry {at}"
                 ));
             }
         }

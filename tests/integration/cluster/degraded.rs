@@ -1,0 +1,162 @@
+//! What clients and operators are told while replicas are missing, and how the replicas return.
+
+use std::fs;
+
+use odradek_protocol::{
+    ErrorCode,
+    messages::{
+        fetch::FetchResponse,
+        list_offsets::{LATEST_TIMESTAMP, ListOffsetsPartition},
+        produce::ProduceResponse,
+    },
+};
+use odradek_tests::{broker::Broker, http, wait};
+use rustix::process::Signal;
+use serde_json::Value;
+
+use super::{
+    Cluster, NODES,
+    membership::wait_for_words,
+    operating::create,
+    records::{Load, check_all_are_there, log_file},
+};
+use crate::{
+    admin::metric,
+    cli::said_by,
+    fetch_raw,
+    list_offsets::look_up,
+    produce_raw::{self, batch_of},
+    trace::Trace,
+    wire::Wire,
+};
+
+fn document(broker: &Broker, path: &str) -> Value {
+    let (_, body) = http::get(broker.admin_port(), path).unwrap();
+    serde_json::from_str(&body).unwrap_or_default()
+}
+
+fn wait_for_metric(broker: &Broker, name: &str, value: u64) {
+    wait::until(name, || {
+        (metric(broker, name) as u64 == value).then_some(())
+    });
+}
+
+/// The error of ListOffsets for the end of partition 0, for a client that knows this leader epoch.
+fn error_of_latest(broker: &Broker, topic: &str, current_leader_epoch: i32) -> ErrorCode {
+    let asked = ListOffsetsPartition {
+        partition_index: 0,
+        current_leader_epoch,
+        timestamp: LATEST_TIMESTAMP,
+    };
+    look_up(&mut Wire::connect(broker), topic, asked).error_code
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dead_broker_shows_in_metrics_and_documents_and_leads_again_by_itself() {
+    let mut cluster = Cluster::start();
+    wait_for_words(cluster.broker(1), "share a listener without authentication");
+    create(&cluster, "alone", &[1]).await;
+    create(&cluster, "pair", &[1, 2]).await;
+    let id = cluster.topic("pair").await.id;
+    cluster.broker_mut(1).kill();
+
+    let leader = cluster.broker(2);
+    for name in ["underreplicatedpartitions", "underminisrpartitioncount"] {
+        wait_for_metric(leader, &format!("kafka_server_replicamanager_{name}"), 1);
+    }
+    wait::until("one controller counts one offline partition", || {
+        let of = |node, name| {
+            let name = format!("kafka_controller_kafkacontroller_{name}");
+            metric(cluster.broker(node), &name) as u64
+        };
+        let active = [2, 3]
+            .into_iter()
+            .find(|it| of(*it, "activecontrollercount") == 1)?;
+        (of(active, "offlinepartitionscount") == 1).then_some(())
+    });
+    let troubled = &document(leader, "/v1/cluster")["troubled_partitions"];
+    assert_eq!(troubled[0]["topic"], "alone", "{troubled}");
+    assert_eq!(troubled[0]["trouble"], "offline");
+    assert_eq!(troubled[1]["trouble"], "under-min-isr");
+    assert_eq!(document(leader, "/v1/brokers/1/recovery")["is_done"], false);
+
+    let mut wire = Wire::connect(leader);
+    for (epoch, error) in [
+        (0, ErrorCode::FencedLeaderEpoch),
+        (99, ErrorCode::UnknownLeaderEpoch),
+    ] {
+        assert_eq!(error_of_latest(leader, "pair", epoch), error);
+        let mut asked = fetch_raw::asked(0, 0);
+        asked.current_leader_epoch = epoch;
+        let request = fetch_raw::request(id, vec![asked]);
+        let answer: FetchResponse = wire.call(fetch_raw::VERSION, &request);
+        assert_eq!(answer.responses[0].partitions[0].error_code, error);
+    }
+
+    cluster.broker_mut(1).start_again();
+    cluster.wait_for("pair", |it| it.leader == Some(1)).await;
+    wait::until("the broker has recovered", || {
+        let recovery = document(cluster.broker(2), "/v1/brokers/1/recovery");
+        (recovery["is_done"] == true).then_some(())
+    });
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_record_that_too_few_replicas_have_is_neither_acknowledged_nor_counted() {
+    let lag = NODES.map(|node| (node, "replica.lag.time.max.ms", "2000"));
+    let mut cluster = Cluster::start_with(&lag);
+    create(&cluster, "pair", &[1, 2]).await;
+    let id = cluster.topic("pair").await.id;
+    let mut wire = Wire::connect(cluster.broker(1));
+    wait::until("a record is committed", || {
+        produce_raw::produce(&mut wire, id, 0, batch_of(1, 10)).ok()
+    });
+    cluster.broker(2).signal(Signal::STOP);
+    let mut request = produce_raw::request(id, 0, batch_of(1, 10));
+    request.timeout_ms = 10_000;
+    let answer: ProduceResponse = wire.call(produce_raw::VERSION, &request);
+    let error = answer.responses[0].partition_responses[0].error_code;
+    assert_eq!(error, ErrorCode::NotEnoughReplicasAfterAppend);
+
+    // In a new epoch, the leader cannot know whether the record was committed (KIP-207).
+    cluster.broker_mut(2).kill();
+    cluster.broker_mut(1).kill();
+    cluster.broker_mut(1).start_again();
+    let wait_for_error = |broker: &Broker, error| {
+        wait::until("ListOffsets has the expected error", || {
+            (error_of_latest(broker, "pair", -1) == error).then_some(())
+        });
+    };
+    wait_for_error(cluster.broker(1), ErrorCode::OffsetNotAvailable);
+    cluster.broker_mut(2).start_again();
+    wait_for_error(cluster.broker(1), ErrorCode::None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_whose_sync_fails_is_replaced_and_comes_back_without_help() {
+    let mut cluster = Cluster::start();
+    create(&cluster, "synced", &NODES).await;
+    let flush = "configs --alter --topic synced --add-config flush.messages=1";
+    assert_eq!(said_by(&cluster.bootstrap(), flush, "").0, 0);
+    let load = Load::start(cluster.producer(), "synced");
+    load.wait_for_more(20);
+    let logs = NODES.map(|node| log_file(cluster.broker(node), "synced"));
+    cluster.broker_mut(1).expect_error("synced-0");
+    let Some(failing) = Trace::fail_syncs_of(cluster.broker(1), &logs[0]) else {
+        return;
+    };
+    wait_for_metric(
+        cluster.broker(1),
+        "kafka_log_logmanager_offlinelogdirectorycount",
+        1,
+    );
+    failing.end();
+    load.wait_for_more(20);
+    let (count, _) = load.end().await;
+
+    wait::until("the broker has copied what it lacked", || {
+        (fs::read(&logs[0]).ok()? == fs::read(&logs[1]).ok()?).then_some(())
+    });
+    cluster.wait_for("synced", |it| it.isr.len() == 3).await;
+    check_all_are_there(cluster.broker(2), "synced", count);
+}
