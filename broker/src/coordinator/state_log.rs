@@ -190,7 +190,7 @@ impl StateLog {
         records: Vec<StateRecord>,
         then: impl FnOnce(&Appended) + Send + 'static,
     ) -> Appending {
-        let batch = self.shared.batch(&records);
+        let batch = self.shared.batch(records);
         self.enqueue_then(batch, Admission::AsItSays, then)
     }
 
@@ -209,7 +209,7 @@ impl StateLog {
         // Kafka's coordinators count from 0 in every batch.
         let batch = self
             .shared
-            .batch(&records)
+            .batch(records)
             .producer(producer_id, producer_epoch, 0)
             .transactional();
         self.enqueue_then(batch, Admission::Staged(confirmation), then)
@@ -293,12 +293,12 @@ impl Shared {
         self.replicas.partition(self.topic.name, self.partition)
     }
 
-    fn batch(&self, records: &[StateRecord]) -> BatchBuilder {
+    fn batch(&self, records: Vec<StateRecord>) -> BatchBuilder {
         let now_ms = self.clock.now_ms();
         let empty = BatchBuilder::new().compression(self.topic.compression);
-        let records = records.iter();
+        let records = records.into_iter();
         records.fold(empty, |batch, StateRecord { key, value }| {
-            batch.record(now_ms, Some(key), value.as_deref())
+            batch.record(now_ms, Some(&key), value.as_deref())
         })
     }
 

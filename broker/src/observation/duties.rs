@@ -132,7 +132,7 @@ fn message(status: &BrokerDuty, away: &[BrokerId]) -> String {
     // What somebody has to do matters more than what passes.
     let stuck = status.left.iter().find(|left| !left.passes);
     let because = stuck
-        .or(status.left.first())
+        .or_else(|| status.left.first())
         .map_or_else(String::new, |left| {
             format!(" Partition {}: {}.", left.partition, left.reason)
         });

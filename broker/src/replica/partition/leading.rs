@@ -46,6 +46,11 @@ impl Partition {
         self.standing.held_back(follower.broker);
     }
 
+    /// Since when nothing that was to be appended is finished; `None` while nothing is.
+    pub(crate) fn stuck_since(&self) -> Option<Instant> {
+        self.queue.stuck_since()
+    }
+
     /// Takes over which limits hold for copies, here and at followers.
     pub(in crate::replica) fn limit_copies(&self, limited: Limited) {
         *self.limited.lock() = limited;

@@ -318,11 +318,6 @@ impl Partition {
         self.watchers.notify();
     }
 
-    /// Since when nothing that was to be appended is finished; `None` while nothing is.
-    pub(crate) fn stuck_since(&self) -> Option<Instant> {
-        self.queue.stuck_since()
-    }
-
     /// Puts records into the queue and returns at once; the reply comes when they are in the log.
     ///
     /// Appends enqueued by one caller one after the other keep their order. For `acks=all`, await
