@@ -213,6 +213,8 @@ impl Workload {
         let last = workload.log.as_ref().unwrap().last().unwrap();
         workload.step(|log| log.note_committed(last));
         workload.snapshot_and_purge(last.index);
+        // The process dies when it has renamed a new segment.
+        workload.append_killed_after(4, 1, segment_bytes);
         workload.append(1, 10);
         workload.vote();
         workload
@@ -338,7 +340,9 @@ fn whatever_was_acknowledged_survives_a_power_loss_at_any_point() {
 fn without_any_one_of_its_syncs_the_log_loses_something() {
     let [_, segment_bytes, ..] = SEGMENT_BYTES;
     let workload = Workload::run(segment_bytes);
-    let sites = workload.disk.history().sync_sites();
+    let mut sites = workload.disk.history().sync_sites();
+    // A start syncs the directory for the sake of renames. Removals need no sync.
+    sites.retain(|site| !site.contains(": remove"));
     assert!(10 <= sites.len(), "{sites:#?}");
     for site in &sites {
         match sweep(&workload, 0, Some(site), &mut |_| Ok(0)) {

@@ -87,6 +87,10 @@ impl QuorumLog {
         let entries = disk.list(directory).context("list", directory)?;
         let names: Vec<String> = entries.into_iter().map(|entry| entry.name).collect();
         new_file::remove_leftovers(&*disk, directory, &names)?;
+        // The last process may have ended between a rename and its sync. Entries that are appended
+        // to such a segment would vanish with its name in a power loss.
+        disk.sync_dir(directory)
+            .context("sync directory", directory)?;
         let mut segments = segment::in_listing(&names)
             .map(|name| Segment::open(&*disk, directory, name))
             .collect::<Result<Vec<_>, _>>()?;
