@@ -27,6 +27,8 @@ const TABLE: &str = "add table ip cuts; \
 pub(crate) fn enter() -> anyhow::Result<()> {
     if is_own() {
         workspace::output(Command::new("ip").args(["link", "set", "lo", "up"]))?;
+        // With only 127.0.0.1, glibc takes IPv4 for unused and resolves no address for librdkafka.
+        workspace::output(Command::new("ip").args(["address", "add", "127.0.0.2/8", "dev", "lo"]))?;
         return nft(TABLE);
     }
     let trial = workspace::output(Command::new("unshare").args(["--net", "nft", TABLE]));
