@@ -219,9 +219,11 @@ impl Operator<'_> {
 
     /// The cluster empties the last broker by itself, and forgets it when it has stopped.
     fn remove(&mut self, is_killing: bool) -> anyhow::Result<()> {
-        let leaving = self.cluster.ids().pop().context("there are brokers")?;
+        let mut others = self.cluster.ids();
+        let leaving = others.pop().context("there are brokers")?;
         let id = leaving.to_string();
-        let victim = self.kill_if(is_killing)?;
+        // A leaving broker that is down when it becomes empty would come back as a new broker.
+        let victim = is_killing.then(|| self.kill_one_of(&others)).transpose()?;
         self.tool(&["broker", "remove", &id], victim)?;
         self.cluster.terminate(leaving)?;
         self.cluster.remove(leaving)?;
@@ -273,21 +275,25 @@ impl Operator<'_> {
 
     /// Kills any broker, if that is wanted, and returns which.
     fn kill_if(&mut self, is_killing: bool) -> anyhow::Result<Option<i32>> {
-        if !is_killing {
-            return Ok(None);
-        }
+        is_killing
+            .then(|| self.kill_one_of(&self.cluster.ids()))
+            .transpose()
+    }
+
+    fn kill_one_of(&mut self, brokers: &[i32]) -> anyhow::Result<i32> {
         sleep(Duration::from_millis(self.random.u64(0..500)));
-        let victim = self.any_broker();
+        let victim = *self.random.choice(brokers).context("there is no broker")?;
         println!("          broker {victim} is killed");
         self.cluster.kill(victim)?;
         self.kills += 1;
-        Ok(Some(victim))
+        Ok(victim)
     }
 
     /// Starts a broker again that was killed, a little later.
     fn come_back(&mut self, victim: i32) -> anyhow::Result<()> {
         sleep(Duration::from_millis(self.random.u64(0..2000)));
-        self.cluster.spawn(victim)
+        self.cluster.spawn(victim)?;
+        self.cluster.wait_until_ready(victim)
     }
 
     /// Runs a tool, which must succeed. While `victim` is dead it may fail: then it is repeated
