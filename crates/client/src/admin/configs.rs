@@ -21,7 +21,7 @@ use odradek_protocol::{
     },
 };
 
-use super::{Admin, outcomes};
+use super::{Admin, outcomes, topics::unless_moved};
 use crate::{cluster::Target, error::Error};
 
 /// The first version of ListConfigResources that tells of more than client metrics (KIP-1142).
@@ -257,7 +257,10 @@ impl Admin {
                 "change configs",
                 broker.map_or(Target::Any, Target::Broker),
                 |_| Ok(request.clone()),
-                |answer| Ok(alterations(answer)),
+                |answer| {
+                    unless_moved(answer.responses.iter().map(|it| it.error_code))?;
+                    Ok(alterations(answer))
+                },
             );
             changed.extend(outcomes(resources, answer.await, ConfigResource::to_string));
         }

@@ -262,7 +262,7 @@ impl Admin {
 }
 
 /// An error that is tried again, if the controller is another broker by now.
-fn unless_moved(mut codes: impl Iterator<Item = ErrorCode>) -> Result<(), Error> {
+pub(super) fn unless_moved(mut codes: impl Iterator<Item = ErrorCode>) -> Result<(), Error> {
     match codes.find(|code| *code == ErrorCode::NotController) {
         Some(code) => Error::check("ask the controller", code, None),
         None => Ok(()),
