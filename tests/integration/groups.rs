@@ -109,9 +109,10 @@ fn a_member_that_never_syncs_is_put_out_and_the_others_go_on() {
         member.rebalance_timeout_ms = 5_000;
         member.begin_join();
     }
-    for member in &mut members {
-        assert_eq!(member.end_join().error_code, ErrorCode::None);
-    }
+    let joined: Vec<_> = members.iter_mut().map(Member::end_join).collect();
+    assert!(joined.iter().all(|it| it.error_code == ErrorCode::None));
+    // The join that arrived first leads.
+    members.sort_by_key(|member| member.id != joined[0].leader);
     let [leader, silent] = &mut members[..] else {
         unreachable!()
     };

@@ -231,14 +231,14 @@ impl Broker {
         self.expected_errors.push(text.to_owned());
     }
 
-    /// Resident memory in bytes.
+    /// Resident memory in bytes, without the program's code, which is large in a debug build.
     ///
     /// # Panics
     /// When the process is gone.
     pub fn resident_bytes(&self) -> u64 {
         let status = fs::read_to_string(format!("/proc/{}/status", self.pid()))
             .expect("the broker's process exists");
-        let line = status.lines().find(|line| line.starts_with("VmRSS:"));
+        let line = status.lines().find(|line| line.starts_with("RssAnon:"));
         let kib = line
             .and_then(|line| line.split_whitespace().nth(1))
             .and_then(|n| n.parse().ok());

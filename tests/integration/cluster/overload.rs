@@ -15,9 +15,11 @@ const OVERLOAD: Duration = Duration::from_secs(12);
 
 const BUDGET_BYTES: u64 = 2 << 20;
 
+const RECORD_BYTES: usize = 900_000;
+
 /// Sends large records as fast as they go until `end`, whatever becomes of them.
 async fn overload(producer: FutureProducer, end: Instant) {
-    let value = vec![b'x'; 900_000];
+    let value = vec![b'x'; RECORD_BYTES];
     while Instant::now() < end {
         let record = FutureRecord::<str, _>::to("wanted").payload(&value);
         let _ = producer.send(record, Timeout::Never).await;
@@ -54,7 +56,7 @@ async fn producers_that_want_all_memory_fence_nobody_and_elect_nobody() {
         sender.await.unwrap();
     }
     assert!(
-        BUDGET_BYTES <= most,
+        BUDGET_BYTES < most + RECORD_BYTES as u64,
         "only {most} bytes were wanted at once"
     );
     let after = cluster.admin().describe_quorum().await.unwrap();

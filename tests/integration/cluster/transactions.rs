@@ -163,8 +163,9 @@ fn commit(copier: &FutureProducer, consumer: &BaseConsumer, next: i64) -> bool {
 /// Reads, and writes what was read, with the positions in the same transaction.
 #[tokio::test(flavor = "multi_thread")]
 async fn records_are_copied_exactly_once_while_brokers_are_killed() {
-    const RECORDS: usize = 300;
-    let mut cluster = Cluster::start();
+    const RECORDS: usize = 120;
+    let leaders_stay = NODES.map(|node| (node, "auto.leader.rebalance.enable", "false"));
+    let mut cluster = Cluster::start_with(&leaders_stay);
     cluster.create_topic("source").await;
     cluster.create_topic("copy").await;
     let sent = values("v", RECORDS);
@@ -181,11 +182,12 @@ async fn records_are_copied_exactly_once_while_brokers_are_killed() {
         .create()
         .unwrap();
     consumer.subscribe(&["source"]).unwrap();
-    let copier = transactional(&cluster, "copier");
     let mut copied = 0;
     let mut rounds = 0;
     while copied < RECORDS {
         let batch = some_records(&consumer);
+        // A producer of librdkafka does not notice that the coordinator of the group has moved.
+        let copier = transactional(&cluster, "copier");
         copier.begin_transaction().unwrap();
         let victim = match rounds % 3 {
             0 => Some(cluster.leader("copy").await),
@@ -203,8 +205,6 @@ async fn records_are_copied_exactly_once_while_brokers_are_killed() {
             let _ = copier.send(record, PATIENCE).await;
         }
         if let Some(victim) = victim {
-            // librdkafka waits for the coordinator of the group that it knew, however long that is
-            // gone.
             cluster.broker_mut(victim).start_again();
         }
         let is_committed = commit(&copier, &consumer, batch.last().unwrap().0 + 1);

@@ -1,6 +1,6 @@
 //! Transactions.
 
-use super::{Key, Kind, PERIOD_MS, POSITIVE, SEGMENT_BYTES, key};
+use super::{Key, Kind, POSITIVE, SEGMENT_BYTES, key};
 
 /// See the module's documentation.
 pub(super) const KEYS: &[Key] = &[
@@ -26,7 +26,7 @@ pub(super) const KEYS: &[Key] = &[
     ),
     key(
         "transaction.remove.expired.transaction.cleanup.interval.ms",
-        PERIOD_MS,
+        POSITIVE,
         Some("3600000"),
         "How often the broker looks for transactional ids that have expired, in milliseconds.",
     ),
