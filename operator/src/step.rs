@@ -22,6 +22,15 @@ pub struct Existing {
     pub configs: BTreeMap<String, BTreeMap<String, String>>,
 }
 
+impl Existing {
+    /// Leaves out the brokers that a scale-down to `replicas` removes: they must get no replica.
+    #[must_use]
+    pub fn with_brokers_below(mut self, replicas: i32) -> Self {
+        self.brokers.retain(|id, _| *id < replicas);
+        self
+    }
+}
+
 /// The next step for the topic of one resource.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Step {

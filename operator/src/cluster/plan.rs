@@ -114,6 +114,12 @@ pub fn plan(cluster: &ValidCluster, observed: &Observed, zones: &[String], token
     for manifest in wanted {
         apply(&cluster, observed, manifest, &mut plan);
     }
+    // The StatefulSet of an emptied zone stays, because its deletion could delete its volumes.
+    for manifest in build::empty_sets(&cluster, &startup, &layout) {
+        if observed.sets.contains_key(&manifest.name) {
+            apply(&cluster, observed, manifest, &mut plan);
+        }
+    }
     replace_stuck_pods(observed, &mut plan);
     if plan
         .obstacles

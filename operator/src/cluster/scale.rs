@@ -91,7 +91,14 @@ impl<B: Brokers> Scaling<'_, B> {
     async fn keep(&self, staying: &[Member<'_>]) -> Result<Option<Activity>, WriteError> {
         let mut called_back = None;
         for member in staying {
-            let was_to_leave = matches!(member.claim.task, Some(Task::Leave | Task::Left));
+            if member.claim.task == Some(Task::Left) {
+                // Its pod starts again and may get replicas. The next scale-down must check that.
+                self.assign(*member, Some(Task::Leave)).await?;
+                let message = format!("{} joins the cluster again", member.claim.pod);
+                called_back = Some(Activity::silent(MOVING, message));
+                continue;
+            }
+            let was_to_leave = member.claim.task == Some(Task::Leave);
             let mut pods = self.observed.pods.iter();
             let serves = pods.any(|pod| pod.ready && pod.name == member.claim.pod);
             if !was_to_leave || !serves {

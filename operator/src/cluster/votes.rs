@@ -1,8 +1,7 @@
-//! Sees to it that those brokers vote on the metadata that shall. One vote is given or taken at a
-//! look.
+//! Adds and removes voters of the metadata quorum, one in each reconciliation.
 //!
-//! Brokers that leave the cluster lose their votes by that (`scale`), and one that has lost its
-//! disk loses the old one in `welcome`.
+//! The controller itself removes the vote of a broker that leaves (`scale`). `welcome` removes the
+//! old vote of a broker that has lost its disk.
 
 use odradek_client::{Address, Error, parse_uuid};
 
@@ -70,7 +69,13 @@ async fn change<B: Brokers>(
     let bootstrap = names.bootstrap_servers();
     let has_vote = |id: usize| present.iter().any(|it| usize::try_from(it.id) == Ok(id));
     let pods = layout(observed).unwrap_or_default().pods(names, replicas);
-    for id in wanted.iter().copied().filter(|id| !has_vote(*id)) {
+    // The controller takes the vote from a broker that leaves. It must not get the vote back.
+    let stays = |id: usize| id < cluster.replicas;
+    for id in wanted
+        .iter()
+        .copied()
+        .filter(|id| stays(*id) && !has_vote(*id))
+    {
         let mut running = observed.pods.iter();
         let pod = running.find(|pod| pod.name == pods[id] && pod.running_since.is_some());
         let Some(address) = pod.and_then(admin_address) else {

@@ -101,7 +101,11 @@ impl<B: Brokers> Sync<'_, B> {
         );
         let bootstrap = names.bootstrap_servers();
         let topics: Vec<String> = resources.iter().copied().map(topic_name).collect();
-        let mut existing = self.brokers.read(&bootstrap, &topics).await?;
+        let mut existing = self
+            .brokers
+            .read(&bootstrap, &topics)
+            .await?
+            .with_brokers_below(cluster.spec.replicas);
         let undeleted = self.delete(cluster, &bootstrap, &existing, gone).await?;
         let defaults = defaults(cluster);
         let mut plan = plan::plan(resources, &existing, defaults);
@@ -109,7 +113,11 @@ impl<B: Brokers> Sync<'_, B> {
         let mut refused = BTreeMap::new();
         if !steps.is_empty() {
             refused = self.brokers.carry_out(&bootstrap, steps).await?;
-            existing = self.brokers.read(&bootstrap, &topics).await?;
+            existing = self
+                .brokers
+                .read(&bootstrap, &topics)
+                .await?
+                .with_brokers_below(cluster.spec.replicas);
             plan = plan::plan(resources, &existing, defaults);
         }
         let mut next = plan.values();

@@ -14,7 +14,12 @@ mod pods;
 use serde_json::json;
 
 pub use self::configuration::{ADMIN_TOKEN, Place, properties, secret};
-use super::{layout::Layout, startup::Startup, validate::ValidCluster, voters::Voters};
+use super::{
+    layout::{BrokerSet, Layout},
+    startup::Startup,
+    validate::ValidCluster,
+    voters::Voters,
+};
 use crate::kubernetes::manifest::{Kind, Manifest};
 
 /// All objects of a cluster in the order in which they are written, without its Secret, which is
@@ -45,6 +50,16 @@ pub fn manifests(
         manifests.push(access::pod_monitor(cluster));
     }
     manifests
+}
+
+/// The StatefulSets of the zones that have no broker, each with zero replicas.
+pub fn empty_sets(cluster: &ValidCluster, startup: &Startup, layout: &Layout) -> Vec<Manifest> {
+    let zones = layout.sets(&cluster.names, layout.zones().len());
+    let empty = zones.into_iter().skip(cluster.replicas).map(|set| {
+        let brokers = Vec::new();
+        pods::stateful_set(cluster, startup, layout, &BrokerSet { brokers, ..set })
+    });
+    empty.collect()
 }
 
 /// The brokers ask nothing of the API server, and get no token for it.
