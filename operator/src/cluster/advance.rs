@@ -100,8 +100,11 @@ pub async fn advance<B: Brokers>(
         votes::balance(context, &valid, observed, quorum, &mut plan).await;
     }
     let mut activity = roll::roll(context, cluster, &valid, observed, &mut plan).await?;
-    if activity.is_none() && founding.quorum.is_some() {
-        activity = scale::scale(context, cluster, &valid, observed, &mut plan).await?;
+    // A roll that is paused, or waits for a dead broker, must not block the removal of that broker.
+    let is_restarting = activity.as_ref().is_some_and(|roll| roll.is_silent);
+    if !is_restarting && founding.quorum.is_some() {
+        let scaling = scale::scale(context, cluster, &valid, observed, &mut plan).await?;
+        activity = scaling.or(activity);
     }
     let refusal = match written {
         Ok(()) => None,

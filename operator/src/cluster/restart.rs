@@ -1,7 +1,7 @@
 //! The restart of one broker: drain it, prove that the others can do without it, let Kubernetes
 //! make it anew, and let it lead again once it has every record.
 //!
-//! A broker goes only if
+//! A broker that serves is restarted only if
 //! - it leads nothing that another replica in sync could lead,
 //! - every broker that serves says that clients go on without it (`/v1/restart-safety`), and
 //! - Kubernetes agrees. Its pod is evicted, not deleted: evictions count against the cluster's
@@ -76,6 +76,16 @@ impl<'a, B: Brokers> Restart<'a, B> {
         broker: &Broker<'_>,
         plan: &mut Plan,
     ) -> Result<(String, bool), WriteError> {
+        if self.is_down(broker).await {
+            return self.evict(broker, &[], plan).await;
+        }
+        if let Some(missing) = round.missing_beside(broker) {
+            return Ok((format!("waiting until {} is ready", missing.name), true));
+        }
+        // A drained broker gets no new replicas, so a blocked roll must not begin with the drain.
+        if let Some(awaited) = self.objections(round, broker).await.awaited {
+            return Ok((awaited, true));
+        }
         if broker.is_ready()
             && let Some(awaited) = self.drain(broker).await?
         {
@@ -86,6 +96,19 @@ impl<'a, B: Brokers> Restart<'a, B> {
             Some(awaited) => Ok((awaited, true)),
             None => self.evict(broker, &objections.never_safe, plan).await,
         }
+    }
+
+    /// Whether the broker surely serves no client. A pod that is not ready is no proof: its kubelet
+    /// may only be late.
+    async fn is_down(&self, broker: &Broker<'_>) -> bool {
+        let Some(pod) = broker.pod.filter(|pod| !pod.ready) else {
+            return false;
+        };
+        let Some(address) = pod.running_since.and_then(|_| admin_address(pod)) else {
+            return true;
+        };
+        let said = self.context.brokers.readiness(&address).await;
+        said.is_ok_and(|said| said != "ready")
     }
 
     /// Lets others lead. Returns what this waits for.

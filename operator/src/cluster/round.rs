@@ -93,6 +93,9 @@ impl<'a> Round<'a> {
     /// Pure: `controller` is the active controller, if it is known. It goes last, so that the
     /// cluster elects another one only once.
     pub(super) fn next(&self, controller: Option<usize>) -> Next<'_> {
+        if let Some(down) = self.down() {
+            return Next::Restart(down);
+        }
         let mut brokers = self.brokers.iter();
         if let Some(back) = brokers.find(|broker| broker.is_drained && !broker.is_outdated) {
             return if back.is_ready() {
@@ -110,12 +113,29 @@ impl<'a> Round<'a> {
         let (true, Some(next)) = (self.is_prepared, next) else {
             return Next::Wait("Kubernetes takes up the new settings".to_owned());
         };
-        let mut brokers = self.brokers.iter();
-        let is_missing = |it: &&Broker<'_>| !it.is_ready() && (it.id != next.id || it.is_leaving());
-        match brokers.find(is_missing) {
+        match self.missing_beside(next) {
             Some(missing) => Next::Wait(format!("waiting until {} is ready", missing.name)),
             None => Next::Restart(next),
         }
+    }
+
+    /// A broker whose absence forbids the restart of `next`.
+    pub(super) fn missing_beside(&self, next: &Broker<'_>) -> Option<&Broker<'a>> {
+        let is_missing = |it: &&Broker<'_>| !it.is_ready() && (it.id != next.id || it.is_leaving());
+        self.brokers.iter().find(is_missing)
+    }
+
+    /// A broker that is down with the old settings. It does not wait for other brokers, because the
+    /// old settings may be the reason why several are down. `None` while a broker does not run with
+    /// the new settings, which may be worse.
+    fn down(&self) -> Option<&Broker<'a>> {
+        let runs = |it: &Broker<'_>| it.pod.is_some_and(|pod| pod.running_since.is_some());
+        let is_pending = |it: &Broker<'_>| it.is_leaving() || !(it.is_outdated || runs(it));
+        if !self.is_prepared || self.brokers.iter().any(is_pending) {
+            return None;
+        }
+        let mut brokers = self.brokers.iter();
+        brokers.find(|broker| broker.is_outdated && !broker.is_ready())
     }
 
     pub(super) fn progress(&self) -> String {

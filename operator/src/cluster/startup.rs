@@ -2,8 +2,8 @@
 //!
 //! The template of the StatefulSets has these settings in an annotation, and each new pod gets a
 //! copy. So a pod shows the settings with which it was started, and [`roll`](super::roll) restarts
-//! pods with old ones. An upgrade of the operator changes its default image, but restarts no
-//! broker. Brokers get the new image with the next change that restarts them anyway.
+//! pods with old ones. The operator's own image is only the default for new clusters. Without
+//! `spec.image`, brokers keep the image that they run.
 
 use std::collections::BTreeMap;
 
@@ -53,7 +53,7 @@ struct TopicNumbers {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Chosen {
-    /// The image of this operator.
+    /// The image that the brokers ran last; in a new cluster, the image of the operator.
     pub image: String,
     /// Three replicas, or as many as there were brokers.
     pub replication_factor: i32,
@@ -89,14 +89,10 @@ impl Startup {
         if self.specified == earlier.specified {
             return earlier;
         }
-        let mut next = Self {
-            specified: self.specified.clone(),
-            chosen: earlier.chosen.clone(),
-        };
-        if next.needs_restart_of(&earlier) {
-            next.chosen.image.clone_from(&self.chosen.image);
-        }
-        next
+        let mut chosen = earlier.chosen.clone();
+        earlier.image().clone_into(&mut chosen.image);
+        let specified = self.specified.clone();
+        Self { specified, chosen }
     }
 
     /// Whether a broker that was started with `running` must restart. It need not if the
@@ -178,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn a_newer_operator_and_more_brokers_change_nothing_until_the_settings_change() {
+    fn a_newer_operator_and_more_brokers_change_neither_image_nor_defaults() {
         let old = startup(
             json!({ "storage": { "size": "1Gi" }, "replicas": 1 }),
             "odradek:1",
@@ -191,7 +187,7 @@ mod tests {
         });
         let new = startup(changed, "odradek:2").after(old.clone());
         assert!(new.needs_restart_of(&old));
-        assert_eq!((new.image(), new.replication_factor()), ("odradek:2", 1));
+        assert_eq!((new.image(), new.replication_factor()), ("odradek:1", 1));
     }
 
     #[test]

@@ -90,8 +90,8 @@ pub struct KafkaClusterSpec {
     #[schemars(length(min = 1, max = 9), inner(length(min = 1, max = 63)))]
     #[x_kube(merge_strategy = ListMerge::Set)]
     pub zones: Option<Vec<String>>,
-    /// The image of the brokers. Without it they run the operator's own. A newer operator restarts
-    /// nothing by itself: brokers get its image with the next change that restarts them.
+    /// The image of the brokers. Set it to upgrade them. Without it, a new cluster gets the image
+    /// of the operator, and an existing cluster keeps the image that it runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 512))]
     pub image: Option<String>,

@@ -195,7 +195,7 @@ async fn a_pause_stops_a_roll_and_its_end_goes_on_with_it() {
 }
 
 #[tokio::test]
-async fn a_newer_operator_restarts_nothing_until_somebody_asks() {
+async fn a_newer_operator_neither_restarts_nor_upgrades_brokers() {
     let (server, brokers) = begin().await;
     let image = |server: &ApiServer| {
         let pod = server.get("/api/v1/namespaces/default/pods/demo-broker-0");
@@ -215,7 +215,7 @@ async fn a_newer_operator_restarts_nothing_until_somebody_asks() {
         newer().await;
     }
     assert_eq!(evicted(&server).len(), 3);
-    assert_eq!(image(&server), "odradek:2");
+    assert_eq!(image(&server), "odradek:1");
 }
 
 #[tokio::test]
