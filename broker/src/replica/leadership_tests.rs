@@ -123,6 +123,17 @@ async fn an_acknowledgement_is_due_only_in_the_epoch_of_its_records() {
 }
 
 #[tokio::test]
+async fn a_produce_does_not_wait_for_a_replica_that_has_moved_away() {
+    let (mut broker, partition) = broker(&[]).await;
+    broker.elect("t", 0, ME, &[ME, OTHER]);
+    let in_log = enqueue(&partition, records(&["a"])).await.unwrap().unwrap();
+    partition.end(&AppendError::NotLeader);
+    let mut late = partition.committed(&in_log).expect("it is not committed");
+    let closed = tokio::sync::oneshot::error::TryRecvError::Closed;
+    assert_eq!(late.try_recv(), Err(closed));
+}
+
+#[tokio::test]
 async fn a_change_within_an_epoch_disturbs_no_acknowledgement() {
     let (mut broker, partition) = broker(&[]).await;
     broker.elect("t", 0, ME, &[ME, OTHER]);

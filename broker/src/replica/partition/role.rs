@@ -127,6 +127,8 @@ struct State {
     log_end: i64,
     /// Whether the high watermark may never move again, because of a failure.
     is_frozen: bool,
+    /// Whether the replica is deleted, moved away or closed. No follower fetches from it any more.
+    has_ended: bool,
     /// The leader's high watermark in its last response, while this replica follows.
     leader_high_watermark: i64,
 }
@@ -172,6 +174,7 @@ impl Standing {
                 high_watermark: HighWatermark::new(high_watermark),
                 log_end,
                 is_frozen: false,
+                has_ended: false,
                 leader_high_watermark: 0,
             }),
             high_watermark: AtomicI64::new(high_watermark),
@@ -291,7 +294,11 @@ impl Standing {
             // The sender is dropped here, so the receiver fails.
             return Some(oneshot::channel().1);
         }
-        state.high_watermark.wait_for(offset)
+        let waiter = state.high_watermark.wait_for(offset);
+        if state.has_ended {
+            state.high_watermark.abandon_waiters();
+        }
+        waiter
     }
 
     /// A follower has fetched from the end of its log. The log was checked in `epoch`.
@@ -467,9 +474,11 @@ impl Standing {
         self.state.lock().is_frozen
     }
 
-    /// Fails all requests that wait for a commit, because this replica ends.
+    /// Fails all requests that wait for a commit, now or later, because this replica ends.
     pub(super) fn abandon_waiters(&self) {
-        self.state.lock().high_watermark.abandon_waiters();
+        let mut state = self.state.lock();
+        state.has_ended = true;
+        state.high_watermark.abandon_waiters();
     }
 
     /// Moves the high watermark, and publishes the state for readers.
