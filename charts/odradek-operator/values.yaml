@@ -24,6 +24,17 @@ nodes:
   # listed in each KafkaCluster.
   read: true
 
+volumes:
+  # Lets the operator replace a lost volume: it may set PersistentVolumes to Retain, and delete volume
+  # claims. Needs nodes.read.
+  replace: true
+
+alerts:
+  # Creates a PrometheusRule, and a PodMonitor for the operator. Needs the Prometheus operator.
+  enabled: false
+  # The labels by which your Prometheus selects both.
+  labels: {}
+
 resources:
   requests: {cpu: 20m, memory: 32Mi}
   limits: {memory: 128Mi}

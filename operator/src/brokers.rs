@@ -1,7 +1,11 @@
 //! What the operator asks of brokers. [`KafkaBrokers`](crate::kafka_brokers::KafkaBrokers) asks
 //! real ones.
 
-use std::{collections::BTreeMap, future::Future, io};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    future::Future,
+    io,
+};
 
 use odradek_client::{Address, Error, TopicPartition, Uuid};
 use serde::{Deserialize, Serialize};
@@ -39,6 +43,8 @@ pub struct RestartSafety {
     pub under_min_isr: Vec<String>,
     /// Partitions that have too few replicas elsewhere, whatever one waits for.
     pub never_safe: Vec<String>,
+    /// Partitions that have no replica on another broker.
+    pub single_replica: Vec<String>,
 }
 
 /// How many partitions lack something; each counts once, where it is worst off.
@@ -229,6 +235,48 @@ pub trait Brokers: Send + Sync + 'static {
         bootstrap: &str,
         targets: BTreeMap<TopicPartition, Vec<i32>>,
     ) -> impl Future<Output = Result<BTreeMap<TopicPartition, String>, Error>> + Send;
+
+    /// Limits the bytes per second that each broker copies for replicas that are not in sync
+    /// (KIP-73), for all topics. `None` removes the limit.
+    fn throttle(
+        &self,
+        bootstrap: &str,
+        rate: Option<u64>,
+    ) -> impl Future<Output = Result<(), Error>> + Send;
+
+    /// Makes the preferred replicas of these partitions their leaders.
+    fn elect(
+        &self,
+        bootstrap: &str,
+        partitions: BTreeSet<TopicPartition>,
+    ) -> impl Future<Output = Result<(), Error>> + Send;
+
+    /// The dynamic configuration that all brokers share (KIP-226).
+    fn defaults(
+        &self,
+        bootstrap: &str,
+    ) -> impl Future<Output = Result<BTreeMap<String, String>, Error>> + Send;
+
+    /// Changes [`Self::defaults`]. `None` removes a key.
+    fn set_defaults(
+        &self,
+        bootstrap: &str,
+        changes: BTreeMap<String, Option<String>>,
+    ) -> impl Future<Output = Result<(), Error>> + Send;
+
+    /// The features of which a broker supports a higher level than the cluster uses, with that
+    /// level (KIP-584).
+    fn newer_features(
+        &self,
+        bootstrap: &str,
+    ) -> impl Future<Output = Result<BTreeMap<String, i16>, Error>> + Send;
+
+    /// Raises features to these levels. The controller refuses unless every broker supports them.
+    fn finalize(
+        &self,
+        bootstrap: &str,
+        levels: &BTreeMap<String, i16>,
+    ) -> impl Future<Output = Result<(), Error>> + Send;
 
     /// Who votes on the metadata.
     fn voters(&self, bootstrap: &str) -> impl Future<Output = Result<Vec<Voter>, Error>> + Send;

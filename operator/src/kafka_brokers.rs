@@ -1,7 +1,13 @@
 //! Asks real brokers: those of a cluster by Kafka's protocol and at their admin ports, and the
 //! program in the operator's own image whether a configuration is right.
 
-use std::{collections::BTreeMap, io, path::PathBuf, process::Stdio, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+    path::PathBuf,
+    process::Stdio,
+    time::Duration,
+};
 
 use http::{Request, Uri, header::AUTHORIZATION};
 use kube::{Client, Config};
@@ -9,6 +15,8 @@ use odradek_client::{
     Address, Admin, ClientConfig, Error, TopicPartition, Uuid,
     admin::{
         configs::{ConfigChange, ConfigDetail, ConfigResource, ConfigSource},
+        elections::Election,
+        features::LevelChange,
         quorum::QuorumReplica,
         reassignments::Reassignment,
         topics::{NewPartitions, NewTopic},
@@ -19,6 +27,7 @@ use tokio::{io::AsyncWriteExt, process::Command};
 
 use crate::{
     brokers::{Brokers, Duty, Membership, Order, Quorum, Recovery, RestartSafety, Trouble, Voter},
+    dynamic_configs,
     step::{Existing, Step},
 };
 
@@ -331,6 +340,48 @@ impl Brokers for KafkaBrokers {
             .alter_reassignments(&targets.collect())
             .await;
         Ok(refusals(outcomes))
+    }
+
+    async fn throttle(&self, bootstrap: &str, rate: Option<u64>) -> Result<(), Error> {
+        dynamic_configs::throttle(&Self::admin(bootstrap)?, rate).await
+    }
+
+    async fn elect(
+        &self,
+        bootstrap: &str,
+        partitions: BTreeSet<TopicPartition>,
+    ) -> Result<(), Error> {
+        let admin = Self::admin(bootstrap)?;
+        let outcomes = admin.elect_leaders(Election::Preferred, &partitions).await;
+        outcomes.into_values().collect()
+    }
+
+    async fn defaults(&self, bootstrap: &str) -> Result<BTreeMap<String, String>, Error> {
+        dynamic_configs::defaults(&Self::admin(bootstrap)?).await
+    }
+
+    async fn set_defaults(
+        &self,
+        bootstrap: &str,
+        changes: BTreeMap<String, Option<String>>,
+    ) -> Result<(), Error> {
+        let admin = Self::admin(bootstrap)?;
+        dynamic_configs::alter(&admin, vec![ConfigResource::BrokerDefaults], changes).await
+    }
+
+    async fn newer_features(&self, bootstrap: &str) -> Result<BTreeMap<String, i16>, Error> {
+        let features = Self::admin(bootstrap)?.describe_features().await?.features;
+        let newer = features
+            .into_iter()
+            .filter(|(_, it)| it.finalized < it.supported_max);
+        Ok(newer.map(|(name, it)| (name, it.supported_max)).collect())
+    }
+
+    async fn finalize(&self, bootstrap: &str, levels: &BTreeMap<String, i16>) -> Result<(), Error> {
+        let admin = Self::admin(bootstrap)?;
+        admin
+            .update_features(LevelChange::Upgrade, levels, false)
+            .await
     }
 
     async fn voters(&self, bootstrap: &str) -> Result<Vec<Voter>, Error> {

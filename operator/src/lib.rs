@@ -17,6 +17,7 @@
 pub mod brokers;
 pub mod cluster;
 pub mod crd;
+mod dynamic_configs;
 pub mod kafka_brokers;
 pub mod kubernetes;
 pub mod run;

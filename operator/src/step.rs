@@ -3,7 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use odradek_client::{TopicPartition, cluster::image::Topic};
+use odradek_client::{
+    TopicPartition,
+    cluster::image::{Partition, Topic},
+};
 
 /// Partitions of a cluster that move at the same time. Each is a copy that takes disk and network
 /// from clients.
@@ -23,6 +26,14 @@ pub struct Existing {
 }
 
 impl Existing {
+    /// The partitions of all topics.
+    pub fn partitions(&self) -> impl Iterator<Item = (TopicPartition, &Partition)> {
+        self.topics.iter().flat_map(|(name, topic)| {
+            let partitions = topic.partitions.iter();
+            partitions.map(|(index, it)| (TopicPartition::new(name.as_str(), *index), it))
+        })
+    }
+
     /// Leaves out the brokers that a scale-down to `replicas` removes: they must get no replica.
     #[must_use]
     pub fn with_brokers_below(mut self, replicas: i32) -> Self {

@@ -11,6 +11,7 @@ use std::{
 };
 
 use axum::{Router, extract::State, http::header, routing::get};
+use kube::ResourceExt;
 use parking_lot::Mutex;
 use prometheus_client::{
     encoding::{EncodeLabelSet, text::encode},
@@ -22,6 +23,8 @@ use tracing::level_filters::LevelFilter;
 use tracing_subscriber::{
     Layer as _, filter::Targets, layer::SubscriberExt as _, util::SubscriberInitExt as _,
 };
+
+use crate::crd::{cluster::KafkaCluster, conditions::ConditionStatus};
 
 /// Starts the log, as JSON on standard error.
 pub fn log() {
@@ -57,13 +60,23 @@ struct OfKind {
     kind: &'static str,
 }
 
-/// Counts reconciliations.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct OfCondition {
+    namespace: String,
+    name: String,
+    condition: String,
+    reason: String,
+}
+
+/// Counts reconciliations, and shows the conditions of clusters.
 #[derive(Clone)]
 pub struct Metrics {
     registry: Arc<Registry>,
     reconciliations: Family<Reconciled, Counter>,
     duration: Family<OfKind, Histogram, fn() -> Histogram>,
     failing: Family<OfKind, Gauge>,
+    stalled_topics: Family<[(&'static str, String); 2], Gauge>,
+    conditions: Family<OfCondition, Gauge>,
     failing_names: Arc<Mutex<HashSet<(&'static str, String)>>>,
 }
 
@@ -89,8 +102,22 @@ impl Default for Metrics {
             "Resources whose last reconciliation failed: above 0 for long, work is stuck",
             failing.clone(),
         );
+        let conditions = Family::default();
+        registry.register(
+            "cluster_condition",
+            "1 if this condition of a KafkaCluster is true, otherwise 0",
+            conditions.clone(),
+        );
+        let stalled_topics = Family::default();
+        registry.register(
+            "stalled_topics",
+            "KafkaTopics of a KafkaCluster that need a person",
+            stalled_topics.clone(),
+        );
         Self {
             registry: Arc::new(registry),
+            stalled_topics,
+            conditions,
             reconciliations,
             duration,
             failing,
@@ -119,6 +146,38 @@ impl Metrics {
         self.failing
             .get_or_create(&OfKind { kind })
             .set(i64::try_from(failing).unwrap_or(i64::MAX));
+    }
+
+    /// Shows the conditions of these clusters, and of no others.
+    pub fn show_conditions(&self, clusters: &[Arc<KafkaCluster>]) {
+        self.conditions.clear();
+        for cluster in clusters {
+            for condition in cluster.status.iter().flat_map(|status| &status.conditions) {
+                let labels = OfCondition {
+                    namespace: cluster.namespace().unwrap_or_default(),
+                    name: cluster.name_any(),
+                    condition: condition.type_.clone(),
+                    reason: condition.reason.clone(),
+                };
+                let holds = condition.status == ConditionStatus::True;
+                self.conditions.get_or_create(&labels).set(holds.into());
+            }
+        }
+    }
+
+    /// Shows how many KafkaTopics of a cluster are `Stalled`. Zero removes the series.
+    pub fn show_stalled_topics(&self, namespace: &str, cluster: &str, topics: usize) {
+        let labels = [
+            ("namespace", namespace.to_owned()),
+            ("name", cluster.to_owned()),
+        ];
+        if topics == 0 {
+            self.stalled_topics.remove(&labels);
+        } else {
+            self.stalled_topics
+                .get_or_create(&labels)
+                .set(topics as i64);
+        }
     }
 
     fn text(&self) -> String {

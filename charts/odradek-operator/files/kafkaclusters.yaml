@@ -54,7 +54,8 @@ spec:
                   x-kubernetes-int-or-string: true
                 description: |-
                   Settings of the brokers, by Kafka's names. Values need quotes unless they are whole numbers:
-                  `'true'`, `'0.5'`.
+                  `'true'`, `'0.5'`. A new value of a dynamic key, such as `log.retention.ms`, needs no
+                  restart.
                 maxProperties: 128
                 type: object
                 x-kubernetes-validations:
@@ -74,8 +75,8 @@ spec:
                 type: string
               image:
                 description: |-
-                  The image of the brokers. Without it they run the operator's own. A newer operator restarts
-                  nothing by itself: brokers get its image with the next change that restarts them.
+                  The image of the brokers. Set it to upgrade them. Without it, a new cluster gets the image
+                  of the operator, and an existing cluster keeps the image that it runs.
                 maxLength: 512
                 minLength: 1
                 type: string
@@ -149,6 +150,49 @@ spec:
                 default: false
                 description: Creates a PodMonitor for the Prometheus operator, which must be installed.
                 type: boolean
+              rebalance:
+                default:
+                  skewPercent: 10
+                  throttleMiBps: 100
+                description: How replicas and leaders move between brokers.
+                properties:
+                  skewPercent:
+                    default: 10
+                    description: |-
+                      A roll goes on when other brokers lead at most this percentage of the partitions whose
+                      preferred leader is the restarted broker.
+                    format: int32
+                    maximum: 100.0
+                    minimum: 0.0
+                    type: integer
+                  throttleMiBps:
+                    default: 100
+                    description: |-
+                      While brokers are added or removed: the MiB per second that each broker sends to, and
+                      receives for, replicas that are not in sync. It must be above the rate of the producers.
+                    format: int32
+                    minimum: 1.0
+                    type: integer
+                type: object
+              repair:
+                default:
+                  afterSeconds: 300
+                  replaceVolumes: true
+                description: What happens when the volume of a broker is lost.
+                properties:
+                  afterSeconds:
+                    default: 300
+                    description: For how many seconds a volume, or its Node, must be missing before the volume is replaced.
+                    format: int32
+                    minimum: 0.0
+                    type: integer
+                  replaceVolumes:
+                    default: true
+                    description: |-
+                      Whether the operator gives the broker a new volume, if other brokers have all its records.
+                      The old PersistentVolume is retained.
+                    type: boolean
+                type: object
               replicas:
                 default: 3
                 description: Number of brokers.
@@ -157,7 +201,9 @@ spec:
                 minimum: 1.0
                 type: integer
               resources:
-                description: CPU and memory of each broker. Without it a broker asks for 250m and 256Mi, and may use more.
+                description: |-
+                  CPU and memory of each broker. Without it a broker asks for 250m and 256Mi, and may use
+                  more.
                 properties:
                   limits:
                     additionalProperties:
@@ -189,8 +235,8 @@ spec:
                   paused:
                     default: false
                     description: |-
-                      Stops the operator before the next broker, until you set it to `false`. A broker that restarts
-                      already comes back.
+                      Stops the operator before the next broker, until you set it to `false`. A broker that
+                      restarts already comes back.
                     type: boolean
                 type: object
               storage:
@@ -242,6 +288,25 @@ spec:
                 x-kubernetes-validations:
                 - message: 'topicDefaults.minInSyncReplicas must be below topicDefaults.replicationFactor, or 1: otherwise one missing broker stops all producers'
                   rule: '!has(self.minInSyncReplicas) || !has(self.replicationFactor) || self.minInSyncReplicas == 1 || self.minInSyncReplicas < self.replicationFactor'
+              upgrade:
+                default:
+                  finalize: true
+                  finalizeAfterSeconds: 86400
+                description: What happens after all brokers run a newer version.
+                properties:
+                  finalize:
+                    default: true
+                    description: |-
+                      Whether the operator raises `metadata.version` and the other features to the highest levels
+                      that the brokers support. After that, the older version cannot start in this cluster.
+                    type: boolean
+                  finalizeAfterSeconds:
+                    default: 86400
+                    description: For how many seconds every broker must have run before the features are raised.
+                    format: int32
+                    minimum: 0.0
+                    type: integer
+                type: object
               zones:
                 description: |-
                   Zones over which the brokers are spread in turn, as nodes name them in their label
@@ -321,6 +386,57 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              lastFailover:
+                description: The last time that a broker stopped without handing over its partitions.
+                properties:
+                  pod:
+                    description: The pod of the broker.
+                    maxLength: 253
+                    type: string
+                  reason:
+                    description: '`NodeNotReady`, or why the container ended, such as `OOMKilled` or `Error`.'
+                    maxLength: 128
+                    type: string
+                  time:
+                    description: When Kubernetes noticed it.
+                    format: date-time
+                    maxLength: 40
+                    type: string
+                required:
+                - pod
+                - reason
+                - time
+                type: object
+              moves:
+                description: The progress of the partitions that move, while brokers are added or removed.
+                properties:
+                  bytesLeft:
+                    description: The size of the partitions that are not done.
+                    format: int64
+                    type: integer
+                  done:
+                    description: Partitions that have moved.
+                    format: int64
+                    type: integer
+                  secondsLeft:
+                    description: An estimate, from the pace so far. Missing until the first partition is done.
+                    format: int64
+                    type: integer
+                  since:
+                    description: When the moves began.
+                    format: date-time
+                    maxLength: 40
+                    type: string
+                  total:
+                    description: Partitions that have moved, are moving, or wait for their turn.
+                    format: int64
+                    type: integer
+                required:
+                - bytesLeft
+                - done
+                - since
+                - total
+                type: object
               observedGeneration:
                 description: The generation of the specification that this status speaks of.
                 format: int64

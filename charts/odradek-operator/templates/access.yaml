@@ -33,6 +33,9 @@ rules:
     resources: [configmaps, services]
     verbs: [get, list, watch, create, patch]
   - apiGroups: [""]
+    resources: [namespaces]
+    verbs: [get]
+  - apiGroups: [""]
     resources: [pods]
     verbs: [list, watch, delete]
   - apiGroups: [""]
@@ -40,7 +43,7 @@ rules:
     verbs: [create]
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
-    verbs: [list, patch]
+    verbs: [list, patch{{ if and .Values.nodes.read .Values.volumes.replace }}, delete{{ end }}]
   - apiGroups: [apps]
     resources: [statefulsets]
     verbs: [list, watch, create, patch]
@@ -116,7 +119,10 @@ metadata:
 rules:
   - apiGroups: [""]
     resources: [nodes]
-    verbs: [list]
+    verbs: [get, list]
+  - apiGroups: [""]
+    resources: [persistentvolumes]
+    verbs: [get{{ if .Values.volumes.replace }}, patch{{ end }}]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -8,11 +8,13 @@ use super::{
     activity::Activity,
     apply::{self, WriteError},
     budget,
+    features::{self, Features},
     observe::{self, Observed},
     plan::{self, Obstacle, Plan, Write},
     quorum::{self, Founding},
-    roll, scale,
-    validate::{Invalid, validate},
+    reconfigure::reconfigure,
+    repair, roll, scale,
+    validate::{Invalid, ValidCluster, validate},
     volumes, votes,
     welcome::Welcome,
 };
@@ -27,6 +29,8 @@ pub struct Step {
     pub founding: Founding,
     /// What is being done with the brokers, if anything.
     pub activity: Option<Activity>,
+    /// Whether an upgrade is finalized.
+    pub features: Features,
     /// A write that the API server refused. The obstacles tell of it.
     pub refusal: Option<WriteError>,
 }
@@ -52,6 +56,7 @@ impl Step {
             plan,
             founding,
             activity: None,
+            features: Features::default(),
             refusal: None,
         }
     }
@@ -81,6 +86,12 @@ pub async fn advance<B: Brokers>(
     if let Some(properties) = new_configuration(&plan) {
         let checked = context.brokers.check(properties).await;
         if let Err(message) = checked.map_err(ReconcileError::Check)? {
+            // A closed budget would block the drain of every node until the mistake is corrected.
+            plan.writes.retain(|write| {
+                !observed.sets.is_empty()
+                    && matches!(write, Write::Apply(it) if it.kind == Kind::PodDisruptionBudget)
+            });
+            apply::apply(client, &valid.names, &plan.writes).await?;
             let reason = "InvalidConfig";
             return Ok(Step::none(observed, Invalid { reason, message }));
         }
@@ -99,13 +110,7 @@ pub async fn advance<B: Brokers>(
         founding.waiting = welcome.all(&mut plan).await?;
         votes::balance(context, &valid, observed, quorum, &mut plan).await;
     }
-    let mut activity = roll::roll(context, cluster, &valid, observed, &mut plan).await?;
-    // A roll that is paused, or waits for a dead broker, must not block the removal of that broker.
-    let is_restarting = activity.as_ref().is_some_and(|roll| roll.is_silent);
-    if !is_restarting && founding.quorum.is_some() {
-        let scaling = scale::scale(context, cluster, &valid, observed, &mut plan).await?;
-        activity = scaling.or(activity);
-    }
+    let (activity, features) = operate(context, cluster, &valid, observed, &mut plan).await?;
     let refusal = match written {
         Ok(()) => None,
         Err(error) => {
@@ -120,8 +125,46 @@ pub async fn advance<B: Brokers>(
         plan,
         founding,
         activity,
+        features,
         refusal,
     })
+}
+
+/// Takes the next step with the brokers themselves, the most urgent first.
+async fn operate<B: Brokers>(
+    context: &Context<B>,
+    resource: &KafkaCluster,
+    cluster: &ValidCluster,
+    observed: &Observed,
+    plan: &mut Plan,
+) -> Result<(Option<Activity>, Features), WriteError> {
+    let is_founded = observed.quorum().is_some();
+    if is_founded && repair::repair(context, resource, cluster, observed, plan).await? {
+        let activity =
+            Activity::silent("Repairing", "the node or the volume of a broker has failed");
+        return Ok((Some(activity), Features::default()));
+    }
+    if let Err(error) = reconfigure(context, resource, cluster, observed).await {
+        plan.obstacles.push(Obstacle {
+            reason: "ChangingConfig",
+            message: format!("the brokers have not accepted spec.config yet: {error}"),
+            passes: true,
+        });
+    }
+    let mut activity = roll::roll(context, resource, cluster, observed, plan).await?;
+    // A roll that is paused, or waits for a dead broker, must not block the removal of that broker.
+    let is_restarting = activity.as_ref().is_some_and(|roll| roll.is_silent);
+    if is_founded && !is_restarting {
+        let scaling = scale::scale(context, resource, cluster, observed, plan).await?;
+        activity = scaling.or(activity);
+    }
+    if activity.is_some() || observed.ready() != plan.replicas {
+        return Ok((activity, Features::default()));
+    }
+    Ok((
+        None,
+        features::finalize(context, resource, cluster, observed).await,
+    ))
 }
 
 /// The configuration of one broker, if the plan writes it. One is enough for the check, because the

@@ -71,6 +71,9 @@ fn of_pod(pod: &BrokerPod, now: Timestamp) -> Option<Obstacle> {
             passes: false,
         });
     }
+    if pod.is_on_silent_node() {
+        return Some(passing(format!("the node of {name} is not ready")));
+    }
     let stuck = pod.stuck.as_ref()?;
     Some(if stuck.reason == UNSCHEDULABLE {
         // A new node may be starting.
@@ -127,7 +130,7 @@ async fn missing<B>(context: &Context<B>, names: &Names, observed: &Observed) ->
 
 /// The broker's own reason why it does not serve.
 async fn of_broker<B: Brokers>(context: &Context<B>, pod: &BrokerPod) -> Option<Obstacle> {
-    if pod.terminating || pod.running_since.is_none() {
+    if pod.terminating || pod.is_on_silent_node() || pod.running_since.is_none() {
         return None;
     }
     let said = context.brokers.readiness(&admin_address(pod)?).await.ok()?;

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! observe (reads) -> retention -> validate -> plan (with build) -> apply (writes)
-//!                 -> quorum -> roll -> scale -> status
+//!                 -> quorum -> repair -> reconfigure -> roll -> scale -> features -> status
 //! ```
 //!
 //! - [`observe`], [`pods`]: what exists
@@ -21,7 +21,10 @@
 //! - [`task`]: what is being done with single brokers, remembered beside their volumes
 //! - `orders`: what single brokers are told
 //! - [`contact`]: how brokers are reached
-//! - [`roll`], `round`, `restart`: restarts brokers for changed settings, one at a time
+//! - `repair`: replaces pods of dead nodes, and lost volumes
+//! - `reconfigure`: changes dynamic configuration without a restart
+//! - [`features`]: finalizes an upgrade
+//! - [`roll`], `round`, `restart`, `leaders`: restarts brokers for changed settings, one at a time
 //! - [`scale`], `moves`: adds brokers and gives them their share, and removes others
 //! - [`activity`]: how far that is
 //! - [`enquiry`]: why brokers do not serve
@@ -37,7 +40,9 @@ mod budget;
 pub mod build;
 pub mod contact;
 pub mod enquiry;
+pub mod features;
 pub mod layout;
+mod leaders;
 mod moves;
 pub mod names;
 pub mod observe;
@@ -45,6 +50,8 @@ mod orders;
 pub mod plan;
 pub mod pods;
 pub mod quorum;
+mod reconfigure;
+mod repair;
 mod restart;
 pub mod retention;
 pub mod roll;
@@ -78,7 +85,7 @@ use self::{
 use crate::{
     brokers::Brokers,
     crd::cluster::{KafkaCluster, KafkaClusterStatus},
-    kubernetes::events::announce,
+    kubernetes::events::{announce, warn},
 };
 
 /// The time until the next reconciliation, if the cluster waits for a change that causes no event.
@@ -175,7 +182,13 @@ pub async fn reconcile<B: Brokers>(
     Ok(Action::requeue(match (settled, &step.founding.waiting) {
         (_, Some(waiting)) => waiting.pause(sight.now).clamp(SOON, UNDERWAY),
         _ if passes => SOON,
-        (true, None) => SETTLED,
+        // A broker that starts may wait for its vote, and no event tells that.
+        _ if observed.pods.iter().any(|pod| pod.is_starting(sight.now)) => SOON,
+        (true, None) => step.features.due.map_or(SETTLED, |due| {
+            due.duration_since(sight.now)
+                .unsigned_abs()
+                .clamp(SOON, SETTLED)
+        }),
         (false, None) => UNDERWAY,
     }))
 }
@@ -205,6 +218,9 @@ async fn write_status<B>(
                 .unwrap_or_default();
             let reference = cluster.object_ref(&());
             announce(&context.recorder, &reference, earlier, &status.conditions).await;
+            for (reason, note) in status::warnings(cluster.status.as_ref(), &status) {
+                warn(&context.recorder, &reference, reason, &note).await;
+            }
             Ok(())
         }
         // The resource was deleted meanwhile.

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use odradek_client::TopicPartition;
 use odradek_placement::moves::{Goal, Host, NoRoom, Partition, plan};
 
+use super::activity::Backlog;
 use crate::step::{Existing, MOVES_AT_ONCE};
 
 /// What is still to be moved.
@@ -18,7 +19,7 @@ pub(super) struct Outlook {
     /// first.
     pub(super) next: BTreeMap<TopicPartition, Vec<i32>>,
     /// Partitions that move or have to.
-    pub(super) partitions: usize,
+    pub(super) backlog: Backlog,
 }
 
 /// Spreads all partitions over all brokers. `sizes` are the bytes of their replicas.
@@ -56,8 +57,34 @@ pub(super) fn outlook(
         .collect();
     let room = MOVES_AT_ONCE.saturating_sub(existing.moving.len());
     Ok(Outlook {
-        partitions: planned.len() + existing.moving.len(),
+        backlog: backlog(
+            planned.iter().map(|(at, _)| at).chain(&existing.moving),
+            sizes,
+        ),
         next: planned.into_iter().take(room).collect(),
+    })
+}
+
+/// The partitions that have to move before only the brokers below `replicas` have replicas.
+pub(super) fn removal_backlog(
+    existing: &Existing,
+    sizes: &BTreeMap<TopicPartition, u64>,
+    replicas: i32,
+) -> Backlog {
+    let left = existing.partitions().filter(|(at, partition)| {
+        existing.moving.contains(at) || partition.replicas.iter().any(|id| replicas <= *id)
+    });
+    let left: Vec<_> = left.map(|(at, _)| at).collect();
+    backlog(left.iter(), sizes)
+}
+
+fn backlog<'a>(
+    partitions: impl Iterator<Item = &'a TopicPartition>,
+    sizes: &BTreeMap<TopicPartition, u64>,
+) -> Backlog {
+    partitions.fold(Backlog::default(), |sum, at| Backlog {
+        partitions: sum.partitions + 1,
+        bytes: sum.bytes + sizes.get(at).unwrap_or(&0),
     })
 }
 
@@ -104,7 +131,7 @@ mod tests {
         let mut looks = 0;
         loop {
             let outlook = outlook(&existing, &BTreeMap::new()).unwrap();
-            if outlook.partitions == 0 {
+            if outlook.backlog.partitions == 0 {
                 break;
             }
             let topic = existing.topics.get_mut("orders").unwrap();

@@ -15,7 +15,7 @@ use super::{
     layout::ZONES,
     names::Names,
     pods::BrokerPod,
-    task::{TASK, Task},
+    task::{INCIDENT, Incident, TASK, Task},
 };
 use crate::{
     brokers::Quorum,
@@ -90,6 +90,14 @@ pub struct Claim {
     pub task: Option<Task>,
     /// Whether it has a volume. Without one it has no records and says nothing of the cluster.
     pub has_volume: bool,
+    /// The name of its PersistentVolume.
+    pub volume: Option<String>,
+    /// Whether Kubernetes reports that its PersistentVolume does not exist any more.
+    pub is_lost: bool,
+    /// The last damage of its volume.
+    pub incident: Option<Incident>,
+    /// Its uid. The next claim of the same name has another one.
+    pub uid: String,
     /// Its StorageClass.
     pub class: Option<String>,
     /// The size that it asks for.
@@ -147,6 +155,24 @@ pub fn events(client: &Client, names: &Names) -> Api<DynamicObject> {
     Api::namespaced_with(client.clone(), names.namespace(), &resource)
 }
 
+/// The namespaces.
+pub fn namespaces(client: &Client) -> Api<DynamicObject> {
+    Api::all_with(client.clone(), &core_resource("Namespace", "namespaces"))
+}
+
+/// The nodes.
+pub fn nodes(client: &Client) -> Api<DynamicObject> {
+    Api::all_with(client.clone(), &core_resource("Node", "nodes"))
+}
+
+/// The PersistentVolumes.
+pub fn persistent_volumes(client: &Client) -> Api<DynamicObject> {
+    Api::all_with(
+        client.clone(),
+        &core_resource("PersistentVolume", "persistentvolumes"),
+    )
+}
+
 /// Objects are read as documents: the types of Kubernetes have thousands of fields, of which a
 /// handful matters here.
 fn core_resource(kind: &str, plural: &str) -> ApiResource {
@@ -186,6 +212,13 @@ fn claim(claim: &DynamicObject) -> Option<Claim> {
             .get(TASK)
             .and_then(|text| Task::parse(text)),
         has_volume: claim.data.pointer("/spec/volumeName").is_some(),
+        volume: claim.data["spec"]["volumeName"].as_str().map(str::to_owned),
+        is_lost: claim.data["status"]["phase"] == "Lost",
+        incident: claim
+            .annotations()
+            .get(INCIDENT)
+            .and_then(|text| serde_json::from_str(text).ok()),
+        uid: claim.uid().unwrap_or_default(),
         class: claim
             .data
             .pointer("/spec/storageClassName")
@@ -200,8 +233,7 @@ fn claim(claim: &DynamicObject) -> Option<Claim> {
 /// The zones of the nodes on which a pod with these settings may run. Empty if the operator may not
 /// read nodes: then zones do not matter.
 pub async fn zones_of_nodes(client: &Client, pod: &PodSettings) -> kube::Result<Vec<String>> {
-    let api: Api<DynamicObject> = Api::all_with(client.clone(), &core_resource("Node", "nodes"));
-    let nodes = match api.list(&ListParams::default()).await {
+    let nodes = match nodes(client).list(&ListParams::default()).await {
         Ok(nodes) => nodes,
         Err(kube::Error::Api(status)) if status.is_forbidden() => return Ok(Vec::new()),
         Err(error) => return Err(error),

@@ -31,8 +31,14 @@ struct Witness<'a> {
     address: String,
 }
 
-/// Why there is no answer, in a sentence.
-pub(super) type Silence = String;
+/// Why a request to a broker has failed.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub(super) struct Failure {
+    pub(super) message: String,
+    /// Whether the cluster has refused an order. Repeating the order does not help.
+    pub(super) is_refusal: bool,
+}
 
 impl<'a, B: Brokers> Orders<'a, B> {
     pub(super) fn new(
@@ -62,20 +68,61 @@ impl<'a, B: Brokers> Orders<'a, B> {
     }
 
     /// Whom to ask about a broker.
-    fn witness(&self, of: usize) -> Result<&Witness<'a>, Silence> {
+    fn witness(&self, of: usize) -> Result<&Witness<'a>, Failure> {
         let witness = self.serving.iter().min_by_key(|witness| witness.id == of);
-        witness.ok_or_else(|| "no broker serves".to_owned())
+        witness.ok_or_else(|| Failure {
+            message: "no broker serves".to_owned(),
+            is_refusal: false,
+        })
     }
 
     /// Gives an order, or repeats it. `None` if the brokers do not know the broker or the order.
-    pub(super) async fn give(&self, to: usize, order: Order) -> Result<Option<Duty>, Silence> {
+    pub(super) async fn give(&self, to: usize, order: Order) -> Result<Option<Duty>, Failure> {
         let witness = self.witness(to)?;
         let answer = self.brokers.order(&witness.address, &self.token, to, order);
         answer.await.map_err(|error| witness.silence(&error))
     }
 
+    /// Whether the metadata has replicas or a vote for this broker.
+    pub(super) async fn is_member(&self, broker: usize) -> Result<bool, Failure> {
+        let witness = self.witness(broker)?;
+        let duty = self.brokers.duty(&witness.address, broker).await;
+        let duty = duty.map_err(|error| witness.silence(&error))?;
+        Ok(duty.is_some_and(|duty| !duty.has_nothing()))
+    }
+
+    /// Why the cluster still needs the volume of a broker that is down. `None` if every broker that
+    /// serves says that all partitions and the quorum work without it.
+    pub(super) async fn need_of_volume(&self, broker: usize) -> Result<Option<String>, Failure> {
+        self.witness(broker)?;
+        for witness in &self.serving {
+            let failure = |error| witness.silence(&error);
+            let safety = self
+                .brokers
+                .restart_safety(&witness.address, broker)
+                .await
+                .map_err(failure)?;
+            if let Some(partition) = safety.offline.iter().chain(&safety.single_replica).next() {
+                return Ok(Some(format!(
+                    "no other broker has all records of {partition}"
+                )));
+            }
+            let trouble = self
+                .brokers
+                .trouble(&witness.address)
+                .await
+                .map_err(failure)?;
+            if !safety.is_safe || 0 < trouble.offline {
+                return Ok(Some(
+                    "too few other replicas or voters are in sync".to_owned(),
+                ));
+            }
+        }
+        Ok(None)
+    }
+
     /// How far a broker has caught up. `None` as for [`Self::give`].
-    pub(super) async fn recovery(&self, of: usize) -> Result<Option<Recovery>, Silence> {
+    pub(super) async fn recovery(&self, of: usize) -> Result<Option<Recovery>, Failure> {
         let witness = self.witness(of)?;
         let answer = self.brokers.recovery(&witness.address, of).await;
         answer.map_err(|error| witness.silence(&error))
@@ -83,13 +130,13 @@ impl<'a, B: Brokers> Orders<'a, B> {
 
     /// Whether every broker that serves says that nothing is left on one. A single one may know
     /// later than the others that something has changed. Silence proves nothing.
-    pub(super) async fn is_dispensable(&self, broker: usize) -> Result<bool, Silence> {
+    pub(super) async fn is_dispensable(&self, broker: usize) -> Result<bool, Failure> {
         let answers = self.serving.iter().map(|witness| async move {
             let duty = |of| async move {
                 let answer = self.brokers.duty(&witness.address, of).await;
                 answer.map_err(|error| witness.silence(&error))
             };
-            Ok::<_, Silence>(match duty(broker).await? {
+            Ok::<_, Failure>(match duty(broker).await? {
                 Some(duty) => duty.has_nothing(),
                 // Either it never joined the cluster, or nobody knows this question.
                 None => duty(witness.id).await?.is_some(),
@@ -104,11 +151,16 @@ impl<'a, B: Brokers> Orders<'a, B> {
 }
 
 impl Witness<'_> {
-    fn silence(&self, error: &kube::Error) -> Silence {
-        match error {
+    fn silence(&self, error: &kube::Error) -> Failure {
+        let is_refusal = matches!(error, kube::Error::Api(status) if status.code == 409);
+        let message = match error {
             // The broker's own words.
             kube::Error::Api(status) => status.message.trim().to_owned(),
             error => format!("{} does not answer: {}", self.pod.name, root_cause(error)),
+        };
+        Failure {
+            message,
+            is_refusal,
         }
     }
 }

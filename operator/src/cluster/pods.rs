@@ -5,6 +5,7 @@ use kube::{ResourceExt, api::DynamicObject};
 use serde::Deserialize;
 
 use super::startup::{STARTUP, Startup};
+use crate::crd::upkeep::Failover;
 
 /// A broker's pod.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -32,6 +33,8 @@ pub struct BrokerPod {
     pub startup: Option<Startup>,
     /// The reason why it does not run, if a person must act.
     pub stuck: Option<Stuck>,
+    /// The last crash of its broker, or the failure of its node.
+    pub failover: Option<Failover>,
 }
 
 /// Why a pod does not run.
@@ -57,6 +60,8 @@ const STUCK: [&str; 7] = [
 /// The reason of a pod for which there is no node.
 pub const UNSCHEDULABLE: &str = "Unschedulable";
 
+const NODE_NOT_READY: &str = "NodeNotReady";
+
 /// The fields of a pod that the operator reads.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -81,8 +86,9 @@ struct Status {
 }
 
 #[derive(Debug, Default, Deserialize)]
-#[serde(default)]
+#[serde(rename_all = "camelCase", default)]
 struct Condition {
+    last_transition_time: Option<String>,
     #[serde(rename = "type")]
     type_: String,
     status: String,
@@ -93,6 +99,7 @@ struct Condition {
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 struct Container {
+    ready: bool,
     state: State,
     last_state: State,
 }
@@ -100,9 +107,9 @@ struct Container {
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct State {
-    waiting: Option<Reason>,
+    waiting: Option<Details>,
     running: Option<Running>,
-    terminated: Option<Reason>,
+    terminated: Option<Details>,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -112,13 +119,28 @@ struct Running {
 }
 
 #[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct Reason {
+#[serde(rename_all = "camelCase", default)]
+struct Details {
+    exit_code: i32,
+    finished_at: Option<String>,
     reason: String,
     message: String,
 }
 
 impl BrokerPod {
+    /// Whether its kubelet has stopped reporting. A request to its broker would only time out.
+    pub fn is_on_silent_node(&self) -> bool {
+        self.failover
+            .as_ref()
+            .is_some_and(|it| it.reason == NODE_NOT_READY)
+    }
+
+    /// Whether its process began less than a minute ago and is not ready yet.
+    pub fn is_starting(&self, now: Timestamp) -> bool {
+        let is_recent = |since| now.duration_since(since).as_mins() < 1;
+        !self.ready && self.running_since.is_some_and(is_recent)
+    }
+
     /// Reads a pod.
     pub fn new(pod: DynamicObject) -> Result<Self, serde_json::Error> {
         let name = pod.name_any();
@@ -131,6 +153,7 @@ impl BrokerPod {
         let Fields { spec, status } = serde_json::from_value(pod.data)?;
         let is_ready = |it: &Condition| it.type_ == "Ready" && it.status == "True";
         let ready = !terminating && status.conditions.iter().any(is_ready);
+        let failover = failover(&name, &status).filter(|_| !terminating);
         let unscheduled = status
             .conditions
             .into_iter()
@@ -155,12 +178,37 @@ impl BrokerPod {
             revision,
             startup,
             stuck: unscheduled.or(stuck),
+            failover,
         })
     }
 }
 
+fn failover(pod: &str, status: &Status) -> Option<Failover> {
+    let container = status.container_statuses.first()?;
+    let ready = status.conditions.iter().find(|it| it.type_ == "Ready")?;
+    // The node controller changes only the condition. A kubelet would also change the container.
+    let (time, reason) = if container.ready && ready.status != "True" {
+        (&ready.last_transition_time, NODE_NOT_READY)
+    } else {
+        let mut ends = container
+            .state
+            .terminated
+            .iter()
+            .chain(&container.last_state.terminated);
+        let crash = ends.find(|end| end.exit_code != 0)?;
+        (&crash.finished_at, crash.reason.as_str())
+    };
+    Some(Failover {
+        pod: pod.to_owned(),
+        time: time.clone()?,
+        reason: reason.to_owned(),
+    })
+}
+
 fn stuck(container: Container) -> Option<Stuck> {
-    let Reason { reason, message } = container.state.waiting?;
+    let Details {
+        reason, message, ..
+    } = container.state.waiting?;
     // The last message of an ended container says more than the message about its restart.
     let last_words = container.last_state.terminated.map(|end| end.message);
     STUCK.contains(&reason.as_str()).then(|| Stuck {

@@ -19,6 +19,7 @@ use super::{
     Context,
     apply::{WriteError, assign, only},
     contact::{admin_address, root_cause},
+    leaders,
     observe::Observed,
     orders::Orders,
     plan::{Obstacle, Plan},
@@ -136,7 +137,7 @@ impl<'a, B: Brokers> Restart<'a, B> {
         let name = &broker.name;
         match orders.recovery(broker.id).await {
             Ok(Some(recovery)) if !recovery.is_done => {
-                return Ok(format!("{name} copies what it has missed"));
+                return Ok(self.catching_up(broker).await);
             }
             Ok(_) => {}
             Err(silence) => return Ok(format!("{name} may lack records: {silence}")),
@@ -144,8 +145,36 @@ impl<'a, B: Brokers> Restart<'a, B> {
         if let Err(silence) = orders.give(broker.id, Order::Undrain).await {
             return Ok(format!("{name} does not lead again: {silence}"));
         }
+        match self.restore_leaders(broker).await {
+            Ok(true) => {}
+            Ok(false) => return Ok(format!("{name} takes its partitions back")),
+            Err(error) => return Ok(format!("{name} takes its partitions back: {error}")),
+        }
         self.assign(broker, None).await?;
         Ok(format!("{name} leads again"))
+    }
+
+    /// The message for a broker that is not in sync yet.
+    async fn catching_up(&self, broker: &Broker<'_>) -> String {
+        let bootstrap = self.cluster.names.bootstrap_servers();
+        let existing = self.context.brokers.read(&bootstrap, &[]).await;
+        match leaders::behind(&existing.unwrap_or_default(), broker.id as i32) {
+            Some(partition) => format!("{} catches up with {partition}", broker.name),
+            None => format!("{} catches up", broker.name),
+        }
+    }
+
+    /// Holds the next batch of elections. Returns `true` if none was needed.
+    async fn restore_leaders(&self, broker: &Broker<'_>) -> Result<bool, odradek_client::Error> {
+        let bootstrap = self.cluster.names.bootstrap_servers();
+        let existing = self.context.brokers.read(&bootstrap, &[]).await?;
+        let skew_percent = self.resource.spec.rebalance.skew_percent as usize;
+        let next = leaders::next_elections(&existing, broker.id as i32, skew_percent);
+        if next.is_empty() {
+            return Ok(true);
+        }
+        self.context.brokers.elect(&bootstrap, next).await?;
+        Ok(false)
     }
 
     async fn assign(&self, broker: &Broker<'_>, task: Option<Task>) -> Result<bool, WriteError> {

@@ -52,6 +52,7 @@ pub async fn roll<B: Brokers>(
         reason: "Rolling",
         message: format!("{}; {state}", round.progress()),
         is_silent,
+        backlog: None,
     }))
 }
 

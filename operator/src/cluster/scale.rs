@@ -1,4 +1,4 @@
-//! More brokers, or fewer. Each look takes one step.
+//! Adds and removes brokers. Each reconciliation takes one step.
 //!
 //! New brokers get their share of the partitions ([`moves`](super::moves)). Brokers that shall go
 //! first give away their partitions and their votes, which the cluster itself carries on
@@ -6,15 +6,19 @@
 //! is left on them. Their volumes stay.
 //!
 //! What is being done with a broker is written down beside its volume ([`Task`]), so that another
-//! number in the specification reverts it at any time.
+//! number in the specification reverts it at any time. The throttle is removed before the last
+//! task ends, so a killed operator leaves no throttle behind.
+
+use std::collections::BTreeMap;
 
 use kube::Resource;
+use odradek_client::{Error, TopicPartition};
 
 use super::{
     Context,
     activity::Activity,
     apply::{WriteError, assign},
-    moves::outlook,
+    moves::{outlook, removal_backlog},
     observe::{Claim, Observed},
     orders::Orders,
     plan::{Obstacle, Plan, layout},
@@ -25,6 +29,7 @@ use crate::{
     brokers::{Brokers, Order},
     crd::cluster::KafkaCluster,
     kubernetes::events::tell,
+    step::Existing,
 };
 
 const REMOVING: &str = "RemovingBrokers";
@@ -71,6 +76,7 @@ pub async fn scale<B: Brokers>(
     if let Some(activity) = scaling.keep(&staying).await? {
         return Ok(Some(activity));
     }
+    let rebuilding = scaling.rebuild(&staying).await?;
     let leaving = leaving.into_iter();
     let leaving: Vec<_> = leaving
         .filter(|it| it.claim.task != Some(Task::Left))
@@ -80,8 +86,8 @@ pub async fn scale<B: Brokers>(
     }
     let new = staying.into_iter();
     let new: Vec<_> = new.filter(|it| it.claim.task == Some(Task::Fill)).collect();
-    if new.is_empty() || observed.ready() < plan.replicas {
-        return Ok(None);
+    if rebuilding.is_some() || new.is_empty() || observed.ready() < plan.replicas {
+        return Ok(rebuilding);
     }
     scaling.fill(&new, plan).await
 }
@@ -117,58 +123,127 @@ impl<B: Brokers> Scaling<'_, B> {
         Ok(called_back)
     }
 
-    /// Takes everything from brokers that shall go.
+    /// Waits until brokers with new volumes have copied their replicas. Moves no partition.
+    async fn rebuild(&self, staying: &[Member<'_>]) -> Result<Option<Activity>, WriteError> {
+        let Some(member) = staying
+            .iter()
+            .find(|it| it.claim.task == Some(Task::Rebuild))
+        else {
+            return Ok(None);
+        };
+        let name = &member.claim.pod;
+        let serves = self
+            .observed
+            .pods
+            .iter()
+            .any(|pod| pod.ready && pod.name == *name);
+        let recovery = self.orders.recovery(member.id).await;
+        // The broker may have lost its volume while it was drained for a restart.
+        if serves
+            && recovery.is_ok_and(|it| it.is_none_or(|it| it.is_done))
+            && self.orders.give(member.id, Order::Undrain).await.is_ok()
+            && self.assign(*member, None).await?
+        {
+            self.tell(
+                "VolumeReplaced",
+                &format!("all replicas on {name} are in sync"),
+            )
+            .await;
+        }
+        let message = format!("{name} copies its partitions to its new volume");
+        Ok(Some(Activity::silent("ReplacingVolume", message)))
+    }
+
+    /// Moves all replicas and votes away from these brokers, and then lets their pods end.
     async fn remove(
         &self,
         leaving: &[Member<'_>],
         plan: &mut Plan,
     ) -> Result<Activity, WriteError> {
+        let (all, staying) = (plan.replicas, self.resource.spec.replicas);
+        let activity = |state: &str| {
+            Activity::silent(
+                REMOVING,
+                format!("from {all} to {staying} brokers: {state}"),
+            )
+        };
+        let new: Vec<_> = leaving
+            .iter()
+            .filter(|it| it.claim.task != Some(Task::Leave))
+            .collect();
+        for member in new {
+            if !self.assign(*member, Some(Task::Leave)).await? {
+                return Ok(activity("the volume claims have just changed"));
+            }
+            let note = format!(
+                "{} leaves the cluster: its partitions move",
+                member.claim.pod
+            );
+            self.tell("RemovingBroker", &note).await;
+        }
+        let backlog = match self.survey().await {
+            Ok((existing, sizes)) => removal_backlog(&existing, &sizes, staying),
+            Err(error) => return Ok(activity(&error.to_string())),
+        };
+        if let Err(error) = self.throttle(0 < backlog.partitions).await {
+            return Ok(activity(&error.to_string()));
+        }
         let mut awaited = None;
         for member in leaving {
-            let name = &member.claim.pod;
-            if member.claim.task != Some(Task::Leave) {
-                if !self.assign(*member, Some(Task::Leave)).await? {
-                    continue;
-                }
-                let note = format!("{name} leaves the cluster: its partitions move to others");
-                self.tell("RemovingBroker", &note).await;
-            }
-            match self.orders.give(member.id, Order::Remove).await {
-                Ok(Some(duty)) if !duty.has_nothing() => {
-                    if duty.left.iter().any(|it| !it.passes) {
-                        plan.obstacles.push(Obstacle {
-                            reason: "CannotRemoveBroker",
-                            message: format!(
-                                "{} Or set spec.replicas to {}",
-                                duty.message, plan.replicas
-                            ),
-                            passes: false,
-                        });
-                    }
-                    awaited.get_or_insert(duty.message);
-                }
-                Ok(_) => match self.orders.is_dispensable(member.id).await {
-                    Ok(true) => {
-                        self.assign(*member, Some(Task::Left)).await?;
-                        let note = format!("{name} has left the cluster. Its volume stays");
-                        self.tell("BrokerRemoved", &note).await;
-                    }
-                    Ok(false) => {}
-                    Err(silence) => {
-                        awaited.get_or_insert(silence);
-                    }
-                },
-                Err(silence) => {
-                    awaited.get_or_insert(silence);
-                }
-            }
+            awaited = awaited.or(self.empty(*member, plan).await.err());
         }
-        let (all, staying) = (plan.replicas, self.cluster.replicas);
-        let mut message = format!("from {all} to {staying} brokers");
         if let Some(awaited) = awaited {
-            message = format!("{message}: {awaited}");
+            return Ok(Activity {
+                backlog: Some(backlog),
+                ..activity(&awaited)
+            });
         }
-        Ok(Activity::silent(REMOVING, message))
+        if let Err(error) = self.throttle(false).await {
+            return Ok(activity(&error.to_string()));
+        }
+        for member in leaving {
+            if self.assign(*member, Some(Task::Left)).await? {
+                let note = format!(
+                    "{} has left the cluster. Its volume stays",
+                    member.claim.pod
+                );
+                self.tell("BrokerRemoved", &note).await;
+            }
+        }
+        Ok(activity("the empty brokers stop"))
+    }
+
+    /// Orders a broker to leave. `Ok` if all brokers confirm that it has no replica and no vote;
+    /// otherwise what it waits for.
+    async fn empty(&self, member: Member<'_>, plan: &mut Plan) -> Result<(), String> {
+        let duty = self.orders.give(member.id, Order::Remove).await;
+        let (message, passes) = match duty {
+            Ok(Some(duty)) if !duty.has_nothing() => {
+                (duty.message, duty.left.iter().all(|it| it.passes))
+            }
+            Ok(_)
+                if self
+                    .orders
+                    .is_dispensable(member.id)
+                    .await
+                    .map_err(|it| it.message)? =>
+            {
+                return Ok(());
+            }
+            Ok(_) => (
+                format!("not all brokers confirm that {} is empty", member.claim.pod),
+                true,
+            ),
+            Err(failure) => (failure.message, !failure.is_refusal),
+        };
+        if !passes {
+            plan.obstacles.push(Obstacle {
+                reason: "CannotRemoveBroker",
+                message: format!("{message} Or set spec.replicas to {}", plan.replicas),
+                passes,
+            });
+        }
+        Err(message)
     }
 
     /// Moves partitions to new brokers.
@@ -177,17 +252,22 @@ impl<B: Brokers> Scaling<'_, B> {
         new: &[Member<'_>],
         plan: &mut Plan,
     ) -> Result<Option<Activity>, WriteError> {
-        let bootstrap = self.cluster.names.bootstrap_servers();
-        let brokers = &self.context.brokers;
-        let found = async {
-            let existing = brokers.read(&bootstrap, &[]).await?;
-            let sizes = brokers.sizes(&bootstrap).await?;
-            Ok::<_, odradek_client::Error>((existing, sizes))
-        };
-        let (existing, sizes) = match found.await {
-            Ok(found) => found,
+        match self.spread(plan).await {
+            Ok(None) => {}
+            Ok(activity) => return Ok(activity),
             Err(error) => return Ok(Some(Activity::silent(MOVING, error.to_string()))),
-        };
+        }
+        for member in new {
+            self.assign(*member, None).await?;
+        }
+        let note = "every broker has its share of the partitions";
+        self.tell("PartitionsMoved", note).await;
+        Ok(None)
+    }
+
+    /// Begins the next moves. `None` if the partitions are spread evenly.
+    async fn spread(&self, plan: &mut Plan) -> Result<Option<Activity>, Error> {
+        let (existing, sizes) = self.survey().await?;
         if existing.brokers.len() < plan.replicas {
             let message = "waiting until every broker is known to the others";
             return Ok(Some(Activity::silent(MOVING, message)));
@@ -196,29 +276,46 @@ impl<B: Brokers> Scaling<'_, B> {
             Ok(outlook) => outlook,
             Err(error) => return Ok(Some(Activity::silent(MOVING, error.to_string()))),
         };
-        if outlook.partitions == 0 {
-            for member in new {
-                self.assign(*member, None).await?;
-            }
-            let note = "every broker has its share of the partitions";
-            self.tell("PartitionsMoved", note).await;
-            return Ok(None);
-        }
+        let left = outlook.backlog.partitions;
+        self.throttle(0 < left).await?;
         if !outlook.next.is_empty() {
-            let refused = brokers.move_partitions(&bootstrap, outlook.next).await;
-            let refused = refused.map(|refused| refused.into_iter().next());
-            match refused {
-                Ok(None) => {}
-                Ok(Some((partition, reason))) => plan.obstacles.push(Obstacle {
+            let bootstrap = self.cluster.names.bootstrap_servers();
+            let refused = self
+                .context
+                .brokers
+                .move_partitions(&bootstrap, outlook.next);
+            if let Some((partition, reason)) = refused.await?.pop_first() {
+                plan.obstacles.push(Obstacle {
                     reason: "MoveRefused",
                     message: format!("the brokers do not move {partition}: {reason}"),
                     passes: true,
-                }),
-                Err(error) => return Ok(Some(Activity::silent(MOVING, error.to_string()))),
+                });
             }
         }
-        let message = format!("{} partitions move to new brokers", outlook.partitions);
-        Ok(Some(Activity::silent(MOVING, message)))
+        Ok((0 < left).then(|| Activity {
+            backlog: Some(outlook.backlog),
+            ..Activity::silent(MOVING, format!("{left} partitions move to new brokers"))
+        }))
+    }
+
+    /// The partitions with their sizes in bytes, and the brokers that stay.
+    async fn survey(&self) -> Result<(Existing, BTreeMap<TopicPartition, u64>), Error> {
+        let bootstrap = self.cluster.names.bootstrap_servers();
+        let existing = self.context.brokers.read(&bootstrap, &[]).await?;
+        let sizes = self.context.brokers.sizes(&bootstrap).await?;
+        Ok((
+            existing.with_brokers_below(self.resource.spec.replicas),
+            sizes,
+        ))
+    }
+
+    async fn throttle(&self, is_moving: bool) -> Result<(), Error> {
+        let bootstrap = self.cluster.names.bootstrap_servers();
+        let rate = (self.resource.spec.rebalance.throttle_mibps as u64) << 20;
+        self.context
+            .brokers
+            .throttle(&bootstrap, is_moving.then_some(rate))
+            .await
     }
 
     async fn assign(&self, member: Member<'_>, task: Option<Task>) -> Result<bool, WriteError> {

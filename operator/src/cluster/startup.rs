@@ -5,13 +5,16 @@
 //! pods with old ones. The operator's own image is only the default for new clusters. Without
 //! `spec.image`, brokers keep the image that they run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::crd::{
-    cluster::{KafkaClusterSpec, PodSettings, Resources},
-    scalar::Scalar,
+use crate::{
+    crd::{
+        cluster::{KafkaClusterSpec, PodSettings, Resources},
+        scalar::Scalar,
+    },
+    dynamic_configs::is_dynamic,
 };
 
 /// The annotation of pods, and of the template that they are made from, with their [`Startup`].
@@ -57,6 +60,9 @@ pub struct Chosen {
     pub image: String,
     /// Three replicas, or as many as there were brokers.
     pub replication_factor: i32,
+    /// Dynamic keys that were in `spec.config` and are not any more.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub removed_keys: BTreeSet<String>,
 }
 
 impl Startup {
@@ -79,6 +85,7 @@ impl Startup {
             chosen: Chosen {
                 image: operator_image.to_owned(),
                 replication_factor: spec.replicas.clamp(1, 3),
+                removed_keys: BTreeSet::new(),
             },
         }
     }
@@ -91,6 +98,10 @@ impl Startup {
         }
         let mut chosen = earlier.chosen.clone();
         earlier.image().clone_into(&mut chosen.image);
+        chosen.removed_keys.extend(earlier.config().keys().cloned());
+        chosen
+            .removed_keys
+            .retain(|key| is_dynamic(key) && !self.config().contains_key(key));
         let specified = self.specified.clone();
         Self { specified, chosen }
     }
@@ -106,9 +117,15 @@ impl Startup {
         self.image() != running.image()
             || self.resources() != running.resources()
             || self.pod() != running.pod()
-            || self.config() != running.config()
+            || self.static_config().ne(running.static_config())
+            // A running broker would fall back to the value in the file that it has read.
+            || !self.chosen.removed_keys.is_subset(&running.chosen.removed_keys)
             || numbers(self) != numbers(running)
             || restart_at.is_some() && *restart_at != running.specified.restart_at
+    }
+
+    fn static_config(&self) -> impl Iterator<Item = (&String, &Scalar)> {
+        self.config().iter().filter(|(key, _)| !is_dynamic(key))
     }
 
     /// The image that brokers run.

@@ -36,12 +36,45 @@ pub struct Sight<'a> {
 /// The status of a cluster after a step. `reasons` has the reasons why brokers do not serve.
 pub fn status(sight: &Sight<'_>, step: &Step, reasons: &[Obstacle]) -> KafkaClusterStatus {
     let activity = step.activity.as_ref();
-    let findings = progress(&step.plan, sight.observed.ready(), activity, reasons).findings();
+    let mut findings = progress(&step.plan, sight.observed.ready(), activity, reasons).findings();
+    findings.extend(step.features.finding.clone());
+    let status = with_findings(sight, findings);
+    let moves = activity.and_then(|activity| match activity.backlog {
+        Some(backlog) => Some(backlog.progress(status.moves.as_ref(), sight.now)),
+        None => status.moves.clone(),
+    });
     let quorum = step.founding.quorum.as_ref();
     KafkaClusterStatus {
-        cluster_id: quorum.map(|quorum| quorum.cluster_id.clone()),
-        ..with_findings(sight, findings)
+        cluster_id: quorum
+            .map(|quorum| quorum.cluster_id.clone())
+            .or(status.cluster_id),
+        moves,
+        ..status
     }
+}
+
+/// The reasons and notes of the warning Events for a change of the status.
+pub fn warnings(
+    earlier: Option<&KafkaClusterStatus>,
+    status: &KafkaClusterStatus,
+) -> Vec<(&'static str, String)> {
+    let mut warnings = Vec::new();
+    let Some(earlier) = earlier else {
+        return warnings;
+    };
+    if let Some(failover) = &status.last_failover
+        && earlier.last_failover != status.last_failover
+    {
+        let note = format!("{} stopped unexpectedly: {}", failover.pod, failover.reason);
+        warnings.push(("Failover", note));
+    }
+    if let Some(old) = &earlier.cluster_id
+        && earlier.cluster_id != status.cluster_id
+    {
+        let note = format!("all volumes of the cluster {old} are gone; this is another cluster");
+        warnings.push(("ClusterReplaced", note));
+    }
+    warnings
 }
 
 /// The status of a paused cluster.
@@ -63,7 +96,17 @@ fn with_findings(sight: &Sight<'_>, mut findings: Vec<Finding>) -> KafkaClusterS
     let earlier = sight.cluster.status.clone().unwrap_or_default();
     let generation = sight.cluster.metadata.generation;
     findings.push(spread(&sight.observed.pods));
+    let failovers = sight
+        .observed
+        .pods
+        .iter()
+        .filter_map(|pod| pod.failover.as_ref());
+    // Kubernetes writes all times in UTC and in one format, so their texts sort by time.
+    let last_failover = failovers
+        .chain(&earlier.last_failover)
+        .max_by_key(|it| &it.time);
     KafkaClusterStatus {
+        last_failover: last_failover.cloned(),
         observed_generation: generation,
         replicas: count(sight.observed.pods.len()),
         ready_replicas: count(sight.observed.ready()),
@@ -100,6 +143,8 @@ fn progress(
         };
     }
     if all_ready && activity.is_none() {
+        // Brokers that have left the cluster may run for another moment.
+        let ready = ready.min(plan.replicas);
         return Progress::Done {
             reason: "AllBrokersReady",
             message: format!("{ready} of {} brokers serve clients", plan.replicas),

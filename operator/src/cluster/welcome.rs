@@ -11,6 +11,7 @@ use super::{
     apply::{WriteError, assign},
     contact::{Waiting, admin_address, admin_token, root_cause},
     observe::Observed,
+    orders::Orders,
     plan::{Obstacle, Plan, layout},
     pods::BrokerPod,
     task::Task,
@@ -67,7 +68,8 @@ impl<B: Brokers> Welcome<'_, B> {
         let layout = layout(self.observed).unwrap_or_default();
         let mut waiting = None;
         let starting = self.observed.pods.iter();
-        for pod in starting.filter(|pod| !pod.ready && !pod.terminating) {
+        for pod in starting.filter(|pod| !pod.ready && !pod.terminating && !pod.is_on_silent_node())
+        {
             let newcomer = pod.running_since.zip(admin_address(pod));
             let id = layout.broker_of(&self.cluster.names, &pod.name);
             let (Some((since, address)), Some(id)) = (newcomer, id) else {
@@ -96,8 +98,8 @@ impl<B: Brokers> Welcome<'_, B> {
                 Ok(())
             }
             Some(_) => Ok(()),
-            None if is_controller && !Voters::of(self.quorum).contains(*id) => {
-                Ok(self.tell(newcomer, &self.joining()).await?)
+            None if !Voters::of(self.quorum).contains(*id) => {
+                self.add(newcomer, is_controller, plan).await
             }
             None => match self.tell(newcomer, self.quorum).await {
                 Err(kube::Error::Api(refusal)) if refusal.code == 409 => {
@@ -106,6 +108,26 @@ impl<B: Brokers> Welcome<'_, B> {
                 told => Ok(told?),
             },
         }
+    }
+
+    /// Tells a broker that was not one of the first voters. Only the metadata knows whether it is
+    /// new or has lost its disk.
+    async fn add(
+        &self,
+        newcomer: &Newcomer<'_>,
+        is_controller: bool,
+        plan: &mut Plan,
+    ) -> Result<(), NotTold> {
+        let orders = Orders::new(self.context, self.cluster, self.observed);
+        match (orders.is_member(newcomer.id).await, is_controller) {
+            (Ok(true), true) => self.replace(newcomer, plan).await?,
+            (Ok(false), true) => self.tell(newcomer, &self.joining()).await?,
+            // Without a vote it can do no harm: the controller never elects an empty replica.
+            (Ok(true), false) => self.rebuild(newcomer, self.quorum).await?,
+            (Ok(false), false) => self.tell(newcomer, self.quorum).await?,
+            (Err(failure), _) => tracing::debug!(%failure, "is the broker new?"),
+        }
+        Ok(())
     }
 
     /// For a node that is added to a quorum that is there already.
@@ -137,14 +159,6 @@ impl<B: Brokers> Welcome<'_, B> {
             plan.obstacles.push(objection);
             return Ok(());
         }
-        let Some(claim) = self.observed.claim(name) else {
-            return Ok(());
-        };
-        // In the end it gets its share, should that be another one by then.
-        let names = &self.cluster.names;
-        if !assign(&self.context.client, names, claim, Some(Task::Fill)).await? {
-            return Ok(());
-        }
         if let Err(error) = self.remove_old_vote(newcomer.id).await {
             plan.obstacles.push(Obstacle {
                 reason: "ReplacingVolume",
@@ -153,7 +167,19 @@ impl<B: Brokers> Welcome<'_, B> {
             });
             return Ok(());
         }
-        self.tell(newcomer, &self.joining()).await?;
+        self.rebuild(newcomer, &self.joining()).await
+    }
+
+    /// Lets a broker join that has to copy its replicas again.
+    async fn rebuild(&self, newcomer: &Newcomer<'_>, quorum: &Quorum) -> Result<(), NotTold> {
+        let (name, names) = (&newcomer.pod.name, &self.cluster.names);
+        let Some(claim) = self.observed.claim(name) else {
+            return Ok(());
+        };
+        if !assign(&self.context.client, names, claim, Some(Task::Rebuild)).await? {
+            return Ok(());
+        }
+        self.tell(newcomer, quorum).await?;
         let note = format!("{name} has an empty volume, and copies its partitions from the others");
         let resource = self.resource.object_ref(&());
         warn(&self.context.recorder, &resource, "ReplacingVolume", &note).await;
@@ -175,14 +201,14 @@ impl<B: Brokers> Welcome<'_, B> {
     async fn objection(&self, newcomer: &Newcomer<'_>, replicas: usize) -> Option<Obstacle> {
         let name = &newcomer.pod.name;
         let others: Vec<_> = self.observed.pods.iter().filter(|pod| pod.ready).collect();
-        if others.len() + 1 < replicas {
+        if others.is_empty() || others.len() + 1 < replicas {
             return Some(Obstacle {
                 reason: "VolumeLost",
                 message: format!(
-                    "{name} has an empty volume, and other brokers are away too. It begins anew once \
-                     all others serve"
+                    "{name} has an empty volume, and too few other brokers serve. Bring them back, or \
+                     the old volume"
                 ),
-                passes: true,
+                passes: false,
             });
         }
         for pod in others {

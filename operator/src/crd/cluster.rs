@@ -16,7 +16,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::{conditions::Condition, scalar::Scalar};
+use super::{
+    conditions::Condition,
+    scalar::Scalar,
+    upkeep::{Failover, Moves, Rebalance, Repair, Upgrade},
+};
 
 /// What a cluster is to be. Brokers take up `image`, `resources`, `pod`, `config` and
 /// `topicDefaults` when they start: after a change the operator restarts them, one at a time, while
@@ -103,7 +107,8 @@ pub struct KafkaClusterSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pod: Option<PodSettings>,
     /// Settings of the brokers, by Kafka's names. Values need quotes unless they are whole numbers:
-    /// `'true'`, `'0.5'`.
+    /// `'true'`, `'0.5'`. A new value of a dynamic key, such as `log.retention.ms`, needs no
+    /// restart.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 128))]
     #[x_kube(
@@ -138,6 +143,15 @@ pub struct KafkaClusterSpec {
     /// How brokers are restarted after a change.
     #[serde(default)]
     pub rollout: Rollout,
+    /// What happens after all brokers run a newer version.
+    #[serde(default)]
+    pub upgrade: Upgrade,
+    /// How replicas and leaders move between brokers.
+    #[serde(default)]
+    pub rebalance: Rebalance,
+    /// What happens when the volume of a broker is lost.
+    #[serde(default)]
+    pub repair: Repair,
     /// What becomes of the volumes when the cluster is deleted. A cluster of the same name that is
     /// created later takes over retained volumes with every record in them. A change holds at once,
     /// also while the cluster is paused.
@@ -324,6 +338,12 @@ pub struct KafkaClusterStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub cluster_id: Option<String>,
+    /// The progress of the partitions that move, while brokers are added or removed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub moves: Option<Moves>,
+    /// The last time that a broker stopped without handing over its partitions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_failover: Option<Failover>,
     /// Zones over which the brokers are spread in turn; empty where zones do not matter.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 9), inner(length(max = 63)))]

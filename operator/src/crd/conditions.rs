@@ -85,7 +85,7 @@ impl Finding {
 }
 
 /// RFC 3339 in seconds, as everywhere in Kubernetes.
-const TIME: &str = "%Y-%m-%dT%H:%M:%SZ";
+pub const TIME: &str = "%Y-%m-%dT%H:%M:%SZ";
 
 /// Turns findings into conditions, and keeps earlier conditions that have no new finding. The time
 /// of a condition changes only with its status. So equal findings give equal conditions, and

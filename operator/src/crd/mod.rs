@@ -14,6 +14,7 @@ pub mod cluster;
 pub mod conditions;
 pub mod scalar;
 pub mod topic;
+pub mod upkeep;
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt;

@@ -29,7 +29,7 @@ use kube::{
         watcher,
     },
 };
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::{
     brokers::Brokers,
@@ -46,6 +46,8 @@ const CONCURRENCY: u16 = 4;
 const RECONCILIATION_MAX: Duration = Duration::from_mins(1);
 /// The pause before a failed reconciliation is repeated.
 const RETRY: Duration = Duration::from_secs(10);
+/// How often the conditions of clusters are copied into the metrics.
+const METRICS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The namespaces that the operator manages.
 #[derive(Debug, Clone)]
@@ -86,7 +88,14 @@ pub async fn reconcile_all<B: Brokers>(scope: &Scope, context: Arc<Context<B>>, 
     let controller =
         controller.reconcile_all_on(pulse::changes(Arc::clone(&context), store.clone()));
     let topics = topics::look_after(scope, &context, &store, &metrics);
+    let conditions = async {
+        loop {
+            metrics.show_conditions(&store.state());
+            sleep(METRICS_INTERVAL).await;
+        }
+    };
     tokio::join!(
+        conditions,
         clusters(scope, controller, &context, metrics.clone()),
         topics
     );

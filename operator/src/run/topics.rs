@@ -21,7 +21,7 @@ use crate::{
     cluster::Context,
     crd::{
         cluster::KafkaCluster,
-        conditions::{ConditionStatus, Progress, RECONCILING},
+        conditions::{ConditionStatus, Progress, RECONCILING, STALLED},
         topic::KafkaTopic,
     },
     telemetry::Metrics,
@@ -140,6 +140,11 @@ impl Look {
                 None
             }
         };
+        let statuses = self.topics.iter().filter_map(|topic| topic.status.as_ref());
+        let stalled = statuses
+            .flat_map(|status| &status.conditions)
+            .filter(|it| it.type_ == STALLED && it.status == ConditionStatus::True);
+        metrics.show_stalled_topics(namespace, name, stalled.count());
         let resource = format!("{namespace}/{name}");
         metrics.reconciled("KafkaTopic", resource, began.elapsed(), outcome.is_none());
         (self, outcome.unwrap_or(Outcome::Waiting))

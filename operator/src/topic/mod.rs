@@ -30,7 +30,7 @@ use self::{
 };
 use crate::{
     brokers::Brokers,
-    cluster::{apply::FIELD_MANAGER, names::Names},
+    cluster::{apply::FIELD_MANAGER, names::Names, observe::namespaces},
     crd::{
         cluster::KafkaCluster,
         conditions::{Progress, conditions},
@@ -234,12 +234,20 @@ impl<B: Brokers> Sync<'_, B> {
     }
 
     /// Whether this cluster still exists. Asks the API server, because the watch of clusters may be
-    /// later than that of topics. If a user deletes both, the topics must stay.
+    /// later than that of topics. If a user deletes both, the topics must stay. The same holds in a
+    /// namespace that is being deleted, where Kubernetes may delete the topics first.
     async fn is_there(&self, cluster: &KafkaCluster) -> Result<bool, SyncError> {
         let namespace = cluster.namespace().unwrap_or_default();
         let api: Api<KafkaCluster> = Api::namespaced(self.client.clone(), &namespace);
-        let present = api.get_opt(&cluster.name_any()).await;
-        let present = present.map_err(|error| SyncError::Cluster(Box::new(error)))?;
+        let failed = |error| SyncError::Cluster(Box::new(error));
+        let home = namespaces(self.client)
+            .get_opt(&namespace)
+            .await
+            .map_err(failed)?;
+        if home.is_some_and(|it| it.metadata.deletion_timestamp.is_some()) {
+            return Ok(false);
+        }
+        let present = api.get_opt(&cluster.name_any()).await.map_err(failed)?;
         Ok(present.is_some_and(|present| {
             present.uid() == cluster.uid() && present.metadata.deletion_timestamp.is_none()
         }))

@@ -4,7 +4,7 @@
 //! over an existing topic of the same name only if it is already as specified. It never changes a
 //! topic that somebody else has created.
 
-use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
+use std::collections::{BTreeMap, btree_map::Entry};
 
 use kube::ResourceExt;
 use odradek_client::{TopicPartition, Uuid, cluster::image::Topic, uuid_text};
@@ -15,6 +15,7 @@ use odradek_placement::{
 
 use crate::{
     crd::topic::{KafkaTopic, KafkaTopicSpec},
+    dynamic_configs::{THROTTLED_REPLICAS, means_the_same},
     step::{Existing, MOVES_AT_ONCE, Step},
 };
 
@@ -262,27 +263,10 @@ fn changes(
     let gone = set
         .keys()
         .filter(|key| !wanted.contains_key(*key))
+        // A throttle belongs to the move that has set it.
+        .filter(|key| !THROTTLED_REPLICAS.contains(&key.as_str()))
         .map(|key| (key.clone(), None));
     new.chain(gone).collect()
-}
-
-/// Whether two values are equal for the brokers, which store them in another form: `compact,
-/// delete` as `compact,delete`, `True` as `true`, `+5` as `5`.
-fn means_the_same(one: &str, other: &str) -> bool {
-    let words = |text: &str| -> BTreeSet<String> {
-        let words = text
-            .split(',')
-            .map(str::trim)
-            .filter(|word| !word.is_empty());
-        let word = |word: &str| match word.parse::<i64>() {
-            Ok(number) => number.to_string(),
-            Err(_) if word.eq_ignore_ascii_case("true") => "true".to_owned(),
-            Err(_) if word.eq_ignore_ascii_case("false") => "false".to_owned(),
-            Err(_) => word.to_owned(),
-        };
-        words.map(word).collect()
-    };
-    one == other || words(one) == words(other)
 }
 
 fn differences(

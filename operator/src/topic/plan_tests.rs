@@ -1,4 +1,4 @@
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use odradek_client::cluster::image::Partition;
 use serde_json::{Value, json};

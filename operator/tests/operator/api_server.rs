@@ -108,6 +108,13 @@ impl ApiServer {
             .expect("the cluster was created")
     }
 
+    /// Changes an object by a merge patch.
+    pub(crate) fn patch(&self, path: &str, patch: Value) {
+        let mut state = self.state.lock();
+        let object = state.patched(path, patch).expect("the object exists");
+        state.store(path, object);
+    }
+
     /// Deletes an object, as `kubectl delete` would.
     pub(crate) fn delete(&self, path: &str) {
         let deleted = self.state.lock().delete(path);
@@ -353,12 +360,15 @@ impl State {
         if is_list != Some(true) {
             return self.objects.get(path).cloned();
         }
-        // Only one cluster is ever asked for, by its label.
-        let labelled = query.contains("labelSelector");
+        // Only one cluster is ever asked for, by its label, and nodes by their host name.
+        let selector = parameter(query, "labelSelector");
         let prefix = format!("{path}/");
         let items = self.objects.iter().filter(|(path, object)| {
             let ours = &object["metadata"]["labels"]["kafka.odradek.io/cluster"];
-            path.starts_with(&prefix) && (!labelled || *ours == "demo")
+            let is_host = |selector: &str| {
+                selector.strip_prefix("kubernetes.io%2Fhostname%3D") == path.strip_prefix(&prefix)
+            };
+            path.starts_with(&prefix) && selector.is_none_or(|it| *ours == "demo" || is_host(it))
         });
         let items = items.map(|(_, object)| {
             let mut item = object.clone();
@@ -418,7 +428,7 @@ impl State {
         if !self.objects.contains_key(&claim) {
             let mut document = set["spec"]["volumeClaimTemplates"][0].clone();
             document["metadata"]["name"] = format!("data-{pod}").into();
-            document["spec"]["volumeName"] = format!("volume of {pod}").into();
+            document["spec"]["volumeName"] = format!("volume-{pod}").into();
             self.store(&claim, document);
         }
         let path = format!("{CORE}/pods/{pod}");
@@ -435,6 +445,8 @@ impl State {
         metadata["ownerReferences"] = json!([{ "uid": set["metadata"]["uid"] }]);
         let mut spec = template["spec"].clone();
         spec["nodeName"] = format!("node-{pod}").into();
+        let node = json!({ "metadata": { "name": spec["nodeName"] } });
+        self.store(&format!("/api/v1/nodes/node-{pod}"), node);
         let zone = name.bytes().last().unwrap_or_default();
         let document = json!({
             "kind": "Pod",

@@ -1,7 +1,11 @@
 //! Brokers in memory that have topics and nothing in them. They refuse the setting `no.such.key`,
 //! and do not delete topics whose names begin with `protected`.
 
-use std::{collections::BTreeMap, io, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+    sync::Arc,
+};
 
 use odradek_client::{
     Address, Error, TopicPartition, Uuid,
@@ -33,6 +37,18 @@ pub(crate) struct MemoryBrokers {
     pub(crate) voters: Arc<Mutex<Vec<Voter>>>,
     /// The orders that brokers follow.
     pub(crate) orders: Arc<Mutex<BTreeMap<usize, Order>>>,
+    /// The in-sync replicas of partitions with `min.insync.replicas=2`, for restart safety.
+    pub(crate) in_sync: Arc<Mutex<Vec<Vec<usize>>>>,
+    /// Partitions with one replica.
+    pub(crate) single: Arc<Mutex<Vec<String>>>,
+    /// The throttle, in bytes per second.
+    pub(crate) throttle: Arc<Mutex<Option<u64>>>,
+    /// The dynamic configuration of all brokers.
+    pub(crate) defaults: Arc<Mutex<BTreeMap<String, String>>>,
+    /// Feature levels that are not finalized.
+    pub(crate) newer_features: Arc<Mutex<BTreeMap<String, i16>>>,
+    /// The number of partitions in each request for elections.
+    pub(crate) elections: Arc<Mutex<Vec<usize>>>,
     /// Everything that was ordered, without repetitions.
     pub(crate) history: Arc<Mutex<Vec<(usize, Order)>>>,
 }
@@ -43,6 +59,20 @@ impl MemoryBrokers {
         "ready".clone_into(&mut new.readiness.lock());
         new.existing.lock().brokers = (0..brokers).map(|id| (id, None)).collect();
         new
+    }
+
+    /// Creates the topic `orders` with these replicas.
+    pub(crate) fn put_orders(&self, assignments: Vec<Vec<i32>>) {
+        let topic = Topic {
+            name: Arc::from("orders"),
+            id: Uuid::from_u128(1),
+            internal: false,
+            partitions: partitions(assignments, 0),
+        };
+        self.existing
+            .lock()
+            .topics
+            .insert("orders".to_owned(), topic);
     }
 }
 
@@ -108,13 +138,15 @@ impl Brokers for MemoryBrokers {
         Ok(Trouble::default())
     }
 
-    async fn restart_safety(&self, _: &str, _: usize) -> Result<RestartSafety, kube::Error> {
+    async fn restart_safety(&self, _: &str, leaving: usize) -> Result<RestartSafety, kube::Error> {
         if *self.silent.lock() {
             return Err(kube::Error::Service("connection refused".into()));
         }
         let offline = Vec::from_iter(self.behind.lock().clone());
+        let needs_it = |isr: &Vec<usize>| isr.contains(&leaving) && isr.len() <= 2;
         Ok(RestartSafety {
-            is_safe: offline.is_empty(),
+            is_safe: offline.is_empty() && !self.in_sync.lock().iter().any(needs_it),
+            single_replica: self.single.lock().clone(),
             offline,
             ..RestartSafety::default()
         })
@@ -250,6 +282,7 @@ impl Brokers for MemoryBrokers {
         _: &str,
         targets: BTreeMap<TopicPartition, Vec<i32>>,
     ) -> Result<BTreeMap<TopicPartition, String>, Error> {
+        assert!(self.throttle.lock().is_some(), "a move without a throttle");
         let mut existing = self.existing.lock();
         for (at, brokers) in targets {
             let topic = existing.topics.get_mut(&*at.topic).expect("it exists");
@@ -257,6 +290,51 @@ impl Brokers for MemoryBrokers {
             partition.replicas = brokers;
         }
         Ok(BTreeMap::new())
+    }
+
+    async fn throttle(&self, _: &str, rate: Option<u64>) -> Result<(), Error> {
+        *self.throttle.lock() = rate;
+        Ok(())
+    }
+
+    async fn elect(&self, _: &str, partitions: BTreeSet<TopicPartition>) -> Result<(), Error> {
+        self.elections.lock().push(partitions.len());
+        let mut existing = self.existing.lock();
+        for at in partitions {
+            let topic = existing.topics.get_mut(&*at.topic).expect("it exists");
+            let partition = topic.partitions.get_mut(&at.partition).expect("it exists");
+            partition.leader = partition.replicas.first().copied();
+        }
+        Ok(())
+    }
+
+    async fn defaults(&self, _: &str) -> Result<BTreeMap<String, String>, Error> {
+        Ok(self.defaults.lock().clone())
+    }
+
+    async fn set_defaults(
+        &self,
+        _: &str,
+        changes: BTreeMap<String, Option<String>>,
+    ) -> Result<(), Error> {
+        for (key, value) in changes {
+            match value {
+                Some(value) => self.defaults.lock().insert(key, value),
+                None => self.defaults.lock().remove(&key),
+            };
+        }
+        Ok(())
+    }
+
+    async fn newer_features(&self, _: &str) -> Result<BTreeMap<String, i16>, Error> {
+        Ok(self.newer_features.lock().clone())
+    }
+
+    async fn finalize(&self, _: &str, levels: &BTreeMap<String, i16>) -> Result<(), Error> {
+        self.newer_features
+            .lock()
+            .retain(|name, _| !levels.contains_key(name));
+        Ok(())
     }
 
     async fn voters(&self, _: &str) -> Result<Vec<Voter>, Error> {

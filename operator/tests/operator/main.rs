@@ -5,16 +5,24 @@
 //! - `brokers`: topics in memory
 //! - `clusters`, `topics`: one look after the other, and what people would see
 //! - `rolls`: brokers that are restarted for changed settings
+//! - `upgrades`: features, dynamic configuration, and rolls that meet other trouble
+//! - `repairs`: dead nodes, lost volumes, failed disks
+//! - `safety`: no step endangers a partition or the quorum, from random states
+//! - `world`: a running cluster, for the last three
 //! - `scaling`: brokers that come and go
 //! - `running`: the whole operator with its watches, in virtual time
 
 mod api_server;
 mod brokers;
 mod clusters;
+mod repairs;
 mod rolls;
 mod running;
+mod safety;
 mod scaling;
 mod topics;
+mod upgrades;
+mod world;
 
 use kube::{Client, runtime::events::Recorder};
 use odradek_operator::cluster::{Context, validate::Surroundings};

@@ -172,3 +172,19 @@ async fn a_topic_without_its_cluster_does_not_hold_up_the_others() {
     };
     world.tell(story).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn topics_survive_the_deletion_of_their_namespace() {
+    let world = World::new();
+    let story = async {
+        world.begin().await;
+        let metadata = json!({ "name": "default", "deletionTimestamp": "2026-01-01T00:00:00Z" });
+        world
+            .server
+            .put("/api/v1/namespaces", json!({ "metadata": metadata }));
+        world.server.delete(&format!("{TOPICS}/orders"));
+        world.wait_for_refresh().await;
+        assert!(world.has_topic("orders"));
+    };
+    world.tell(story).await;
+}

@@ -1,41 +1,20 @@
 //! Brokers that are added and removed. Each look is that of an operator that was just started, so
 //! all of them together show that none has to remember anything.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
-use odradek_client::{
-    Uuid,
-    cluster::image::{Partition, Topic},
-};
 use odradek_operator::{brokers::Order, cluster::reconcile};
 use serde_json::{Value, json};
 
-use super::{api_server::ApiServer, brokers::MemoryBrokers, operator};
+use super::{api_server::ApiServer, brokers::MemoryBrokers, operator, world::World};
 
 /// Three brokers that serve a topic.
 async fn begin() -> (ApiServer, MemoryBrokers) {
     let (server, brokers) = (ApiServer::default(), MemoryBrokers::new(3));
     server.put_cluster(json!({ "replicas": 3 }));
     settle(&server, &brokers).await;
-    let partition = |index: i32| {
-        let replicas: Vec<i32> = (0..3).map(|nth| (index + nth) % 3).collect();
-        let partition = Partition {
-            index,
-            leader: replicas.first().copied(),
-            leader_epoch: None,
-            isr: replicas.clone(),
-            replicas,
-            offline: Vec::new(),
-        };
-        (index, partition)
-    };
-    let topic = Topic {
-        name: Arc::from("orders"),
-        id: Uuid::from_u128(1),
-        internal: false,
-        partitions: (0..30).map(partition).collect(),
-    };
-    brokers.existing.lock().topics = [("orders".to_owned(), topic)].into();
+    let replicas = |index| (0..3).map(|nth| (index + nth) % 3).collect();
+    brokers.put_orders((0..30).map(replicas).collect());
     (server, brokers)
 }
 
@@ -56,6 +35,7 @@ async fn settle(server: &ApiServer, brokers: &MemoryBrokers) {
         assert_nobody_goes_with_replicas(server, brokers);
         let has_changed = server.run_pods();
         if !has_changed && server.contents() == version && self::replicas(brokers) == replicas {
+            assert!(ready(server).0 == "False" || brokers.throttle.lock().is_none());
             return;
         }
     }
@@ -193,4 +173,26 @@ async fn an_operator_killed_after_any_write_leaves_what_its_successor_completes(
             return;
         }
     }
+}
+
+#[tokio::test]
+async fn the_last_broker_of_a_zone_stops_and_later_rolls_end() {
+    let world = World::new(json!({ "replicas": 3, "zones": ["a", "b", "c"] })).await;
+    world.change(json!({ "replicas": 1 }));
+    world.settle().await;
+    assert_eq!(world.server.cluster()["status"]["replicas"], 1);
+    world.change(json!({ "image": "odradek:2" }));
+    assert_eq!(world.settle().await, ["demo-broker-a-0"]);
+}
+
+#[tokio::test]
+async fn a_dead_broker_can_be_removed_while_a_roll_waits_for_it() {
+    let world = World::new(json!({ "replicas": 4 })).await;
+    world.change(json!({ "image": "odradek:2", "replicas": 3 }));
+    world.server.patch(
+        &World::pod(3),
+        json!({ "metadata": { "deletionTimestamp": "2026-01-01T00:00:00Z" } }),
+    );
+    assert_eq!(world.settle().await.len(), 3);
+    assert_eq!(wanted(&world.server), 3);
 }

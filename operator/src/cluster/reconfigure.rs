@@ -1,0 +1,63 @@
+//! Sets the dynamic keys of `spec.config` on the running brokers, as cluster-wide defaults.
+//!
+//! Invariant: the operator touches only keys that are or were in `spec.config`. It removes a key
+//! only after all brokers were restarted. Before that a broker would fall back to the file of its
+//! last start, which may have a shorter retention than both the old and the new specification.
+
+use std::collections::BTreeMap;
+
+use kube::Resource;
+use odradek_client::Error;
+
+use super::{Context, observe::Observed, plan::startup, validate::ValidCluster};
+use crate::{
+    brokers::Brokers,
+    crd::cluster::KafkaCluster,
+    dynamic_configs::{is_dynamic, means_the_same},
+    kubernetes::events::tell,
+};
+
+/// Changes the keys whose values differ. Asks nothing if the cluster has no dynamic keys.
+pub(super) async fn reconfigure<B: Brokers>(
+    context: &Context<B>,
+    resource: &KafkaCluster,
+    cluster: &ValidCluster,
+    observed: &Observed,
+) -> Result<(), Error> {
+    let mut changes = wanted(cluster, observed);
+    if changes.is_empty() || observed.ready() == 0 {
+        return Ok(());
+    }
+    let bootstrap = cluster.names.bootstrap_servers();
+    let present = context.brokers.defaults(&bootstrap).await?;
+    changes.retain(|key, wanted| match (wanted, present.get(key)) {
+        (Some(wanted), Some(present)) => !means_the_same(wanted, present),
+        (wanted, present) => wanted.is_some() || present.is_some(),
+    });
+    if changes.is_empty() {
+        return Ok(());
+    }
+    let keys: Vec<&str> = changes.keys().map(String::as_str).collect();
+    let note = format!("changed on the running brokers: {}", keys.join(", "));
+    context.brokers.set_defaults(&bootstrap, changes).await?;
+    tell(
+        &context.recorder,
+        &resource.object_ref(&()),
+        "ConfigChanged",
+        &note,
+    )
+    .await;
+    Ok(())
+}
+
+/// The value of each key that the operator manages now; `None` for a key that must not be set.
+fn wanted(cluster: &ValidCluster, observed: &Observed) -> BTreeMap<String, Option<String>> {
+    let startup = startup(cluster, observed);
+    let mut running = observed.pods.iter().map(|pod| pod.startup.as_ref());
+    let is_rolled = running.all(|it| it.is_some_and(|it| !startup.needs_restart_of(it)));
+    let removed = startup.chosen.removed_keys.iter().filter(|_| is_rolled);
+    let set = startup.config().iter().filter(|(key, _)| is_dynamic(key));
+    set.map(|(key, value)| (key.clone(), Some(value.to_string())))
+        .chain(removed.map(|key| (key.clone(), None)))
+        .collect()
+}

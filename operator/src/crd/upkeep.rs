@@ -1,0 +1,102 @@
+//! The fields of a KafkaCluster for upgrades, rebalancing and repair.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// What happens after all brokers run a newer version.
+#[derive(JsonSchema, Deserialize, Serialize, Clone, Copy, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Upgrade {
+    /// Whether the operator raises `metadata.version` and the other features to the highest levels
+    /// that the brokers support. After that, the older version cannot start in this cluster.
+    pub finalize: bool,
+    /// For how many seconds every broker must have run before the features are raised.
+    #[schemars(range(min = 0))]
+    pub finalize_after_seconds: i32,
+}
+
+impl Default for Upgrade {
+    fn default() -> Self {
+        Self {
+            finalize: true,
+            finalize_after_seconds: 86_400,
+        }
+    }
+}
+
+/// How replicas and leaders move between brokers.
+#[derive(JsonSchema, Deserialize, Serialize, Clone, Copy, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Rebalance {
+    /// While brokers are added or removed: the MiB per second that each broker sends to, and
+    /// receives for, replicas that are not in sync. It must be above the rate of the producers.
+    #[serde(rename = "throttleMiBps")]
+    #[schemars(range(min = 1))]
+    pub throttle_mibps: i32,
+    /// A roll goes on when other brokers lead at most this percentage of the partitions whose
+    /// preferred leader is the restarted broker.
+    #[schemars(range(min = 0, max = 100))]
+    pub skew_percent: i32,
+}
+
+impl Default for Rebalance {
+    fn default() -> Self {
+        Self {
+            throttle_mibps: 100,
+            skew_percent: 10,
+        }
+    }
+}
+
+/// What happens when the volume of a broker is lost.
+#[derive(JsonSchema, Deserialize, Serialize, Clone, Copy, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Repair {
+    /// Whether the operator gives the broker a new volume, if other brokers have all its records.
+    /// The old PersistentVolume is retained.
+    pub replace_volumes: bool,
+    /// For how many seconds a volume, or its Node, must be missing before the volume is replaced.
+    #[schemars(range(min = 0))]
+    pub after_seconds: i32,
+}
+
+impl Default for Repair {
+    fn default() -> Self {
+        Self {
+            replace_volumes: true,
+            after_seconds: 300,
+        }
+    }
+}
+
+/// The progress of the partitions that move. It is updated whenever a partition is done.
+#[derive(JsonSchema, Deserialize, Serialize, Clone, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct Moves {
+    /// When the moves began.
+    #[schemars(length(max = 40), extend("format" = "date-time"))]
+    pub since: String,
+    /// Partitions that have moved.
+    pub done: i64,
+    /// Partitions that have moved, are moving, or wait for their turn.
+    pub total: i64,
+    /// The size of the partitions that are not done.
+    pub bytes_left: i64,
+    /// An estimate, from the pace so far. Missing until the first partition is done.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seconds_left: Option<i64>,
+}
+
+/// A broker stopped without handing over its partitions.
+#[derive(JsonSchema, Deserialize, Serialize, Clone, Debug, PartialEq, Eq)]
+pub struct Failover {
+    /// The pod of the broker.
+    #[schemars(length(max = 253))]
+    pub pod: String,
+    /// When Kubernetes noticed it.
+    #[schemars(length(max = 40), extend("format" = "date-time"))]
+    pub time: String,
+    /// `NodeNotReady`, or why the container ended, such as `OOMKilled` or `Error`.
+    #[schemars(length(max = 128))]
+    pub reason: String,
+}

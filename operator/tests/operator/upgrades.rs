@@ -1,0 +1,103 @@
+//! Features after an upgrade, dynamic configuration, and rolls that meet other trouble.
+
+use serde_json::json;
+
+use super::world::World;
+
+#[tokio::test]
+async fn features_are_finalized_only_after_the_roll_and_the_wait() {
+    let world = World::new(json!({})).await;
+    let newer = &world.brokers.newer_features;
+    newer.lock().insert("metadata.version".to_owned(), 26);
+    *world.brokers.behind.lock() = Some("orders-0".to_owned());
+    world.change(json!({ "image": "odradek:2", "upgrade": { "finalizeAfterSeconds": 0 } }));
+    world.settle().await;
+    *world.brokers.behind.lock() = None;
+    for (finalize, seconds, expected) in [
+        (true, 60, "RollbackPossible"),
+        (false, 0, "FinalizeHeld"),
+        (true, 0, "FeaturesCurrent"),
+    ] {
+        assert_eq!(newer.lock().len(), 1);
+        let upgrade = json!({ "finalize": finalize, "finalizeAfterSeconds": seconds });
+        world.change(json!({ "upgrade": upgrade }));
+        world.settle().await;
+        assert_eq!(world.reason("Finalized"), expected);
+    }
+    assert!(newer.lock().is_empty());
+}
+
+#[tokio::test]
+async fn a_dynamic_key_is_set_without_a_roll_and_removed_only_after_one() {
+    let world = World::new(json!({})).await;
+    let defaults = &world.brokers.defaults;
+    defaults
+        .lock()
+        .insert("log.retention.bytes".to_owned(), "7".to_owned());
+    let set_by_hand = defaults.lock().clone();
+    world.change(json!({ "config": { "log.retention.ms": -1 } }));
+    assert!(world.settle().await.is_empty());
+
+    let config = json!({ "log.retention.ms": null });
+    world.change(json!({ "config": config, "rollout": { "paused": true } }));
+    assert!(world.settle().await.is_empty());
+    assert_eq!(defaults.lock()["log.retention.ms"], "-1");
+    world.change(json!({ "rollout": null }));
+    assert_eq!(world.settle().await.len(), 3);
+    assert_eq!(*defaults.lock(), set_by_hand);
+}
+
+#[tokio::test]
+async fn brokers_that_are_down_together_get_corrected_settings() {
+    let world = World::new(json!({})).await;
+    world.make_unready(1);
+    world.make_unready(2);
+    world.change(json!({ "image": "odradek:2" }));
+    assert!(world.settle().await.is_empty(), "both say that they serve");
+    "starting: no controller".clone_into(&mut world.brokers.readiness.lock());
+    assert_eq!(
+        world.settle().await,
+        ["demo-broker-1", "demo-broker-2", "demo-broker-0"]
+    );
+}
+
+#[tokio::test]
+async fn a_blocked_roll_drains_no_broker() {
+    let world = World::new(json!({})).await;
+    *world.brokers.behind.lock() = Some("orders-0".to_owned());
+    world.change(json!({ "image": "odradek:2" }));
+    world.settle().await;
+    assert!(world.brokers.history.lock().is_empty());
+}
+
+#[tokio::test]
+async fn leaders_return_in_batches_until_the_skew_is_small_enough() {
+    for (skew, batches) in [(10, &[200, 200][..]), (0, &[200, 200, 20])] {
+        let world = World::new(json!({ "rebalance": { "skewPercent": skew } })).await;
+        world.brokers.put_orders(vec![vec![0, 1, 2]; 420]);
+        for topic in world.brokers.existing.lock().topics.values_mut() {
+            topic
+                .partitions
+                .values_mut()
+                .for_each(|it| it.leader = Some(1));
+        }
+        world.change(json!({ "image": "odradek:2" }));
+        world.settle().await;
+        assert_eq!(*world.brokers.elections.lock(), batches);
+    }
+}
+
+#[tokio::test]
+async fn the_disruption_budget_follows_the_replicas_also_with_a_mistyped_key() {
+    let world = World::new(json!({})).await;
+    world.change(json!({ "config": { "no.such.key": 1 } }));
+    for (behind, expected) in [(Some("orders-0".to_owned()), 0), (None, 1)] {
+        *world.brokers.behind.lock() = behind;
+        world.settle().await;
+        let budget = "/apis/policy/v1/namespaces/default/poddisruptionbudgets/demo-brokers";
+        assert_eq!(
+            world.server.get(budget).unwrap()["spec"]["maxUnavailable"],
+            expected
+        );
+    }
+}

@@ -1,0 +1,88 @@
+//! A running cluster that tests damage and change. Each reconciliation is that of a new operator.
+
+use odradek_operator::cluster::reconcile;
+use serde_json::{Value, json};
+
+use super::{api_server::ApiServer, brokers::MemoryBrokers, operator};
+
+const CLUSTER: &str = "/apis/kafka.odradek.io/v1alpha1/namespaces/default/kafkaclusters/demo";
+
+pub(crate) struct World {
+    pub(crate) server: ApiServer,
+    pub(crate) brokers: MemoryBrokers,
+}
+
+impl World {
+    /// A cluster whose brokers are all ready.
+    pub(crate) async fn new(spec: Value) -> Self {
+        let replicas = spec["replicas"].as_i64().unwrap_or(3);
+        let world = Self {
+            server: ApiServer::default(),
+            brokers: MemoryBrokers::new(replicas as i32),
+        };
+        world.server.put_cluster(spec);
+        world.settle().await;
+        assert_eq!(world.reason("Ready"), "AllBrokersReady");
+        world
+    }
+
+    /// The path of a broker's pod, in a cluster without zones.
+    pub(crate) fn pod(id: usize) -> String {
+        format!("/api/v1/namespaces/default/pods/demo-broker-{id}")
+    }
+
+    /// Merges these fields into the specification.
+    pub(crate) fn change(&self, spec: Value) {
+        self.server
+            .patch(CLUSTER, Value::from_iter([("spec", spec)]));
+    }
+
+    /// The pod of this broker is not ready until it is replaced.
+    pub(crate) fn make_unready(&self, id: usize) {
+        self.server
+            .patch(&Self::pod(id), json!({ "status": { "conditions": [] } }));
+    }
+
+    /// Reconciles once. Returns the names of the objects that were evicted or deleted.
+    pub(crate) async fn reconcile(&self) -> Vec<String> {
+        let context = operator(&self.server, &self.brokers);
+        reconcile("demo", "default", &context)
+            .await
+            .expect("nothing fails now");
+        let writes = self.server.take_writes();
+        let removed = writes.iter().filter_map(|write| {
+            let path = write
+                .strip_suffix("/eviction")
+                .or_else(|| write.strip_prefix("DELETE"))?;
+            path.rsplit('/').next()
+        });
+        removed.map(str::to_owned).collect()
+    }
+
+    /// Lets the operator and Kubernetes work until nothing changes. Returns all that was removed.
+    pub(crate) async fn settle(&self) -> Vec<String> {
+        let state = || (self.server.contents(), self.brokers.elections.lock().len());
+        let mut removed = Vec::new();
+        for _ in 0..50 {
+            let before = state();
+            removed.extend(self.reconcile().await);
+            self.server.run_pods();
+            if state() == before {
+                return removed;
+            }
+        }
+        panic!("the operator goes on after {removed:?}");
+    }
+
+    /// The reason of a condition of the cluster.
+    pub(crate) fn reason(&self, condition: &str) -> Value {
+        let cluster = self.server.cluster();
+        let mut all = cluster["status"]["conditions"]
+            .as_array()
+            .into_iter()
+            .flatten();
+        all.find(|it| it["type"] == condition)
+            .expect("the condition exists")["reason"]
+            .clone()
+    }
+}
