@@ -1,0 +1,58 @@
+# tests/e2e/chart/alerts.yaml tests these rules.
+groups:
+  - name: odradek
+    rules:
+      - alert: OdradekClusterStalled
+        expr: max by (namespace, name) (odradek_operator_cluster_condition{condition="Stalled"}) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "KafkaCluster {{ $labels.namespace }}/{{ $labels.name }} needs a person. Its status says why."
+      - alert: OdradekClusterNotReady
+        expr: max by (namespace, name) (odradek_operator_cluster_condition{condition="Ready"}) == 0
+        for: 60m
+        labels: {severity: warning}
+        annotations:
+          summary: "KafkaCluster {{ $labels.namespace }}/{{ $labels.name }} has not been ready for an hour."
+      - alert: OdradekBrokersShareNode
+        expr: max by (namespace, name) (odradek_operator_cluster_condition{condition="Spread"}) == 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "KafkaCluster {{ $labels.namespace }}/{{ $labels.name }} has two brokers on one node."
+      - alert: OdradekPartitionsOffline
+        expr: max by (namespace, pod) (kafka_controller_kafkacontroller_offlinepartitionscount{container="broker"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} reports partitions without a leader."
+      - alert: OdradekPartitionsUnderMinIsr
+        expr: max by (namespace, pod) (kafka_server_replicamanager_underminisrpartitioncount{container="broker"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} leads partitions that refuse acks=all."
+      - alert: OdradekDiskFull
+        expr: max by (namespace, pod) (odradek_storage_produces_refused{container="broker"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.namespace }}/{{ $labels.pod }} is full. Raise spec.storage.size."
+      - alert: OdradekReconciliationFails
+        expr: max by (kind) (odradek_operator_failing_resources) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The operator cannot reconcile a {{ $labels.kind }}. Its log says why."
+      - alert: OdradekOperatorDown
+        expr: absent(up{job="odradek-operator"} == 1)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "No operator runs. Brokers serve, but nothing is repaired."
+      - alert: OdradekTopicsStalled
+        expr: max by (namespace, name) (odradek_operator_stalled_topics) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "KafkaTopics of {{ $labels.namespace }}/{{ $labels.name }} need a person."

@@ -1,0 +1,2 @@
+alerts: {enabled: true, labels: {release: prometheus}}
+volumes: {replace: false}

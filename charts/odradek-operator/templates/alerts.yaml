@@ -1,0 +1,24 @@
+{{- if .Values.alerts.enabled }}
+{{- $labels := merge (include "operator.labels" . | fromYaml) .Values.alerts.labels }}
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ include "operator.name" . }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- toYaml $labels | nindent 4 }}
+spec: {{- .Files.Get "alerts.yaml" | nindent 2 }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ include "operator.name" . }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- toYaml $labels | nindent 4 }}
+spec:
+  jobLabel: app.kubernetes.io/name
+  selector:
+    matchLabels: {{- include "operator.selector" . | nindent 6 }}
+  podMetricsEndpoints:
+    # The label `namespace` of a condition is that of its KafkaCluster.
+    - {port: metrics, honorLabels: true}
+{{- end }}

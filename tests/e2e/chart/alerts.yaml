@@ -1,0 +1,111 @@
+# For `promtool test rules`. Each series is healthy for 90 minutes, and then it is not.
+rule_files: [../../../charts/odradek-operator/alerts.yaml]
+tests:
+  - interval: 1m
+    input_series:
+      - series: odradek_operator_cluster_condition{namespace="kafka",name="demo",condition="Stalled"}
+        values: 0+0x89 1+0x90
+    alert_rule_test:
+      - {alertname: OdradekClusterStalled, eval_time: 94m, exp_alerts: []}
+      - alertname: OdradekClusterStalled
+        eval_time: 95m
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: kafka, name: demo}
+            exp_annotations:
+              summary: KafkaCluster kafka/demo needs a person. Its status says why.
+  - interval: 1m
+    input_series:
+      - series: odradek_operator_cluster_condition{namespace="kafka",name="demo",condition="Ready"}
+        values: 1+0x89 0+0x90
+    alert_rule_test:
+      - {alertname: OdradekClusterNotReady, eval_time: 149m, exp_alerts: []}
+      - alertname: OdradekClusterNotReady
+        eval_time: 150m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: kafka, name: demo}
+            exp_annotations:
+              summary: KafkaCluster kafka/demo has not been ready for an hour.
+  - interval: 1m
+    input_series:
+      - series: odradek_operator_cluster_condition{namespace="kafka",name="demo",condition="Spread"}
+        values: 1+0x89 0+0x90
+    alert_rule_test:
+      - {alertname: OdradekBrokersShareNode, eval_time: 119m, exp_alerts: []}
+      - alertname: OdradekBrokersShareNode
+        eval_time: 120m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: kafka, name: demo}
+            exp_annotations:
+              summary: KafkaCluster kafka/demo has two brokers on one node.
+  - interval: 1m
+    input_series:
+      - series: kafka_controller_kafkacontroller_offlinepartitionscount{namespace="kafka",pod="demo-broker-0",container="broker"}
+        values: 0+0x89 1+0x90
+    alert_rule_test:
+      - {alertname: OdradekPartitionsOffline, eval_time: 90m, exp_alerts: []}
+      - alertname: OdradekPartitionsOffline
+        eval_time: 91m
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: kafka, pod: demo-broker-0}
+            exp_annotations:
+              summary: kafka/demo-broker-0 reports partitions without a leader.
+  - interval: 1m
+    input_series:
+      - series: kafka_server_replicamanager_underminisrpartitioncount{namespace="kafka",pod="demo-broker-0",container="broker"}
+        values: 0+0x89 1+0x90
+    alert_rule_test:
+      - {alertname: OdradekPartitionsUnderMinIsr, eval_time: 91m, exp_alerts: []}
+      - alertname: OdradekPartitionsUnderMinIsr
+        eval_time: 92m
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: kafka, pod: demo-broker-0}
+            exp_annotations:
+              summary: kafka/demo-broker-0 leads partitions that refuse acks=all.
+  - interval: 1m
+    input_series:
+      - series: odradek_storage_produces_refused{namespace="kafka",pod="demo-broker-0",container="broker"}
+        values: 0+0x89 1+0x90
+    alert_rule_test:
+      - {alertname: OdradekDiskFull, eval_time: 90m, exp_alerts: []}
+      - alertname: OdradekDiskFull
+        eval_time: 91m
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: kafka, pod: demo-broker-0}
+            exp_annotations:
+              summary: The disk of kafka/demo-broker-0 is full. Raise spec.storage.size.
+  - interval: 1m
+    input_series:
+      - series: odradek_operator_failing_resources{kind="KafkaTopic"}
+        values: 0+0x89 1+0x90
+    alert_rule_test:
+      - {alertname: OdradekReconciliationFails, eval_time: 104m, exp_alerts: []}
+      - alertname: OdradekReconciliationFails
+        eval_time: 105m
+        exp_alerts:
+          - exp_labels: {severity: warning, kind: KafkaTopic}
+            exp_annotations:
+              summary: The operator cannot reconcile a KafkaTopic. Its log says why.
+  - interval: 1m
+    input_series:
+      - series: up{job="odradek-operator"}
+        values: 1+0x89 0+0x90
+    alert_rule_test:
+      - {alertname: OdradekOperatorDown, eval_time: 99m, exp_alerts: []}
+      - alertname: OdradekOperatorDown
+        eval_time: 100m
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: No operator runs. Brokers serve, but nothing is repaired.
+  - interval: 1m
+    input_series:
+      - series: odradek_operator_stalled_topics{namespace="kafka",name="demo"}
+        values: _x90 2+0x90
+    alert_rule_test:
+      - {alertname: OdradekTopicsStalled, eval_time: 104m, exp_alerts: []}
+      - alertname: OdradekTopicsStalled
+        eval_time: 105m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: kafka, name: demo}
+            exp_annotations:
+              summary: KafkaTopics of kafka/demo need a person.
