@@ -15,6 +15,9 @@ use crate::{image, kubernetes::Kubernetes, workspace};
 /// The image of the client that puts load on a cluster.
 const LOAD_IMAGE: &str = "localhost/odradek-load:test";
 
+/// The image of Java's clients, for the scenarios that source `tests/e2e/operation`.
+const JAVA_IMAGE: &str = "localhost/odradek-java:test";
+
 /// With this code `steps` end that cannot run on this Kubernetes, after a line that says why.
 const SKIPPED: i32 = 77;
 
@@ -48,6 +51,14 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         workspace::build_debug("odradek-load")?
     };
     kubernetes.load_image(&image::of_program(&client, LOAD_IMAGE)?)?;
+    let needs_java = |scenario: &String| {
+        let steps = fs::read_to_string(folder.join(scenario).join("steps"));
+        steps.is_ok_and(|steps| steps.contains("source tests/e2e/operation"))
+    };
+    if scenarios.iter().any(needs_java) {
+        let source = workspace::root().join("xtask/clients/java/Steady.java");
+        kubernetes.load_image(&image::of_java_program(&source, JAVA_IMAGE)?)?;
+    }
     let stage = Stage {
         kubernetes,
         folder,
@@ -94,6 +105,7 @@ impl Stage {
             .arg(self.folder.join(scenario).join("steps"))
             .env("README_COMMANDS", self.work.join("readme"))
             .env("REPORT", &report)
+            .env("JAVA_IMAGE", JAVA_IMAGE)
             .env("LOAD_IMAGE", LOAD_IMAGE);
         if self.debug {
             steps.env(workspace::DEBUG_VARIABLE, "1");

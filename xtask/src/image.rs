@@ -13,7 +13,7 @@ use std::{
 use anyhow::Context;
 use serde_json::{Value, json};
 
-use crate::{kubernetes, workspace};
+use crate::{kubernetes, peer::Peer, workspace};
 
 /// The programs in the image, in the order in which they are built.
 const PROGRAMS: [&str; 3] = ["odradek-broker", "odradek", "odradek-operator"];
@@ -61,6 +61,36 @@ pub(crate) fn of_program(program: &Path, name: &str) -> anyhow::Result<PathBuf> 
     pack(&folder, name, true)
 }
 
+/// An image with a Java runtime in `/java`, and Kafka's client with this program in `/classes`.
+/// Returns the archive.
+pub(crate) fn of_java_program(source: &Path, name: &str) -> anyhow::Result<PathBuf> {
+    const MODULES: &str = "java.base,java.management,java.security.sasl,jdk.unsupported";
+    let folder = workspace::target_folder("java-image")?;
+    let root = empty_root(&folder)?;
+    let (java, classes) = (root.join("java"), root.join("classes"));
+    let mut jlink = Command::new("jlink");
+    workspace::run(
+        jlink
+            .args(["--add-modules", MODULES, "--output"])
+            .arg(&java),
+    )?;
+    for file in ["bin/java", "lib/server/libjvm.so"] {
+        add_libraries(&root, &java.join(file))?;
+    }
+    fs::create_dir(&classes)?;
+    for jar in fs::read_dir(Peer::fetch()?.jars())? {
+        let jar = jar?;
+        let name = jar.file_name().to_string_lossy().into_owned();
+        if name.starts_with("kafka-clients-") || name.starts_with("slf4j-api-") {
+            fs::copy(jar.path(), classes.join(name))?;
+        }
+    }
+    let mut javac = Command::new("javac");
+    javac.arg("-cp").arg(classes.join("*"));
+    workspace::run(javac.arg("-d").arg(&classes).arg(source))?;
+    pack(&folder, name, true)
+}
+
 /// The root folder, with what every image has.
 fn empty_root(folder: &Path) -> anyhow::Result<PathBuf> {
     let root = folder.join("root");
@@ -84,7 +114,15 @@ fn add_program(root: &Path, program: &Path) -> anyhow::Result<()> {
     let mut strip = Command::new("strip");
     strip.arg("--strip-debug").arg("-o");
     workspace::run(strip.arg(root.join("bin").join(name)).arg(program))?;
-    for library in libraries(program)? {
+    add_libraries(root, program)
+}
+
+/// Adds the shared libraries of a program that are not in the image yet.
+fn add_libraries(root: &Path, program: &Path) -> anyhow::Result<()> {
+    for library in libraries(program)?
+        .into_iter()
+        .filter(|it| !it.starts_with(root))
+    {
         let copy = root.join(library.strip_prefix("/")?);
         fs::create_dir_all(copy.parent().context("a library is in a folder")?)?;
         fs::copy(&library, copy)?;

@@ -1,8 +1,8 @@
-//! Numbered records at a steady rate while something happens to the cluster: how long nothing was
-//! acknowledged, and whether every acknowledged record is there afterwards.
+//! Numbered records at a steady rate while something happens to the cluster: the longest time in
+//! which a partition acknowledged nothing, and whether every acknowledged record is still there.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     sync::Mutex,
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
@@ -41,8 +41,8 @@ struct Deliveries(Mutex<Seen>);
 struct Seen {
     acknowledged: BTreeSet<usize>,
     failed: usize,
-    /// When the last record was acknowledged.
-    last: Option<Instant>,
+    /// When each partition last acknowledged a record. A failure stops only some partitions.
+    last: BTreeMap<i32, Instant>,
     longest_gap: Duration,
 }
 
@@ -56,15 +56,17 @@ impl ProducerContext for Deliveries {
 
     fn delivery(&self, result: &DeliveryResult<'_>, number: usize) {
         let mut seen = self.0.lock().expect("no holder panics");
-        if result.is_err() {
+        let Ok(record) = result else {
             seen.failed += 1;
             return;
+        };
+        if seen.last.is_empty() {
+            // The scenario waits for this line before it disturbs the cluster.
+            println!("{}", json!({ "began": true }));
         }
         let now = Instant::now();
-        match seen.last.replace(now) {
-            Some(last) => seen.longest_gap = seen.longest_gap.max(now - last),
-            // Whoever disturbs the cluster waits for this line.
-            None => println!("{}", json!({ "began": true })),
+        if let Some(last) = seen.last.insert(record.partition(), now) {
+            seen.longest_gap = seen.longest_gap.max(now - last);
         }
         seen.acknowledged.insert(number);
     }
@@ -76,6 +78,17 @@ pub(crate) fn run(broker: &str, arguments: &Arguments) -> anyhow::Result<Value> 
     let producer: BaseProducer<Deliveries> = client::producer_config(broker)
         .set("enable.idempotence", "true")
         .create_with_context(Deliveries::default())?;
+    let ask = || {
+        producer
+            .client()
+            .fetch_metadata(Some(&arguments.topic), LIMIT)
+    };
+    let metadata = insist(Instant::now() + LIMIT, ask)?;
+    let partitions = metadata
+        .topics()
+        .first()
+        .map_or(0, |it| it.partitions().len());
+    ensure!(0 < partitions, "there is no topic {}", arguments.topic);
     let begin = Instant::now();
     for number in 0..arguments.records {
         let due = begin + Duration::from_secs(1) * number as u32 / arguments.rate;
@@ -85,9 +98,9 @@ pub(crate) fn run(broker: &str, arguments: &Arguments) -> anyhow::Result<Value> 
                 break;
             }
         }
-        let (key, payload) = (number.to_string(), format!("{run} {number}"));
-        let record = BaseRecord::with_opaque_to(&arguments.topic, number)
-            .key(&key)
+        let payload = format!("{run} {number}");
+        let record = BaseRecord::<(), _, _>::with_opaque_to(&arguments.topic, number)
+            .partition((number % partitions) as i32)
             .payload(&payload);
         producer.send(record).map_err(|(error, _)| error)?;
     }
@@ -125,10 +138,10 @@ fn read(broker: &str, topic: &str, prefix: &str) -> anyhow::Result<BTreeSet<usiz
     let mut found = BTreeSet::new();
     while 0 < left {
         ensure!(Instant::now() < deadline, "{left} records do not come");
-        let Some(record) = consumer.poll(Duration::from_millis(100)) else {
+        // librdkafka reports a broker that restarts as an error, and goes on by itself.
+        let Some(Ok(record)) = consumer.poll(Duration::from_millis(100)) else {
             continue;
         };
-        let record = record?;
         left -= 1;
         let text = record.payload_view::<str>().and_then(Result::ok);
         let number = text.and_then(|text| text.strip_prefix(prefix));
