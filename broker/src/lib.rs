@@ -4,6 +4,7 @@
 //!
 //! - [`network`]: connections: reads requests, and writes responses.
 //! - [`api`]: the only match on the API key; one file per API.
+//! - [`quota`]: how much each client has used, and how long it has to wait.
 //! - [`fetch`]: fetch sessions, and fetches that wait for records.
 //! - [`replica`]: the partitions of this broker.
 //! - [`disk`]: the threads for disk work.
@@ -50,6 +51,7 @@ mod node;
 mod observation;
 mod peer;
 mod preflight;
+mod quota;
 mod random;
 mod replica;
 mod shutdown;

@@ -8,6 +8,7 @@ use odradek_protocol::{
         add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse},
         add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnResponse},
         add_raft_voter::{AddRaftVoterRequest, AddRaftVoterResponse},
+        alter_client_quotas::{AlterClientQuotasRequest, AlterClientQuotasResponse},
         alter_configs::{AlterConfigsRequest, AlterConfigsResponse},
         alter_partition_reassignments::{
             AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse,
@@ -119,6 +120,7 @@ const ADVERTISED: &[(ApiKey, i16, i16)] = &[
     (ApiKey::ListPartitionReassignments, 0, 0),
     (ApiKey::OffsetDelete, 0, 0),
     (ApiKey::DescribeClientQuotas, 0, 1),
+    (ApiKey::AlterClientQuotas, 0, 1),
     (ApiKey::DescribeUserScramCredentials, 0, 0),
     (ApiKey::AlterUserScramCredentials, 0, 0),
     (ApiKey::DescribeQuorum, 0, 2),
@@ -228,6 +230,7 @@ fn what_is_advertised_is_answered_in_every_version() {
         &mut wire,
         &DescribeClientQuotasRequest::default(),
     );
+    each_version::<_, AlterClientQuotasResponse>(&mut wire, &AlterClientQuotasRequest::default());
     each_version::<_, DescribeUserScramCredentialsResponse>(
         &mut wire,
         &DescribeUserScramCredentialsRequest::default(),

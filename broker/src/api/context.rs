@@ -11,6 +11,7 @@ use std::{
 
 use odradek_metadata::AclsImage;
 use parking_lot::Mutex;
+use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::{authorizer::Authorizer, sasl::SaslSession, turns::Turns};
@@ -23,6 +24,7 @@ use crate::{
     liveness::observer::{LifeLine, Observer},
     metadata::MetadataHandle,
     peer::{active_controller::ActiveController, identity::PeerIdentity},
+    quota::{Meter, Mute, Quotas},
     random::Random,
     replica::Replicas,
     telemetry::{log_limiter::LogLimiter, metrics::Metrics},
@@ -51,6 +53,8 @@ pub(crate) struct Services {
     pub(crate) fetch_sessions: SessionCache,
     /// Who may do what; `None` if everybody may do everything.
     pub(crate) authorizer: Option<Authorizer>,
+    /// How much of their quotas clients have used.
+    pub(crate) quotas: Arc<Quotas>,
     /// Lines about clients that could not log in.
     pub(crate) failed_logins: LogLimiter,
     /// Lines about brokers that do not belong to this cluster.
@@ -78,6 +82,8 @@ pub(crate) struct RequestContext {
     /// For new topics, from whoever may repeat the request, see
     /// [`odradek_protocol::messages::envelope::EnvelopeRequest::topic_ids`].
     pub(crate) topic_ids: Vec<Uuid>,
+    /// The quotas of the client, if it has any.
+    pub(crate) meter: Option<Arc<Meter>>,
 }
 
 /// What stays the same from one request of a connection to the next.
@@ -101,6 +107,10 @@ pub(crate) struct ConnectionInfo {
     pub(super) fetch_rules: Mutex<Option<AclsImage>>,
     /// Keeps its transactional produces in order.
     pub(crate) transactional_produces: Turns,
+    /// How long the client has to wait because of a quota.
+    pub(crate) mute: Arc<Mute>,
+    /// The end of the wait for the last fetch under a quota.
+    pub(super) fetch_paid_at: Mutex<Option<Instant>>,
 }
 
 impl ConnectionInfo {
@@ -122,6 +132,8 @@ impl ConnectionInfo {
             life_line: OnceLock::new(),
             fetch_rules: Mutex::new(None),
             transactional_produces: Turns::default(),
+            mute: Arc::default(),
+            fetch_paid_at: Mutex::new(None),
         }
     }
 

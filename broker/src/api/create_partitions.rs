@@ -11,7 +11,15 @@ use odradek_protocol::{
     },
 };
 
-use super::{context::RequestContext, create_topics, error_code, topic_log};
+use super::{
+    context::RequestContext,
+    create_topics, error_code,
+    throttle::{self, Excess},
+    topic_log,
+};
+
+/// The first version that knows `ThrottlingQuotaExceeded` (KIP-599).
+const QUOTA_ERROR_FROM: i16 = 3;
 
 /// Lets topics grow, or checks whether they could.
 pub(super) async fn handle(
@@ -25,12 +33,10 @@ pub(super) async fn handle(
         .collect();
     let topics = request.topics.into_iter().map(growth).collect();
     let timeout = create_topics::wait(request.timeout_ms);
-    let outcomes = match ctx
-        .services
-        .metadata
-        .create_partitions(topics, request.validate_only, timeout)
-        .await
-    {
+    let (metadata, validate_only) = (&ctx.services.metadata, request.validate_only);
+    let excess = Excess::RefuseFrom(QUOTA_ERROR_FROM).unless(validate_only);
+    let grow = |topics| metadata.create_partitions(topics, validate_only, timeout);
+    let outcomes = match throttle::mutate(ctx, excess, topics, grow).await {
         Ok(outcomes) => outcomes,
         Err(error) => vec![Err(error_code::of_change(&error)); asked.len()],
     };

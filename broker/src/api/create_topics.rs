@@ -19,9 +19,14 @@ use super::{
     CloseConnection,
     context::RequestContext,
     effective_config::{self, EffectiveConfig},
-    error_code, topic_log,
+    error_code,
+    throttle::{self, Excess},
+    topic_log,
 };
 use crate::{config::Config, metadata::request::TopicSettings};
+
+/// The first version that knows `ThrottlingQuotaExceeded` (KIP-599).
+const QUOTA_ERROR_FROM: i16 = 6;
 
 /// Creates topics, or checks whether they could be created. Fails if another broker is the
 /// controller by now and whoever asked can ask that one.
@@ -47,11 +52,9 @@ pub(super) async fn handle(
             ..new_topic(topic)
         })
         .collect();
-    let mut topics: Vec<_> = match services
-        .metadata
-        .create_topics(topics, settings, timeout)
-        .await
-    {
+    let excess = Excess::RefuseFrom(QUOTA_ERROR_FROM).unless(request.validate_only);
+    let create = |topics| services.metadata.create_topics(topics, settings, timeout);
+    let mut topics: Vec<_> = match throttle::mutate(ctx, excess, topics, create).await {
         Ok(outcomes) => names
             .into_iter()
             .zip(outcomes)

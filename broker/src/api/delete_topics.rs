@@ -13,10 +13,18 @@ use odradek_protocol::{
     },
 };
 
-use super::{context::RequestContext, create_topics, error_code, topic_log};
+use super::{
+    context::RequestContext,
+    create_topics, error_code,
+    throttle::{self, Excess},
+    topic_log,
+};
 
 /// The first version that knows the error for a cluster that deletes no topics.
 const KNOWS_DELETION_DISABLED: i16 = 3;
+
+/// The first version that knows `ThrottlingQuotaExceeded` (KIP-599).
+const QUOTA_ERROR_FROM: i16 = 5;
 
 /// Deletes topics, by name or by id.
 pub(super) async fn handle(
@@ -47,7 +55,9 @@ async fn delete(
     let references: Vec<_> = states.iter().map(|state| reference(ctx, state)).collect();
     let valid: Vec<_> = references.iter().flatten().cloned().collect();
     let asked = valid.len();
-    let outcomes = match ctx.services.metadata.delete_topics(valid, timeout).await {
+    let excess = Excess::RefuseFrom(QUOTA_ERROR_FROM);
+    let delete = |topics| ctx.services.metadata.delete_topics(topics, timeout);
+    let outcomes = match throttle::mutate(ctx, excess, valid, delete).await {
         Ok(outcomes) => {
             for DeletedTopic { name, id } in outcomes.iter().flatten() {
                 topic_log::log(ctx, name, *id, "deleted");

@@ -38,7 +38,8 @@ pub(super) async fn handle(ctx: &RequestContext, envelope: EnvelopeRequest) -> E
         return refused(ErrorCode::InvalidRequest);
     }
     request.topic_ids = envelope.topic_ids;
-    let answer = match start_here(&ctx.services, &Arc::new(client), &request) {
+    let client = Arc::new(client);
+    let answer = match start_here(&ctx.services, &client, &request) {
         Ok(answer) => answer.await,
         Err(error) => Err(error),
     };
@@ -49,6 +50,7 @@ pub(super) async fn handle(ctx: &RequestContext, envelope: EnvelopeRequest) -> E
                 // The broker in the middle puts the length in front again.
                 response_data: Some(response.slice(frame::LENGTH_PREFIX_LEN..)),
                 metadata_index: ctx.services.metadata.image().applied_index.cast_signed(),
+                client_throttle_time_ms: client.mute.throttle_time_ms(),
                 ..Default::default()
             }
         }

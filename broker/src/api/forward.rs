@@ -54,6 +54,7 @@ pub(super) const fn is_for_controller(key: ApiKey) -> bool {
             | ApiKey::RemoveRaftVoter
             | ApiKey::UpdateFeatures
             | ApiKey::AlterUserScramCredentials
+            | ApiKey::AlterClientQuotas
             | ApiKey::CreateAcls
             | ApiKey::DeleteAcls
             | ApiKey::UnregisterBroker
@@ -143,6 +144,9 @@ async fn ask(ctx: &RequestContext, key: ApiKey, envelope: &EnvelopeRequest) -> A
     };
     match (answer.response_data, answer.error_code) {
         (Some(response), ErrorCode::None) => {
+            if let Ok(wait_ms @ 1..) = u64::try_from(answer.client_throttle_time_ms) {
+                ctx.connection.mute.extend(Duration::from_millis(wait_ms));
+            }
             if key != ApiKey::DescribeQuorum {
                 let index = answer.metadata_index.cast_unsigned();
                 let metadata = &ctx.services.metadata;

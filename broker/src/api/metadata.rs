@@ -24,6 +24,7 @@ use super::{
     context::RequestContext,
     create_topics,
     reachability::{Reachability, SeenPartition},
+    throttle::{self, Excess},
     topic_log,
 };
 
@@ -130,10 +131,9 @@ async fn create_missing(
         ..NewTopic::default()
     });
     let settings = create_topics::settings(&services.config);
-    let created = services
-        .metadata
-        .create_topics(topics.collect(), settings, AUTO_CREATION_WAIT)
-        .await;
+    let metadata = &services.metadata;
+    let create = |topics| metadata.create_topics(topics, settings, AUTO_CREATION_WAIT);
+    let created = throttle::mutate(ctx, Excess::Accept, topics.collect(), create).await;
     // Without an answer from the controller the topic is unknown for now; the client asks again.
     let outcomes = created.unwrap_or_default();
     let errors = names

@@ -4,6 +4,7 @@
 //! - [`request`]: a request whose header was read.
 //! - [`api_versions`]: what is served; every client's first question.
 //! - [`authorize`]: who may do what; judges every request of a client before its handler sees it.
+//! - [`throttle`]: what a request costs of its client's quotas.
 //! - [`error_code`]: every internal error as Kafka's number.
 //!
 //! and one file per API with its handler. Handlers know neither sockets nor encodings. Their shape:
@@ -32,6 +33,7 @@ mod authorized_operations;
 pub(crate) mod authorizer;
 mod broker_heartbeat;
 mod broker_registration;
+mod client_quotas;
 mod config_resource;
 pub(crate) mod context;
 mod create_partitions;
@@ -39,7 +41,6 @@ mod create_topics;
 mod delete_groups;
 mod delete_records;
 mod delete_topics;
-mod describe_client_quotas;
 mod describe_cluster;
 mod describe_configs;
 mod describe_groups;
@@ -84,6 +85,7 @@ mod replication_tests;
 mod request;
 pub(crate) mod sasl;
 mod sync_group;
+mod throttle;
 mod topic_log;
 mod transaction_partitions;
 mod transactional_produce;
@@ -100,10 +102,11 @@ use odradek_protocol::{
     ApiKey, DecodeError, EncodeError, Message,
     frame::{self, EncodedFrame},
     header::HeaderError,
-    messages::produce::ProduceRequest,
+    messages::{fetch::FetchRequest, produce::ProduceRequest},
 };
 use odradek_storage::read::LogSlice;
 
+use crate::quota::Meter;
 pub(crate) use api_versions::SERVED;
 use authorize::Verdict;
 use context::{ConnectionInfo, RequestContext, Services};
@@ -209,6 +212,7 @@ fn context(
         api_version: request.header.api_version,
         client_id: request.header.client_id.clone(),
         topic_ids: request.topic_ids.clone(),
+        meter: None,
     }
 }
 
@@ -219,11 +223,6 @@ fn start_here(
     request: &Request,
 ) -> Result<Answer, CloseConnection> {
     let key = request.header.api_key;
-    let reply = Reply {
-        key,
-        version: request.header.api_version,
-        correlation_id: request.header.correlation_id,
-    };
     let ctx = context(services, connection, request);
     tracing::debug!(
         connection = connection.id,
@@ -232,7 +231,15 @@ fn start_here(
         version = ctx.api_version,
         "{key} request"
     );
-    answer(ctx, reply, request)
+    throttle::metered(ctx, request, |ctx| {
+        let reply = Reply {
+            key,
+            version: request.header.api_version,
+            correlation_id: request.header.correlation_id,
+            meter: ctx.meter.clone(),
+        };
+        answer(ctx, reply, request)
+    })
 }
 
 /// The one match on the API key.
@@ -248,7 +255,7 @@ fn answer(ctx: RequestContext, reply: Reply, request: &Request) -> Result<Answer
             let $ctx = ctx;
             Box::pin(async move {
                 let amend = match verdict {
-                    Verdict::Refuse(response) => return reply.with(&response),
+                    Verdict::Refuse(response) => return reply.with(response),
                     Verdict::Amend(amend) => Some(amend),
                     Verdict::Serve => None,
                 };
@@ -256,14 +263,14 @@ fn answer(ctx: RequestContext, reply: Reply, request: &Request) -> Result<Answer
                 if let Some(amend) = amend {
                     amend(&mut response);
                 }
-                reply.with(&response)
+                reply.with(response)
             })
         }};
     }
     macro_rules! answer_broker {
         ($handle:path) => {{
             let body = request.decode_body()?;
-            Box::pin(async move { reply.with(&$handle(&ctx, body).await) })
+            Box::pin(async move { reply.with($handle(&ctx, body).await) })
         }};
     }
     Ok(match key {
@@ -271,7 +278,7 @@ fn answer(ctx: RequestContext, reply: Reply, request: &Request) -> Result<Answer
             Box::pin(async move {
                 reply
                     .in_version_0()
-                    .with(&api_versions::unsupported_version())
+                    .with(api_versions::unsupported_version())
             })
         }
         ApiKey::ApiVersions => answer!(api_versions::handle),
@@ -279,20 +286,7 @@ fn answer(ctx: RequestContext, reply: Reply, request: &Request) -> Result<Answer
         ApiKey::ListOffsets => answer!(list_offsets::handle),
         ApiKey::OffsetForLeaderEpoch => answer!(offset_for_leader_epoch::handle),
         ApiKey::InitProducerId => answer!(init_producer_id::handle),
-        ApiKey::Fetch => {
-            let mut body = request.decode_body()?;
-            let verdict = authorize::guard(&ctx, &mut body);
-            Box::pin(async move {
-                if let Verdict::Refuse(response) = verdict {
-                    return reply.with(&response);
-                }
-                let (mut response, ranges) = fetch::handle(&ctx, body).await;
-                if let Verdict::Amend(amend) = verdict {
-                    amend(&mut response);
-                }
-                reply.with_ranges(&response, ranges)
-            })
-        }
+        ApiKey::Fetch => start_fetch(ctx, reply, request.decode_body()?),
         ApiKey::Metadata => answer!(metadata::handle),
         ApiKey::OffsetCommit => answer!(offset_commit::handle),
         ApiKey::OffsetDelete => answer!(offset_delete::handle),
@@ -305,7 +299,8 @@ fn answer(ctx: RequestContext, reply: Reply, request: &Request) -> Result<Answer
         ApiKey::DescribeAcls => answer!(acls::describe),
         ApiKey::CreateAcls => answer!(acls::create),
         ApiKey::DeleteAcls => answer!(acls::delete),
-        ApiKey::DescribeClientQuotas => answer!(describe_client_quotas::handle),
+        ApiKey::DescribeClientQuotas => answer!(client_quotas::describe),
+        ApiKey::AlterClientQuotas => answer!(client_quotas::alter),
         ApiKey::DescribeUserScramCredentials => answer!(user_scram_credentials::describe),
         ApiKey::AlterUserScramCredentials => answer!(user_scram_credentials::alter),
         ApiKey::SaslHandshake => answer!(sasl::handshake),
@@ -365,7 +360,7 @@ fn start_produce(ctx: RequestContext, reply: Reply, mut body: ProduceRequest) ->
     };
     if let Verdict::Refuse(response) = verdict {
         let answer = if wants_answer {
-            reply.with(&response)
+            reply.with(response)
         } else {
             Err(denied())
         };
@@ -377,35 +372,59 @@ fn start_produce(ctx: RequestContext, reply: Reply, mut body: ProduceRequest) ->
         match (response, verdict) {
             (Some(mut response), Verdict::Amend(amend)) => {
                 amend(&mut response);
-                reply.with(&response)
+                reply.with(response)
             }
-            (Some(response), _) => reply.with(&response),
+            (Some(response), _) => reply.with(response),
             (None, Verdict::Amend(_)) => Err(denied()),
             (None, _) => Ok(None),
         }
     })
 }
 
+/// Reads what the client's rights and its quota allow.
+fn start_fetch(ctx: RequestContext, reply: Reply, mut body: FetchRequest) -> Answer {
+    Box::pin(async move {
+        let verdict = authorize::guard(&ctx, &mut body);
+        if let Verdict::Refuse(response) = verdict {
+            return reply.with(response);
+        }
+        if let Some(empty) = throttle::before_fetch(&ctx, &mut body) {
+            return reply.with(empty);
+        }
+        let (mut response, ranges) = fetch::handle(&ctx, body).await;
+        if let Verdict::Amend(amend) = verdict {
+            amend(&mut response);
+        }
+        throttle::after_fetch(&ctx, &ranges);
+        reply.with_ranges(response, ranges)
+    })
+}
+
 /// How to encode the answer to one request.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug)]
 struct Reply {
     key: ApiKey,
     version: i16,
     correlation_id: i32,
+    /// Knows the throttle time, if the client has a quota.
+    meter: Option<Arc<Meter>>,
 }
 
 impl Reply {
     /// The same answer in the version that every client reads.
-    const fn in_version_0(self) -> Self {
+    fn in_version_0(self) -> Self {
         Self { version: 0, ..self }
     }
 
-    fn with<R: Message>(self, response: &R) -> Outcome {
+    fn with<R: Message>(self, response: R) -> Outcome {
         self.with_ranges(response, Vec::new())
     }
 
-    fn with_ranges<R: Message>(self, response: &R, ranges: Vec<LogSlice>) -> Outcome {
-        let frame = frame::encode_response(self.correlation_id, self.version, response).map_err(
+    fn with_ranges<R: Message>(self, mut response: R, ranges: Vec<LogSlice>) -> Outcome {
+        if let (Some(meter), Some(field)) = (&self.meter, response.throttle_time_ms_mut()) {
+            *field = meter.throttle_time_ms();
+        }
+        let frame = frame::encode_response(self.correlation_id, self.version, &response).map_err(
             |source| CloseConnection::Encode {
                 key: self.key,
                 source,

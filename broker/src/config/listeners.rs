@@ -71,6 +71,13 @@ pub struct Listeners {
     pub inter_broker: String,
 }
 
+impl Listeners {
+    /// Whether the listener with this name is for clients, and not for controllers.
+    pub fn is_for_clients(&self, name: &str) -> bool {
+        self.open.iter().any(|listener| listener.name == name)
+    }
+}
+
 impl Address {
     /// Reads `host:port` or `[ipv6]:port`.
     pub(super) fn parse(text: &str) -> Option<Self> {

@@ -12,8 +12,8 @@ use std::{
 use odradek_protocol::{BrokerId, records::Compression};
 
 use super::{
-    Cleaner, Config, Fetch, Groups, Liveness, Loaded, Network, Offsets, Replication, Storage,
-    Surroundings, Topics, Transactions, check,
+    Cleaner, Config, Fetch, Groups, Liveness, Loaded, Network, Offsets, QuotaWindows, Replication,
+    Storage, Surroundings, Topics, Transactions, check,
     listeners::{self, Address, Listeners},
     problem::{Problem, Problems},
     quorum::{self, QuorumRole},
@@ -144,6 +144,7 @@ impl Config {
             groups: Groups::new(&settings),
             offsets: Offsets::new(&settings),
             transactions: Transactions::new(&settings),
+            quotas: QuotaWindows::new(&settings),
             settings,
         }
     }
@@ -444,6 +445,19 @@ impl Offsets {
             load_bytes: settings.number("offsets.load.buffer.size"),
             retention: Duration::from_secs(60 * u64::from(minutes)),
             retention_check_interval: settings.milliseconds("offsets.retention.check.interval.ms"),
+        }
+    }
+}
+
+impl QuotaWindows {
+    fn new(settings: &Settings) -> Self {
+        let seconds = |key| Duration::from_secs(settings.number(key));
+        let window = seconds("quota.window.size.seconds");
+        let mutation_window = seconds("controller.quota.window.size.seconds");
+        Self {
+            window,
+            burst: window * settings.number::<u32>("quota.window.num"),
+            mutation_burst: mutation_window * settings.number::<u32>("controller.quota.window.num"),
         }
     }
 }

@@ -88,6 +88,8 @@ pub struct Config {
     pub offsets: Offsets,
     /// Transactions and the topic they are kept in.
     pub transactions: Transactions,
+    /// The windows of client quotas.
+    pub quotas: QuotaWindows,
     /// Every key with its value and origin, for `DescribeConfigs`.
     pub settings: Settings,
 }
@@ -256,6 +258,17 @@ pub struct Offsets {
     pub retention: Duration,
     /// `offsets.retention.check.interval.ms`.
     pub retention_check_interval: Duration,
+}
+
+/// The windows of client quotas.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct QuotaWindows {
+    /// `quota.window.size.seconds`.
+    pub window: Duration,
+    /// The window times `quota.window.num`: a client may use the quota of this time at once.
+    pub burst: Duration,
+    /// The same for controller mutations, from `controller.quota.window.*`.
+    pub mutation_burst: Duration,
 }
 
 /// Transactions and the topic they are kept in.

@@ -6,6 +6,8 @@
 //! so it takes effect completely or not at all. The answer comes after the commit, when the
 //! published image has the change.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use odradek_metadata::{
     MetadataImage,
@@ -21,7 +23,7 @@ use odradek_metadata::{
         election::ElectionRules,
         election_configs, fencing,
         internal_topics::{self, InternalTopic},
-        producer_ids,
+        producer_ids, quotas,
         reassign_partitions::reassign_partitions,
         registration::{self},
         removal, scram,
@@ -338,12 +340,25 @@ fn decide(
             let (records, outcome) = acls::delete_rules(image, &filters);
             Decided::new(records, outcome, reply)
         }
-        Request::AllocateProducerIds { reply } => {
-            match producer_ids::allocate_producer_ids(image) {
-                Ok((block, record)) => Decided::new(vec![record], Ok(block), reply),
-                Err(refusal) => Decided::new(Vec::new(), Err(refusal), reply),
-            }
+        Request::AlterQuotas {
+            alterations,
+            validate_only,
+            reply,
+        } => {
+            let (records, outcome) = collected(quotas::alter_quotas(image, &alterations));
+            Decided::new(if_not(validate_only, records), outcome, reply)
         }
+        Request::AllocateProducerIds { reply } => allocate_producer_ids(image, reply),
+    }
+}
+
+fn allocate_producer_ids(
+    image: &MetadataImage,
+    reply: Reply<Result<Range<i64>, Refusal>>,
+) -> Decided {
+    match producer_ids::allocate_producer_ids(image) {
+        Ok((block, record)) => Decided::new(vec![record], Ok(block), reply),
+        Err(refusal) => Decided::new(Vec::new(), Err(refusal), reply),
     }
 }
 

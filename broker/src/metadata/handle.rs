@@ -14,6 +14,7 @@ use odradek_metadata::{
         create_topics::{CreatedTopic, NewTopic},
         delete_topics::{DeletedTopic, TopicReference},
         elect_leaders::Election,
+        quotas::QuotaAlteration,
         reassign_partitions::Reassignment,
         registration::Registration,
         scram::ScramChange,
@@ -478,6 +479,21 @@ impl MetadataHandle {
         filters: Vec<RuleFilter>,
     ) -> Result<Vec<Result<Vec<Binding>, Refusal>>, ChangeError> {
         let request = |reply| Request::DeleteAccessRules { filters, reply };
+        let (outcome, _) = self.ask(request).await?;
+        Ok(outcome)
+    }
+
+    /// Changes quotas, if this broker is the active controller. Each entity has its own result.
+    pub(crate) async fn alter_quotas(
+        &self,
+        alterations: Vec<QuotaAlteration>,
+        validate_only: bool,
+    ) -> Result<Vec<Result<(), Refusal>>, ChangeError> {
+        let request = |reply| Request::AlterQuotas {
+            alterations,
+            validate_only,
+            reply,
+        };
         let (outcome, _) = self.ask(request).await?;
         Ok(outcome)
     }

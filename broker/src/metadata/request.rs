@@ -9,6 +9,7 @@ use odradek_metadata::decide::{
     create_topics::{CreatedTopic, NewTopic},
     delete_topics::{DeletedTopic, TopicReference},
     elect_leaders::Election,
+    quotas::QuotaAlteration,
     reassign_partitions::Reassignment,
     registration::Registration,
     scram::ScramChange,
@@ -114,6 +115,12 @@ pub(super) enum Request {
     DeleteAccessRules {
         filters: Vec<RuleFilter>,
         reply: Reply<Vec<Result<Vec<Binding>, Refusal>>>,
+    },
+    AlterQuotas {
+        alterations: Vec<QuotaAlteration>,
+        /// Only check; nothing changes.
+        validate_only: bool,
+        reply: Reply<Vec<Result<(), Refusal>>>,
     },
     AllocateProducerIds {
         reply: Reply<Result<std::ops::Range<i64>, Refusal>>,

@@ -48,6 +48,8 @@ pub(crate) struct Connection {
     writer: ResponseWriter,
     /// When a request last arrived or an answer left.
     last_active: Instant,
+    /// Set while the client is over a quota: no request is read until then (KIP-219).
+    muted_until: Option<Instant>,
 }
 
 /// Why a connection ended.
@@ -94,6 +96,7 @@ impl Connection {
             writer: ResponseWriter::new(Arc::clone(&transport)),
             transport,
             last_active: Instant::now(),
+            muted_until: None,
         }
     }
 
@@ -124,7 +127,10 @@ impl Connection {
                 answered = self.pipeline.next() => self.answer(answered?).await?,
                 () = budget.no_longer_overdrawn(), if self.pipeline.waits_for_memory() => {}
                 () = lost(self.place.as_ref()) => return Err(Closed::NotLoggedIn),
-                read = self.reader.fill(&self.transport, resources, has_room) => match read? {
+                () = unmuted(self.muted_until) => self.last_active = Instant::now(),
+                // A muted peer may have sent records with acks=0 before it closed its side.
+                read = self.reader.fill(&self.transport, resources, has_room),
+                    if self.muted_until.is_none() => match read? {
                     0 => return self.drain(Closed::ByPeer).await,
                     _ => self.last_active = Instant::now(),
                 },
@@ -156,7 +162,10 @@ impl Connection {
                     bytes => charged(answer, self.network.resources.budget.charge(bytes)),
                 })
             })?;
-            if !self.has_room() {
+            // A request that has begun to arrive is read to its end, to free its memory.
+            let is_amid_frame = self.reader.is_amid_frame();
+            self.muted_until = self.info.mute.until().filter(|_| !is_amid_frame);
+            if self.muted_until.is_some() || !self.has_room() {
                 return Ok(());
             }
             let Some(frame) = self.reader.take_frame(&self.network.resources)? else {
@@ -239,7 +248,7 @@ impl Connection {
         } else {
             None
         };
-        self.last_active + idle_timeout.unwrap_or(NEVER)
+        self.muted_until.unwrap_or(self.last_active) + idle_timeout.unwrap_or(NEVER)
     }
 
     fn log(&self, closed: &Closed) {
@@ -267,6 +276,14 @@ impl Connection {
 async fn lost(place: Option<&Place>) {
     match place {
         Some(place) => place.lost().await,
+        None => pending().await,
+    }
+}
+
+/// Waits until a muted connection may be read again; for ever if it is not muted.
+async fn unmuted(muted_until: Option<Instant>) {
+    match muted_until {
+        Some(until) => sleep_until(until).await,
         None => pending().await,
     }
 }

@@ -161,10 +161,16 @@ impl Listener {
         let (gate, listener) = (Arc::clone(&self.gate), Arc::clone(&self.name));
         let network = Arc::clone(network);
         tasks.spawn(async move {
+            let admitting = async {
+                if !network.is_within_connection_quota(peer, &listener).await {
+                    return None;
+                }
+                Some(gate.let_in(socket, &network.newcomers).await)
+            };
             let admitted = tokio::select! {
                 biased; // First of all, stop.
                 () = network.stopping.cancelled() => None,
-                admitted = gate.let_in(socket, &network.newcomers) => Some(admitted),
+                admitted = admitting => admitted,
             };
             match admitted {
                 Some(Ok(admitted)) => {

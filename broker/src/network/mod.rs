@@ -39,8 +39,11 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    api::context::Services, config, disk::pool::DiskPool, error_chain::ErrorChain,
-    telemetry::log_limiter::LogLimiter,
+    api::context::Services,
+    config,
+    disk::pool::DiskPool,
+    error_chain::ErrorChain,
+    telemetry::{log_limiter::LogLimiter, metrics::Refusal},
 };
 use buffer_pool::BufferPool;
 use gate::NotAdmitted;
@@ -100,6 +103,23 @@ impl Network {
             newcomers: Arc::default(),
             complaints: LogLimiter::default(),
         })
+    }
+
+    /// Delays a new connection as `connection_creation_rate` demands; false if it has to be closed.
+    /// The listener of the controllers has no quota. Cancellation safe.
+    async fn is_within_connection_quota(&self, peer: SocketAddr, listener: &str) -> bool {
+        let Services {
+            config,
+            quotas,
+            metrics,
+            ..
+        } = &*self.services;
+        let is_within = !config.listeners.is_for_clients(listener)
+            || quotas.admit_connection(peer.ip().to_canonical()).await;
+        if !is_within {
+            metrics.connection_refused(Refusal::TooOften);
+        }
+        is_within
     }
 
     /// Says why a client was not let in, unless the log has heard enough of that.

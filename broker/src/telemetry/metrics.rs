@@ -88,6 +88,8 @@ pub(crate) enum Refusal {
     TooMany,
     /// `max.connections.per.ip` was reached.
     TooManyFromOneAddress,
+    /// The quota `connection_creation_rate` of the address was exceeded.
+    TooOften,
     /// The process has no file descriptor left.
     NoDescriptor,
 }
@@ -318,6 +320,7 @@ impl Metrics {
         let reason = match refusal {
             Refusal::TooMany => "max_connections",
             Refusal::TooManyFromOneAddress => "max_connections_per_ip",
+            Refusal::TooOften => "connection_creation_rate",
             Refusal::NoDescriptor => "no_descriptor",
         };
         self.connections_refused

@@ -9,7 +9,7 @@
 //! |---|---|---|
 //! | 24 | 4.0-IV2 | those that were there from the beginning |
 //! | 25 | 4.0-IV3 | UnregisterBroker; partitions on their way to other brokers |
-//! | 26 | 4.1-IV0 | users with SCRAM, access rules |
+//! | 26 | 4.1-IV0 | users with SCRAM, ACLs, quotas |
 //!
 //! `transaction.version` says how transactional clients may speak. From level 2 on each transaction
 //! has an epoch of its own, and partitions are added by their leaders (KIP-890).
@@ -50,7 +50,7 @@ pub const UNREGISTRATION: i16 = 25;
 /// The first level at which partitions can move to other brokers.
 pub const MOVES: i16 = 25;
 
-/// The first level with users and access rules.
+/// The first level with users, ACLs and quotas.
 pub const SECURITY: i16 = 26;
 
 /// The number that the first versions of this program gave to the first level. It is still in their

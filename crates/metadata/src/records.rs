@@ -14,7 +14,10 @@
 //! readers may ignore become tagged fields.
 
 use bytes::Bytes;
-use odradek_protocol::{DecodeError, Decoder, Encoder, Format, Wire, message};
+use odradek_protocol::{
+    DecodeError, Decoder, Encoder, Format, Wire, message,
+    messages::describe_client_quotas::EntityData, primitives::Float64,
+};
 use thiserror::Error;
 use uuid::Uuid;
 
@@ -199,6 +202,18 @@ message! {
         /// Whether the rule with these fields is gone.
         pub is_removed: bool;
     }
+
+    /// A quota was set or removed.
+    pub struct ClientQuotaRecord {
+        /// The parts of the entity that has the quota.
+        pub entity: Vec<EntityData>;
+        /// The configuration key, such as `producer_byte_rate`.
+        pub key: String;
+        /// The limit, in the unit of the key.
+        pub value: Float64;
+        /// Whether the quota is removed.
+        pub is_removed: bool;
+    }
 }
 
 /// Why a batch of records cannot be read.
@@ -224,6 +239,9 @@ pub enum RecordError {
     /// No resource has that number.
     #[error("config resource type {0} is unknown")]
     UnknownResource(i8),
+    /// The key or the entity of a quota is not valid.
+    #[error("quota {0} or its entity is unknown")]
+    UnknownQuota(String),
 }
 
 /// The format of every record body so far.
@@ -324,6 +342,7 @@ record_types! {
     11 RemoveScramCredential(RemoveScramCredentialRecord) version 0, since 26;
     12 ScramDecoyKey(ScramDecoyKeyRecord) version 0, since 26;
     13 AccessRule(AccessRuleRecord) version 0, since 26;
+    14 ClientQuota(ClientQuotaRecord) version 0, since 26;
 }
 
 /// The bytes of a batch.

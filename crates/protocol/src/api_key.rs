@@ -158,6 +158,8 @@ api_keys! {
     OffsetDelete = 47, versions 0..=0;
     /// The limits of users, client ids and addresses.
     DescribeClientQuotas = 48, versions 0..=1, flexible 1..;
+    /// Sets and removes the limits of users, client ids and addresses.
+    AlterClientQuotas = 49, versions 0..=1, flexible 1..;
     /// Which users can authenticate by SCRAM.
     DescribeUserScramCredentials = 50, versions 0..=0, flexible 0..;
     /// Sets and removes what users authenticate with by SCRAM.

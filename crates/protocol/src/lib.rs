@@ -10,6 +10,7 @@
 //! - [`messages`]: one file per API, declared with the macro of [`mod@message`]
 //! - [`request`]: which response answers which request
 //! - [`error_code`]: the numbered errors inside responses
+//! - [`acl`], [`quota`]: the names and numbers in requests about ACLs and quotas
 //! - [`uuid_text`]: how ids are written for people
 //! - [`consumer_protocol`]: what consumers of a group tell each other
 //! - [`group_records`]: what their coordinator remembers, as records of a topic
@@ -34,6 +35,7 @@ pub mod message;
 pub mod messages;
 pub mod numbers;
 pub mod primitives;
+pub mod quota;
 pub mod records;
 pub mod request;
 pub mod topic_partition;

@@ -164,6 +164,8 @@ macro_rules! message {
                 }
                 Ok(())
             }
+
+            $( $crate::message!(@throttle_time $field); )*
         }
 
         #[cfg(feature = "test-util")]
@@ -208,6 +210,13 @@ macro_rules! message {
 
     (@flexible $version:ident) => {{ let _ = $version; false }};
     (@flexible $version:ident $flexible:literal) => { $flexible <= $version };
+
+    (@throttle_time throttle_time_ms) => {
+        fn throttle_time_ms_mut(&mut self) -> Option<&mut i32> {
+            Some(&mut self.throttle_time_ms)
+        }
+    };
+    (@throttle_time $other:ident) => {};
 
     (@unless_tagged [] $body:block) => { $body };
     (@unless_tagged [$tag:literal] $body:block) => {};

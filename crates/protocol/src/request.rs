@@ -28,6 +28,7 @@ answers! {
     add_partitions_to_txn: AddPartitionsToTxnRequest => AddPartitionsToTxnResponse;
     add_raft_voter: AddRaftVoterRequest => AddRaftVoterResponse;
     allocate_producer_ids: AllocateProducerIdsRequest => AllocateProducerIdsResponse;
+    alter_client_quotas: AlterClientQuotasRequest => AlterClientQuotasResponse;
     alter_configs: AlterConfigsRequest => AlterConfigsResponse;
     alter_partition: AlterPartitionRequest => AlterPartitionResponse;
     alter_partition_reassignments:

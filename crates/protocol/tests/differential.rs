@@ -107,6 +107,7 @@ const ONE_FOR_TWO: &[(&str, &str)] = &[
 
 /// Structures of requests and responses that the oracle names alike, and we by what they are.
 const TWO_FOR_ONE: &[(ApiKey, &str, &str)] = &[
+    (ApiKey::AlterClientQuotas, "EntryResult", "EntryData"),
     (ApiKey::AlterPartition, "TopicRequest", "TopicData"),
     (ApiKey::AlterPartition, "TopicResponse", "TopicData"),
     (ApiKey::AlterPartition, "PartitionRequest", "PartitionData"),

@@ -20,7 +20,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "format",
             "network",
             "api",
-            "fetch coordinator liveness",
+            "fetch coordinator liveness quota",
             "replica",
             "initial_users",
             "metadata",

@@ -5,6 +5,7 @@ use odradek_protocol::{
     acl::{Operation, ResourceType},
     messages::{
         add_raft_voter::{AddRaftVoterRequest, AddRaftVoterResponse},
+        alter_client_quotas::{AlterClientQuotasRequest, AlterClientQuotasResponse, EntryResult},
         alter_partition_reassignments::{
             AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse,
         },
@@ -125,6 +126,23 @@ impl Guarded for AlterUserScramCredentialsRequest {
             });
         Verdict::Refuse(AlterUserScramCredentialsResponse {
             results: results.collect(),
+            ..Default::default()
+        })
+    }
+}
+
+impl Guarded for AlterClientQuotasRequest {
+    fn guard(&mut self, judge: &Judge) -> Verdict<AlterClientQuotasResponse> {
+        if judge.may_to_cluster(Operation::AlterConfigs) {
+            return Verdict::Serve;
+        }
+        let entries = self.entries.drain(..).map(|entry| EntryResult {
+            error_code: ErrorCode::ClusterAuthorizationFailed,
+            error_message: Some(NOT_ALLOWED.to_owned()),
+            entity: entry.entity,
+        });
+        Verdict::Refuse(AlterClientQuotasResponse {
+            entries: entries.collect(),
             ..Default::default()
         })
     }

@@ -186,15 +186,12 @@ pub const GROUPS: &[Group] = &[
         ],
     },
     Group {
-        reason: "Quotas are not supported yet.",
+        reason: "Quotas are set with `kafka-configs.sh`, also those on new connections. There are \
+                 no plug-ins, and no other limits for single addresses.",
         keys: &[
             ("client.quota.callback.class", CLASS, None),
-            ("controller.quota.window.num", INT, Some("11")),
-            ("controller.quota.window.size.seconds", INT, Some("1")),
             ("max.connection.creation.rate", INT, Some("2147483647")),
             ("max.connections.per.ip.overrides", TEXT, Some("")),
-            ("quota.window.num", INT, Some("11")),
-            ("quota.window.size.seconds", INT, Some("1")),
         ],
     },
     Group {

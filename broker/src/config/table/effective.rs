@@ -3,6 +3,7 @@
 //! A default that differs from Kafka's says so in its text.
 
 mod log;
+mod quotas;
 mod security;
 mod transactions;
 
@@ -36,6 +37,7 @@ pub const SECTIONS: &[(&str, &[Key])] = &[
     ("Topics", TOPICS),
     ("The log", log::KEYS),
     ("Producers and consumers", CLIENTS),
+    ("Quotas", quotas::KEYS),
     ("Replicas", REPLICAS),
     ("Consumer groups", GROUPS),
     ("Committed offsets", OFFSETS),

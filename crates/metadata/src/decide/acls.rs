@@ -133,10 +133,10 @@ pub fn delete_rules(
     (records.collect(), outcome)
 }
 
-/// Whether all brokers can read records about users and rules.
+/// Whether all brokers can read records about users, ACLs and quotas.
 pub(super) fn check_level(image: &MetadataImage) -> Result<(), Refusal> {
     if image.metadata_version() < SECURITY {
-        let message = "The metadata.version is too old for users and access rules: upgrade it with \
+        let message = "The metadata.version is too old for users, ACLs and quotas: upgrade it with \
                        kafka-features.sh once all brokers run this version.";
         return Err(Refusal::new(ErrorCode::UnsupportedVersion, message));
     }

@@ -9,6 +9,7 @@
 //! - `placement`: chooses the brokers of new partitions
 //! - [`producer_ids`]: blocks of ids for idempotent producers
 //! - [`acls`], [`scram`]: access rules, and what users log in with
+//! - [`quotas`]: the limits of users, client ids and addresses
 //! - [`update_features`]: what the whole cluster agrees to use
 //!
 //! A broker's life:
@@ -45,6 +46,7 @@ pub mod fencing;
 pub mod internal_topics;
 mod placement;
 pub mod producer_ids;
+pub mod quotas;
 pub mod reassign_partitions;
 pub mod registration;
 pub mod removal;

@@ -93,6 +93,7 @@ impl MetadataImage {
             }
             Record::ScramDecoyKey(record) => self.scram.set_decoy_key(record.key),
             Record::AccessRule(record) => self.set_access_rule(record),
+            Record::ClientQuota(record) => self.quotas.apply(record)?,
         }
         Ok(())
     }
@@ -146,6 +147,7 @@ impl MetadataImage {
             .chain(decoy_key)
             .chain(credentials)
             .chain(rules)
+            .chain(self.quotas.records().map(Record::from))
             .collect()
     }
 

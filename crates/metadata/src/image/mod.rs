@@ -14,6 +14,7 @@ mod acls;
 mod apply;
 mod brokers;
 mod configs;
+mod quotas;
 mod scram;
 mod topics;
 
@@ -28,6 +29,7 @@ pub use apply::ApplyError;
 pub(crate) use apply::{access_rule_record, config_record, partition_record, registration_record};
 pub use brokers::{BrokerImage, Endpoint};
 pub use configs::{ConfigMap, ConfigResource, ConfigsImage, ResourceKind};
+pub use quotas::{ClientQuota, EntityError, EntityName, QuotaEntity, QuotasImage};
 pub use scram::{ScramCredential, ScramImage};
 pub use topics::{Move, PartitionImage, TopicImage, TopicsImage};
 
@@ -55,6 +57,8 @@ pub struct MetadataImage {
     pub scram: ScramImage,
     /// Who may do what.
     pub acls: AclsImage,
+    /// The limits of users, client ids and addresses.
+    pub quotas: QuotasImage,
 }
 
 impl MetadataImage {

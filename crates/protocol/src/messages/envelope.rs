@@ -31,5 +31,7 @@ message! {
         pub error_code: ErrorCode;
         /// Index in the metadata log up to which everything is that the request has changed.
         pub metadata_index: i64, tag 0 in 0..;
+        /// How long the broker has to mute the client because of a quota, in milliseconds.
+        pub client_throttle_time_ms: i32, tag 1 in 0..;
     }
 }

@@ -18,6 +18,11 @@ pub trait Wire: Sized {
     fn is_null(&self) -> bool {
         false
     }
+
+    /// The field `throttle_time_ms`, if this is a response that has one (KIP-219).
+    fn throttle_time_ms_mut(&mut self) -> Option<&mut i32> {
+        None
+    }
 }
 
 macro_rules! fixed_width {

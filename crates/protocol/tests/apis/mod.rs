@@ -65,6 +65,8 @@ macro_rules! for_each_api_of_kafka {
             offset_delete OffsetDelete: OffsetDeleteRequest, OffsetDeleteResponse;
             describe_client_quotas DescribeClientQuotas:
                 DescribeClientQuotasRequest, DescribeClientQuotasResponse;
+            alter_client_quotas AlterClientQuotas:
+                AlterClientQuotasRequest, AlterClientQuotasResponse;
             describe_user_scram_credentials DescribeUserScramCredentials:
                 DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse;
             alter_user_scram_credentials AlterUserScramCredentials:

@@ -1,0 +1,206 @@
+//! What each request costs of its client's quotas. [`crate::quota`] keeps the accounts.
+//!
+//! No response is delayed. The response tells the client how long to wait, and the connection is
+//! muted for that time (KIP-219).
+
+use std::{future::poll_fn, sync::Arc};
+
+use odradek_metadata::{
+    MetadataImage,
+    decide::{
+        Refusal, create_partitions::Growth, create_topics::NewTopic, delete_topics::TopicReference,
+    },
+};
+use odradek_protocol::{
+    ApiKey, ErrorCode,
+    messages::fetch::{FetchRequest, FetchResponse},
+    quota::QuotaKind::{self, ControllerMutation},
+};
+use odradek_storage::read::LogSlice;
+use tokio::time::Instant;
+
+use super::{Answer, CloseConnection, Request, context::RequestContext};
+use crate::{metadata::request::ChangeError, quota::Meter};
+
+/// Starts a request with `start`, and counts its time and its produced bytes. If the client has a
+/// quota, `start` finds a meter in the context.
+pub(super) fn metered(
+    mut ctx: RequestContext,
+    request: &Request,
+    start: impl FnOnce(RequestContext) -> Result<Answer, CloseConnection>,
+) -> Result<Answer, CloseConnection> {
+    let Some(meter) = meter(&ctx, request.api_key()) else {
+        return start(ctx);
+    };
+    ctx.meter = Some(Arc::clone(&meter));
+    if request.api_key() == ApiKey::Produce {
+        // Before the append, so that the requests behind this one do not start.
+        meter.charge(QuotaKind::Produce, request.frame.len() as f64);
+        meter.enforce(QuotaKind::Produce);
+    }
+    if meter.burst(QuotaKind::Request).is_none() {
+        return start(ctx);
+    }
+    // The time of a request is known only when its response is encoded. So each response reports
+    // the wait that the earlier requests have caused.
+    meter.enforce(QuotaKind::Request);
+    let mut answer = timed(&meter, || start(ctx))?;
+    Ok(Box::pin(poll_fn(move |context| {
+        timed(&meter, || answer.as_mut().poll(context))
+    })))
+}
+
+/// Brokers are exempt, and so are the requests before which nobody knows who the client is.
+fn meter(ctx: &RequestContext, key: ApiKey) -> Option<Arc<Meter>> {
+    let connection = &ctx.connection;
+    let is_handshake = matches!(
+        key,
+        ApiKey::ApiVersions | ApiKey::SaslHandshake | ApiKey::SaslAuthenticate | ApiKey::PeerHello
+    );
+    if is_handshake || connection.broker.get().is_some() {
+        return None;
+    }
+    let user = connection.principal().name();
+    let client_id = ctx.client_id.as_deref().unwrap_or_default();
+    ctx.services.quotas.meter(user, client_id, &connection.mute)
+}
+
+/// Counts the time of `work` in percent of a second, the unit of `request_percentage`.
+fn timed<T>(meter: &Meter, work: impl FnOnce() -> T) -> T {
+    let began = Instant::now();
+    let result = work();
+    meter.charge(QuotaKind::Request, 100.0 * began.elapsed().as_secs_f64());
+    result
+}
+
+/// Limits a fetch to the client's burst. Returns an empty response if the fetch must not be served.
+///
+/// A connection pays for its records afterwards, by waiting. A fetch that has not waited gets
+/// nothing while the quota is exceeded. Otherwise a client could avoid the wait by connecting
+/// again, or by sending ahead.
+pub(super) fn before_fetch(
+    ctx: &RequestContext,
+    request: &mut FetchRequest,
+) -> Option<FetchResponse> {
+    let meter = ctx.meter.as_ref()?;
+    request.max_bytes = request.max_bytes.min(meter.burst(QuotaKind::Fetch)? as i32);
+    let mut paid_at = ctx.connection.fetch_paid_at.lock();
+    let has_waited = paid_at.is_some_and(|paid_at| paid_at <= Instant::now());
+    if has_waited || !meter.is_exceeded(QuotaKind::Fetch) {
+        return None;
+    }
+    *paid_at = Some(Instant::now() + meter.enforce(QuotaKind::Fetch));
+    // Without a session id in the response, the client begins a new session.
+    Some(FetchResponse::default())
+}
+
+/// Counts the records that a fetch returns.
+pub(super) fn after_fetch(ctx: &RequestContext, records: &[LogSlice]) {
+    if let Some(meter) = &ctx.meter {
+        let bytes = records.iter().map(|slice| f64::from(slice.len)).sum();
+        meter.charge(QuotaKind::Fetch, bytes);
+        let paid_at = Instant::now() + meter.enforce(QuotaKind::Fetch);
+        *ctx.connection.fetch_paid_at.lock() = Some(paid_at);
+    }
+}
+
+/// The part of a request that creates or deletes partitions of one topic.
+pub(super) trait Mutation {
+    /// How many partitions are created or deleted, if the controller agrees.
+    fn partitions(&self, image: &MetadataImage, default_partitions: i32) -> usize;
+}
+
+/// What happens to mutations while `controller_mutation_rate` is exceeded (KIP-599).
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Excess {
+    /// The request changes nothing, and costs nothing.
+    Ignore,
+    /// The mutations are made, and the client waits afterwards.
+    Accept,
+    /// From this version of the API on, the mutations fail with `ThrottlingQuotaExceeded`. Older
+    /// clients do not know the error, and are treated as with [`Excess::Accept`].
+    RefuseFrom(i16),
+}
+
+impl Excess {
+    /// This choice for a request that is carried out.
+    pub(super) const fn unless(self, validate_only: bool) -> Self {
+        if validate_only { Self::Ignore } else { self }
+    }
+}
+
+/// Passes the topics that the client's quota allows to `change`, and returns one result for each
+/// of `topics`. A topic that the controller refuses costs nothing.
+pub(super) async fn mutate<T, U, F>(
+    ctx: &RequestContext,
+    excess: Excess,
+    topics: Vec<T>,
+    change: impl FnOnce(Vec<T>) -> F,
+) -> Result<Vec<Result<U, Refusal>>, ChangeError>
+where
+    T: Mutation,
+    F: Future<Output = Result<Vec<Result<U, Refusal>>, ChangeError>>,
+{
+    let Some(meter) = ctx.meter.as_ref().filter(|_| excess != Excess::Ignore) else {
+        return change(topics).await;
+    };
+    let may_refuse = matches!(excess, Excess::RefuseFrom(version) if version <= ctx.api_version);
+    let image = ctx.services.metadata.image();
+    let (mut admitted, mut costs) = (Vec::new(), Vec::new());
+    for topic in topics {
+        let cost = topic.partitions(&image, ctx.services.config.topics.partitions) as f64;
+        if may_refuse && 0.0 < cost && meter.is_exceeded(ControllerMutation) {
+            costs.push(None);
+        } else {
+            // In advance, so that other connections of the client cannot use the same tokens.
+            meter.charge(ControllerMutation, cost);
+            costs.push(Some(cost));
+            admitted.push(topic);
+        }
+    }
+    let refund = |cost: f64| meter.charge(ControllerMutation, -cost);
+    let changed = change(admitted).await;
+    let changed = changed.inspect_err(|_| refund(costs.iter().flatten().sum()))?;
+    let mut changed = changed.into_iter();
+    let results = costs.iter().filter_map(|cost| match cost {
+        Some(cost) => Some(changed.next()?.inspect_err(|_| refund(*cost))),
+        None => Some(Err(Refusal::new(
+            ErrorCode::ThrottlingQuotaExceeded,
+            "The quota controller_mutation_rate is exceeded.",
+        ))),
+    });
+    let results = results.collect();
+    if !may_refuse || costs.contains(&None) {
+        meter.enforce(ControllerMutation);
+    }
+    Ok(results)
+}
+
+impl Mutation for NewTopic {
+    fn partitions(&self, image: &MetadataImage, default_partitions: i32) -> usize {
+        match self.partitions {
+            _ if image.topic(&self.name).is_some() => 0,
+            _ if !self.assignments.is_empty() => self.assignments.len(),
+            -1 => usize::try_from(default_partitions).unwrap_or(0),
+            wanted => usize::try_from(wanted).unwrap_or(0),
+        }
+    }
+}
+
+impl Mutation for Growth {
+    fn partitions(&self, image: &MetadataImage, _: i32) -> usize {
+        let wanted = usize::try_from(self.partitions).unwrap_or(0);
+        let topic = image.topic(&self.topic);
+        topic.map_or(0, |topic| wanted.saturating_sub(topic.partitions.len()))
+    }
+}
+
+impl Mutation for TopicReference {
+    fn partitions(&self, image: &MetadataImage, _: i32) -> usize {
+        let topic = match self {
+            Self::Name(name) => image.topic(name),
+            Self::Id(id) => image.topic_by_id(*id),
+        };
+        topic.map_or(0, |topic| topic.partitions.len())
+    }
+}
