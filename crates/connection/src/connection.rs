@@ -5,6 +5,9 @@
 //!
 //! If a response does not come in time, the whole connection is closed. Responses come in order, so
 //! the next ones would not come either, and a late response could be taken for another one.
+//!
+//! After a response with a throttle time, no request is written until that time is over, and the
+//! time limits of waiting requests begin again at its end (KIP-219).
 
 use std::{
     marker::PhantomData,
@@ -25,7 +28,7 @@ use tokio::{
     io::{AsyncRead, AsyncWrite, AsyncWriteExt},
     net::TcpStream,
     sync::{mpsc, oneshot},
-    time::{Instant, timeout, timeout_at},
+    time::{Instant, sleep_until, timeout, timeout_at},
 };
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -105,6 +108,8 @@ struct Shared {
     address: Address,
     client_id: String,
     request_timeout: Duration,
+    /// False between brokers, where the throttle time of a fetch is about single partitions.
+    obeys_throttle_time: bool,
     versions: ServedVersions,
     outgoing: mpsc::Sender<Outgoing>,
     in_flight: Arc<InFlight>,
@@ -283,6 +288,7 @@ impl Connection {
                 address: address.clone(),
                 client_id: options.client_id.clone(),
                 request_timeout: options.request_timeout,
+                obeys_throttle_time: !options.between_brokers,
                 versions,
                 outgoing,
                 in_flight,
@@ -449,27 +455,43 @@ impl Connection {
 
 impl<R: Message> PendingAnswer<R> {
     /// Waits for the answer.
-    pub async fn wait(self) -> Result<R, CallError> {
+    pub async fn wait(mut self) -> Result<R, CallError> {
+        let frame = self.frame().await?;
         let connection = &self.connection;
-        let frame = match timeout_at(self.sent_at + self.after, self.answer).await {
-            Ok(Ok(frame)) => frame,
-            Ok(Err(_)) => return Err(connection.lost_error()),
-            Err(_) => {
-                connection.lose(Lost::TimedOut {
-                    api: R::KEY,
-                    after: self.after,
-                });
-                return Err(connection.lost_error());
-            }
-        };
         let mut decoder = Decoder::new(&frame);
         let decoded = ResponseHeader::decode(&mut decoder, R::KEY, self.version)
             .and_then(|_| Message::decode(&mut decoder, self.version));
-        decoded.map_err(|error| {
+        let mut response: R = decoded.map_err(|error| {
             // A broker that answers nonsense once is not asked again on this connection.
             connection.lose(Lost::Decode(error));
             connection.lost_error()
-        })
+        })?;
+        if connection.shared.obeys_throttle_time
+            && let Some(time_ms @ 1..) = response.throttle_time_ms_mut().copied()
+        {
+            let until = Instant::now() + Duration::from_millis(time_ms as u64);
+            connection.shared.in_flight.throttle(until);
+        }
+        Ok(response)
+    }
+
+    async fn frame(&mut self) -> Result<Bytes, CallError> {
+        let connection = &self.connection;
+        let mut since = self.sent_at;
+        loop {
+            if let Ok(frame) = timeout_at(since + self.after, &mut self.answer).await {
+                return frame.map_err(|_| connection.lost_error());
+            }
+            match connection.shared.in_flight.throttled_until() {
+                Some(until) if since < until => since = until,
+                _ => break,
+            }
+        }
+        connection.lose(Lost::TimedOut {
+            api: R::KEY,
+            after: self.after,
+        });
+        Err(connection.lost_error())
     }
 }
 
@@ -482,6 +504,11 @@ async fn write(
 ) {
     let writing = async {
         while let Some(Outgoing { frame, waiter }) = queue.recv().await {
+            if let Some(until) = in_flight.throttled_until()
+                && Instant::now() < until
+            {
+                sleep_until(until).await;
+            }
             // Before the write: the answer may come as soon as the last byte has left.
             if let Some(waiter) = waiter {
                 in_flight.push(waiter);

@@ -284,3 +284,25 @@ async fn what_is_no_broker_is_told_apart_from_what_is_not_there() {
         "{nobody:?}"
     );
 }
+
+#[tokio::test]
+async fn a_throttled_connection_sends_nothing_and_does_not_time_out() {
+    let opened = open(|mut peer| async move {
+        peer.answer_handshake().await;
+        let throttled = MetadataResponse {
+            throttle_time_ms: 600_000,
+            ..Default::default()
+        };
+        let header = peer.request().await;
+        peer.answer(&header, &throttled).await;
+        // One more byte ends this task, and the connection with it.
+        let _ = peer.stream.read_u8().await;
+    });
+    let connection = opened.await.unwrap();
+    let request = MetadataRequest::default();
+    let first = connection.call_within(&request, Duration::from_mins(1));
+    first.await.unwrap();
+    let second = connection.call_within(&request, Duration::from_millis(1));
+    assert!(timeout(Duration::from_millis(100), second).await.is_err());
+    assert!(connection.lost().is_none());
+}

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use tokio::sync::oneshot;
+use tokio::{sync::oneshot, time::Instant};
 
 use crate::error::Lost;
 
@@ -30,6 +30,8 @@ struct State {
     waiting: VecDeque<Waiter>,
     /// Why nothing more will be answered.
     lost: Option<Lost>,
+    /// The end of the last throttle time that the broker has reported.
+    throttled_until: Option<Instant>,
 }
 
 impl InFlight {
@@ -55,6 +57,17 @@ impl InFlight {
                 found: correlation_id,
             }),
         }
+    }
+
+    /// Notes that the broker reads no request before `until`, because of a quota.
+    pub(crate) fn throttle(&self, until: Instant) {
+        let mut state = self.state.lock();
+        state.throttled_until = state.throttled_until.max(Some(until));
+    }
+
+    /// The end of the last throttle time, which may have passed.
+    pub(crate) fn throttled_until(&self) -> Option<Instant> {
+        self.state.lock().throttled_until
     }
 
     /// Gives up on everybody. The first reason stays.

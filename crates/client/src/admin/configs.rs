@@ -21,7 +21,7 @@ use odradek_protocol::{
     },
 };
 
-use super::{Admin, outcomes, topics::unless_moved};
+use super::{Admin, outcomes, topics::unless_repeatable};
 use crate::{cluster::Target, error::Error};
 
 /// The first version of ListConfigResources that tells of more than client metrics (KIP-1142).
@@ -258,7 +258,7 @@ impl Admin {
                 broker.map_or(Target::Any, Target::Broker),
                 |_| Ok(request.clone()),
                 |answer| {
-                    unless_moved(answer.responses.iter().map(|it| it.error_code))?;
+                    unless_repeatable(answer.responses.iter().map(|it| it.error_code))?;
                     Ok(alterations(answer))
                 },
             );

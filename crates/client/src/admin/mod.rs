@@ -13,6 +13,7 @@
 //! - [`elections`], [`reassignments`]: who leads partitions, and where they live
 //! - [`quorum`]: who keeps the cluster's metadata
 //! - [`acls`], [`users`]: who may do what, and what users log in with
+//! - [`quotas`]: the limits of users, client ids and addresses
 //! - [`producers`]: what partitions remember of those who write to them
 //! - [`transactions`]: which are open, and ending those that hang
 //!
@@ -34,6 +35,7 @@ pub mod log_dirs;
 pub mod offsets;
 pub mod producers;
 pub mod quorum;
+pub mod quotas;
 pub mod reassignments;
 pub mod records;
 pub mod topics;

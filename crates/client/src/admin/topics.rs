@@ -125,7 +125,7 @@ impl Admin {
                 Ok(request.clone())
             },
             |response| {
-                unless_moved(response.topics.iter().map(|topic| topic.error_code))?;
+                unless_repeatable(response.topics.iter().map(|topic| topic.error_code))?;
                 Ok(response.topics)
             },
         );
@@ -187,7 +187,7 @@ impl Admin {
                 Ok(request)
             },
             |response| {
-                unless_moved(response.responses.iter().map(|topic| topic.error_code))?;
+                unless_repeatable(response.responses.iter().map(|topic| topic.error_code))?;
                 Ok(response.responses)
             },
         );
@@ -221,7 +221,7 @@ impl Admin {
                 })
             },
             |response| {
-                unless_moved(response.responses.iter().map(|topic| topic.error_code))?;
+                unless_repeatable(response.responses.iter().map(|topic| topic.error_code))?;
                 Ok(response.responses)
             },
         );
@@ -249,7 +249,7 @@ impl Admin {
             Target::Controller,
             |_| Ok(request.clone()),
             |response| {
-                unless_moved(response.results.iter().map(|topic| topic.error_code))?;
+                unless_repeatable(response.results.iter().map(|topic| topic.error_code))?;
                 Ok(response.results)
             },
         );
@@ -261,12 +261,17 @@ impl Admin {
     }
 }
 
-/// An error that is tried again, if the controller is another broker by now.
-pub(super) fn unless_moved(mut codes: impl Iterator<Item = ErrorCode>) -> Result<(), Error> {
-    match codes.find(|code| *code == ErrorCode::NotController) {
-        Some(code) => Error::check("ask the controller", code, None),
-        None => Ok(()),
-    }
+/// Fails with a retriable error if the whole request has to be sent again: to another controller,
+/// or after the throttle time of `controller_mutation_rate` (KIP-599).
+pub(super) fn unless_repeatable(codes: impl Iterator<Item = ErrorCode>) -> Result<(), Error> {
+    let mut codes: Vec<_> = codes.collect();
+    codes.dedup();
+    let code = match codes[..] {
+        [code @ ErrorCode::ThrottlingQuotaExceeded] => code,
+        _ if codes.contains(&ErrorCode::NotController) => ErrorCode::NotController,
+        _ => return Ok(()),
+    };
+    Error::check("ask the controller", code, None)
 }
 
 /// Old brokers take -1 for a mistake with a sentence that helps nobody.
