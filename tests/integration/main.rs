@@ -43,6 +43,7 @@ mod own_groups_mixed;
 mod own_transactions;
 mod produce;
 mod produce_raw;
+mod quotas;
 mod recovery;
 mod retention;
 mod security;

@@ -6,6 +6,7 @@
 //! - `admin_port`: what Kafka's protocol has no words for
 //! - `arguments`: which tool, and options in every spelling that Kafka takes
 //! - `connection`: options that all tools share
+//! - `java_number`: floating-point numbers as Java prints them
 //! - `json_file`: files of JSON, for options that name one
 //! - `progress`: how far long work has come, on a terminal
 //! - `properties_file`: files of properties, for options that name one
@@ -22,6 +23,7 @@
 mod admin_port;
 mod arguments;
 mod connection;
+mod java_number;
 mod json_file;
 mod output;
 mod progress;

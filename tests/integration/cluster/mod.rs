@@ -9,6 +9,7 @@
 //! - [`moves`]: partitions that move to other brokers.
 //! - [`balance`]: which partitions should, and how fast.
 //! - [`operating`]: brokers that are drained and removed.
+//! - [`quotas`]: quotas of forwarded requests, and none for brokers.
 //! - [`racks`]: consumers that read from the nearest replica.
 //! - [`voters`]: controllers that come and go.
 //! - [`followers`]: brokers beside the controllers, which do not vote.
@@ -22,6 +23,7 @@ mod membership;
 mod moves;
 mod operating;
 mod overload;
+mod quotas;
 mod racks;
 mod records;
 mod transactions;

@@ -1,16 +1,18 @@
-//! `kafka-configs`: describes and changes the configuration of topics, brokers and groups, and what
-//! users log in with.
+//! `kafka-configs`: describes and changes the configuration of topics, brokers and groups, the
+//! passwords of users, and the quotas of users, client ids and addresses.
 //!
-//! What it does not do yet: quotas of users and clients, and controllers as the ones to ask.
+//! The tool asks brokers only: it has no `--bootstrap-controller`.
 
 mod alter;
 mod describe;
 mod entity;
+mod names;
+mod quotas;
 mod users;
 
 use odradek_client::{Admin, Error};
 
-use self::entity::{UsageError, Users};
+use self::{entity::UsageError, names::Names};
 use super::reason;
 use crate::{
     Outcome,
@@ -56,15 +58,12 @@ pub(crate) struct Options {
     reason = "each is an option of its own"
 )]
 struct Entities {
-    /// topics, brokers, broker-loggers, client-metrics, groups or users.
+    /// topics, brokers, broker-loggers, client-metrics, groups, users, clients or ips. Users and
+    /// clients may be named together.
     #[arg(long, value_name = "TYPE")]
     entity_type: Vec<String>,
-    /// The name of a topic, client metrics or a group, or the id of a broker.
-    #[arg(long, value_name = "NAME", conflicts_with = "entity_default")]
-    entity_name: Option<String>,
-    /// What holds for every broker that has no value of its own.
-    #[arg(long)]
-    entity_default: bool,
+    #[command(flatten)]
+    names: Names,
     /// A topic, by its name.
     #[arg(long, value_name = "NAME")]
     topic: Option<String>,
@@ -83,19 +82,23 @@ struct Entities {
     /// A group, by its id.
     #[arg(long, value_name = "ID")]
     group: Option<String>,
-    /// A user, by its name: what it logs in with by SCRAM.
+    /// A user, by its name.
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
-    // What follows has its place in Kafka's tool, and an answer here that says why it has none.
-    #[arg(long, hide = true)]
+    /// Every user that has no quota of its own.
+    #[arg(long)]
     user_defaults: bool,
-    #[arg(long, value_name = "ID", hide = true)]
+    /// A client, by its client.id.
+    #[arg(long, value_name = "ID")]
     client: Option<String>,
-    #[arg(long, hide = true)]
+    /// Every client.id that has no quota of its own.
+    #[arg(long)]
     client_defaults: bool,
-    #[arg(long, value_name = "ADDRESS", hide = true)]
+    /// An IP address.
+    #[arg(long, value_name = "ADDRESS")]
     ip: Option<String>,
-    #[arg(long, hide = true)]
+    /// Every address that has no quota of its own.
+    #[arg(long)]
     ip_defaults: bool,
 }
 
@@ -120,14 +123,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
             "Command must include exactly one action: --describe, --alter",
         );
     }
-    let result = match (entity::users(&options.entities), options.alter) {
-        (Some(Users::Named(name)), true) => users::alter(&options, &name).await,
-        (Some(Users::Named(name)), false) => users::describe(&options, Some(&name)).await,
-        (Some(Users::All), false) => users::describe(&options, None).await,
-        (_, true) => alter::run(&options).await,
-        (_, false) => describe::run(&options).await,
-    };
-    match result {
+    match execute(&options).await {
         Ok(()) => Outcome::Done,
         Err(failure) => {
             if let Failure::Client(_) | Failure::DuplicateKeys = failure {
@@ -139,6 +135,15 @@ pub(crate) async fn run(options: Options) -> Outcome {
             output::error(&failure.to_string());
             Outcome::Failed
         }
+    }
+}
+
+async fn execute(options: &Options) -> Result<(), Failure> {
+    match (entity::with_quotas(&options.entities)?, options.alter) {
+        (Some(filter), true) => quotas::alter(options, filter).await,
+        (Some(filter), false) => quotas::describe(options, &filter).await,
+        (None, true) => alter::run(options).await,
+        (None, false) => describe::run(options).await,
     }
 }
 

@@ -1,6 +1,9 @@
 //! Whose configuration is meant, from the many ways to say so. Pure.
 
-use odradek_client::admin::configs::ConfigResource;
+use odradek_client::admin::{
+    configs::ConfigResource,
+    quotas::{EntityMatch, EntityName, QuotaFilter},
+};
 
 use super::Entities;
 
@@ -58,16 +61,25 @@ pub(super) enum UsageError {
     DuplicateType(&'static str),
     #[error("Only 'users' and 'clients' entity types may be specified together")]
     SeveralTypes,
-    #[error("entity type {0} is not supported: this tool sets no quotas yet")]
-    Unsupported(&'static str),
-    #[error(
-        "{0} is not supported for users: SCRAM-SHA-256 and SCRAM-SHA-512 are, and quotas are not"
-    )]
+    #[error("More entity names specified than entity types")]
+    TooManyNames,
+    #[error("{0} is not a quota")]
+    NoQuota(String),
+    #[error("Cannot parse quota configuration value for {key}: {value}")]
+    NoLimit { key: String, value: String },
+    #[error("Invalid config(s): {0}")]
+    NotSet(String),
+    #[error("{0} is not SCRAM-SHA-256 or SCRAM-SHA-512; quotas need a command of their own")]
     NoCredential(String),
     #[error(
         "{0} needs a password: write {0}=[iterations=8192,password=SECRET], iterations if wanted"
     )]
     MalformedCredential(&'static str),
+    #[error(
+        "An entity-name or default entity must be specified with --alter of users, clients, \
+         brokers or ips"
+    )]
+    NoOwner,
     #[error("An entity-name or default entity must be specified with --alter of brokers")]
     NoBroker,
     #[error("An entity name must be specified with {action} of {kind}")]
@@ -101,20 +113,28 @@ enum Which {
     Unsaid,
 }
 
-/// The users that are meant.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Users {
-    Named(String),
-    All,
-}
-
-/// The users that are meant; `None` if the entities are of another kind.
-pub(super) fn users(entities: &Entities) -> Option<Users> {
-    match &said(entities).ok()?[..] {
-        [(USERS, Which::Named(name))] => Some(Users::Named(name.clone())),
-        [(USERS, Which::Unsaid)] => Some(Users::All),
-        _ => None,
+/// The users, client ids or addresses that are meant; `None` if the entities are of another kind.
+pub(super) fn with_quotas(entities: &Entities) -> Result<Option<QuotaFilter>, UsageError> {
+    let said = said(entities)?;
+    the_only(said.clone())?;
+    let mut filter = QuotaFilter {
+        strict: true,
+        ..QuotaFilter::default()
+    };
+    for (kind, which) in said {
+        let part = match kind {
+            USERS => &mut filter.user,
+            CLIENTS => &mut filter.client_id,
+            IPS => &mut filter.ip,
+            _ => return Ok(None),
+        };
+        *part = Some(match which {
+            Which::Named(name) => EntityMatch::Exactly(EntityName::Named(name)),
+            Which::Default => EntityMatch::Exactly(EntityName::Default),
+            Which::Unsaid => EntityMatch::Any,
+        });
     }
+    Ok(Some(filter))
 }
 
 /// Whose configuration is to be described.
@@ -141,8 +161,6 @@ fn resource(
     action: &'static str,
 ) -> Result<ConfigResource, UsageError> {
     match (kind, which) {
-        (USERS, Which::Unsaid) => Err(UsageError::NoName { action, kind }),
-        (USERS | CLIENTS | IPS, _) => Err(UsageError::Unsupported(kind)),
         (BROKERS, Which::Default) => Ok(ConfigResource::BrokerDefaults),
         (_, Which::Named(name)) => named(kind, name),
         (_, Which::Default) if action == DESCRIBE => Err(UsageError::NoDefault(kind)),
@@ -169,15 +187,19 @@ fn broker_id(kind: &'static str, name: String) -> Result<i32, UsageError> {
 /// Every entity that the options name, in either way.
 fn said(entities: &Entities) -> Result<Vec<(&'static str, Which)>, UsageError> {
     let mut said = Vec::new();
+    let mut names = entities.names.0.iter();
     for entity_type in &entities.entity_type {
         let kind = KINDS.iter().find(|kind| *kind == entity_type);
         let kind = kind.ok_or_else(|| UsageError::UnknownType(entity_type.clone()))?;
-        let which = match &entities.entity_name {
-            Some(name) => Which::Named(name.clone()),
-            None if entities.entity_default => Which::Default,
+        let which = match names.next() {
+            Some(Some(name)) => Which::Named(name.clone()),
+            Some(None) => Which::Default,
             None => Which::Unsaid,
         };
         said.push((*kind, which));
+    }
+    if !said.is_empty() && names.next().is_some() {
+        return Err(UsageError::TooManyNames);
     }
     let names = [
         (TOPICS, &entities.topic),
@@ -217,12 +239,12 @@ fn the_only(said: Vec<(&'static str, Which)>) -> Result<(&'static str, Which), U
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::{super::Names, *};
 
     fn typed(entity_type: &str, name: Option<&str>) -> Entities {
         Entities {
             entity_type: vec![entity_type.to_owned()],
-            entity_name: name.map(str::to_owned),
+            names: Names(name.iter().map(|it| Some((*it).to_owned())).collect()),
             ..Entities::default()
         }
     }
@@ -257,7 +279,7 @@ mod tests {
         };
         check(&short, ConfigResource::BrokerDefaults);
         let long = Entities {
-            entity_default: true,
+            names: Names(vec![None]),
             ..typed("brokers", None)
         };
         check(&long, ConfigResource::BrokerDefaults);
@@ -319,18 +341,12 @@ mod tests {
             "The entity name for brokers must be a valid integer broker id, but it is: x"
         );
         let default = Entities {
-            entity_default: true,
+            names: Names(vec![None]),
             ..typed("topics", None)
         };
         assert_eq!(
             told(&default),
             "--entity-default must not be specified with --describe of topics"
         );
-        let quota = Entities {
-            user: Some("u".to_owned()),
-            client: Some("c".to_owned()),
-            ..Entities::default()
-        };
-        assert!(told(&quota).contains("entity type users is not supported"));
     }
 }

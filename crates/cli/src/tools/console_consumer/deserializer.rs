@@ -2,6 +2,8 @@
 
 use std::{fmt::Display, io::Write};
 
+use crate::java_number::java_number;
+
 /// How bytes are shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Deserializer {
@@ -86,21 +88,11 @@ impl Deserializer {
             Self::Long => append(out, i64::from_be_bytes(exactly("LongDeserializer", bytes)?)),
             Self::Float => {
                 let number = f32::from_be_bytes(exactly("FloatDeserializer", bytes)?);
-                append(
-                    out,
-                    java_number(
-                        f64::from(number),
-                        &format!("{number:?}"),
-                        &format!("{number:e}"),
-                    ),
-                );
+                append(out, java_number(number));
             }
             Self::Double => {
                 let number = f64::from_be_bytes(exactly("DoubleDeserializer", bytes)?);
-                append(
-                    out,
-                    java_number(number, &format!("{number:?}"), &format!("{number:e}")),
-                );
+                append(out, java_number(number));
             }
             Self::Uuid => append(out, uuid(bytes)?),
             Self::Void => return Err(DeserializeError::NotVoid),
@@ -121,21 +113,6 @@ fn exactly<const SIZE: usize>(
         name,
         expected: SIZE,
     })
-}
-
-/// A number as Java prints it, given how Rust prints it without and with an exponent.
-fn java_number(number: f64, plain: &str, with_exponent: &str) -> String {
-    if number.is_infinite() {
-        return plain.replace("inf", "Infinity");
-    }
-    if number.is_nan() || number == 0.0 || (1e-3..1e7).contains(&number.abs()) {
-        return plain.to_owned();
-    }
-    match with_exponent.split_once('e') {
-        Some((digits, exponent)) if digits.contains('.') => format!("{digits}E{exponent}"),
-        Some((digits, exponent)) => format!("{digits}.0E{exponent}"),
-        None => plain.to_owned(),
-    }
 }
 
 /// A UUID travels as its text; Java shows it in small letters.
