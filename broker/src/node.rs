@@ -153,6 +153,9 @@ impl Node {
     pub(crate) async fn join(&self, addresses: &[ListenerAddress]) -> Result<(), StartError> {
         let (services, background) = (&self.services, &self.background);
         open_logs(services, &self.replicas, &self.dir, addresses).await?;
+        if let Some(authorizer) = &services.authorizer {
+            authorizer.metadata_is_loaded();
+        }
         let endpoints = Endpoints::over_connections(
             self.dialler.clone(),
             services.config.listeners.inter_broker.clone(),

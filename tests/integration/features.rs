@@ -1,7 +1,7 @@
 //! Levels that the whole cluster agrees on: they go up, and bring what earlier brokers could not
 //! read.
 
-use std::process::Command;
+use std::{net::TcpStream, process::Command};
 
 use odradek_protocol::{
     ErrorCode, Uuid,
@@ -12,7 +12,7 @@ use odradek_protocol::{
 };
 use odradek_tests::{
     broker::{Broker, Setup},
-    http, program,
+    http, port, program,
 };
 
 use crate::{golden, wire::Wire};
@@ -44,14 +44,14 @@ fn level(broker: &Broker) -> String {
 }
 
 /// The registration of a broker that then does nothing more, as if it had died.
-fn register(broker: &Broker, broker_id: i32, features: Vec<Feature>) {
+fn register(broker: &Broker, controller_port: u16, broker_id: i32, features: Vec<Feature>) {
     let status: serde_json::Value = {
         let (_, body) = http::get(broker.admin_port(), "/v1/broker").unwrap();
         serde_json::from_str(&body).unwrap()
     };
     let cluster_id = status["cluster_id"].as_str().unwrap().to_owned();
     let (incarnation_id, directory_id) = (Uuid::new_v4(), Uuid::from_u128(9));
-    let mut wire = Wire::connect(broker);
+    let mut wire = Wire::over(TcpStream::connect(("127.0.0.1", controller_port)).unwrap());
     let hello = PeerHelloRequest {
         cluster_id: cluster_id.clone(),
         node_id: broker_id,
@@ -84,9 +84,12 @@ fn metadata_version(min_supported_version: i16, max_supported_version: i16) -> V
 /// The cluster was begun by a program that knew only the first level.
 #[test]
 fn the_metadata_of_an_older_cluster_is_upgraded_once_every_broker_can_read_it() {
-    let mut broker = Setup::default().start_on(golden::restore);
+    let controller = port::unused();
+    let mut broker = Setup::default()
+        .controller_port(controller)
+        .start_on(golden::restore);
     assert_eq!(level(&broker), "4.0-IV2");
-    register(&broker, 9, metadata_version(24, 24));
+    register(&broker, controller, 9, metadata_version(24, 24));
 
     let upgrade = "upgrade --release-version 4.0";
     let (code, said, _) = tool(&broker, "features", upgrade);
@@ -97,7 +100,7 @@ fn the_metadata_of_an_older_cluster_is_upgraded_once_every_broker_can_read_it() 
     assert!(code == 1 && problem.contains("upgrade"), "{problem}");
     assert_eq!(level(&broker), "4.0-IV2");
 
-    register(&broker, 9, metadata_version(24, 25));
+    register(&broker, controller, 9, metadata_version(24, 25));
     let (code, said, _) = tool(&broker, "features", &format!("{upgrade} --dry-run"));
     assert_eq!(
         (code, &*said),

@@ -45,6 +45,7 @@ pub(crate) fn create(
     });
     let request = CreateTopicsRequest {
         topics: topics.collect(),
+        timeout_ms: 60_000,
         ..Default::default()
     };
     let response: CreateTopicsResponse = wire.call(version, &request);

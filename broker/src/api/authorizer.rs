@@ -1,6 +1,9 @@
 //! The authorizer: the ACLs of the metadata together with this broker's super users and default.
 
-use std::collections::BTreeSet;
+use std::{
+    collections::BTreeSet,
+    sync::atomic::{AtomicBool, Ordering},
+};
 
 use odradek_metadata::{
     MetadataImage,
@@ -15,6 +18,8 @@ use crate::{config::security::Authorization, telemetry::log_limiter::LogLimiter}
 pub(crate) struct Authorizer {
     super_users: BTreeSet<String>,
     allow_without_rules: bool,
+    /// Until the metadata is loaded, a resource without ACLs may have some that are not read yet.
+    has_all_rules: AtomicBool,
     /// Lines about what was denied.
     pub(super) denials: LogLimiter,
 }
@@ -25,8 +30,15 @@ impl Authorizer {
         Self {
             super_users: config.super_users.clone(),
             allow_without_rules: config.allow_without_rules,
+            has_all_rules: AtomicBool::new(false),
             denials: LogLimiter::default(),
         }
+    }
+
+    /// Notes that this broker has caught up with the metadata log. Only from now on does
+    /// `allow.everyone.if.no.acl.found` allow anything.
+    pub(crate) fn metadata_is_loaded(&self) {
+        self.has_all_rules.store(true, Ordering::Release);
     }
 
     /// Decides. A no comes with the decision behind it.
@@ -42,9 +54,32 @@ impl Authorizer {
             return Ok(());
         }
         let decision = image.acls.decide(asker, operation, resource_type, name);
-        if decision.is_yes(self.allow_without_rules) {
+        if decision.is_yes(self.allow_without_rules && self.has_all_rules.load(Ordering::Acquire)) {
             return Ok(());
         }
         Err(decision)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missing_rules_allow_nothing_before_the_metadata_is_loaded() {
+        let authorizer = Authorizer::new(&Authorization {
+            super_users: ["User:broker".to_owned()].into(),
+            allow_without_rules: true,
+        });
+        let may = |principal| {
+            let host = [127, 0, 0, 1].into();
+            let (image, asker) = (MetadataImage::default(), Asker { principal, host });
+            let decided =
+                authorizer.decide(&image, asker, Operation::Read, ResourceType::Topic, "t");
+            decided.is_ok()
+        };
+        assert!(may("User:broker") && !may("User:eve"));
+        authorizer.metadata_is_loaded();
+        assert!(may("User:eve"));
     }
 }

@@ -9,7 +9,6 @@ use std::{
     sync::{Arc, LazyLock, OnceLock},
 };
 
-use odradek_metadata::AclsImage;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -103,8 +102,6 @@ pub(crate) struct ConnectionInfo {
     pub(crate) broker: OnceLock<PeerIdentity>,
     /// Set if that broker sends its heartbeats here.
     pub(crate) life_line: OnceLock<LifeLine>,
-    /// The access rules by which the last fetch was judged.
-    pub(super) fetch_rules: Mutex<Option<AclsImage>>,
     /// Keeps its transactional produces in order.
     pub(crate) transactional_produces: Turns,
     /// How long the client has to wait because of a quota.
@@ -130,7 +127,6 @@ impl ConnectionInfo {
             sasl,
             broker: OnceLock::new(),
             life_line: OnceLock::new(),
-            fetch_rules: Mutex::new(None),
             transactional_produces: Turns::default(),
             mute: Arc::default(),
             fetch_paid_at: Mutex::new(None),
@@ -141,6 +137,12 @@ impl ConnectionInfo {
     pub(crate) fn principal(&self) -> &Principal {
         static ANONYMOUS: LazyLock<Principal> = LazyLock::new(|| Principal::user("ANONYMOUS"));
         self.principal.get().unwrap_or(&ANONYMOUS)
+    }
+
+    /// Whether the peer is a broker on the listener of the controllers. Such a peer may write the
+    /// metadata log, and act in the name of any user.
+    pub(super) fn is_privileged(&self, config: &Config) -> bool {
+        self.broker.get().is_some() && !config.listeners.is_for_clients(&self.listener)
     }
 
     /// Whether the client has shown who it is.

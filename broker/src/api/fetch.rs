@@ -22,7 +22,7 @@ use crate::{
     fetch::{
         SessionCache,
         nearest::Nearest,
-        pass::{Limits, Looked, Pass},
+        pass::{Limits, Looked, MayRead, Pass},
         reading::{Reader, Reading},
         session::{Opened, Session},
         subscription::{PartitionKey, TopicKey, Wanted},
@@ -38,7 +38,7 @@ const TOPIC_IDS_FROM: i16 = 13;
 const LEADER_HINTS_FROM: i16 = 16;
 
 /// What fetches need of the broker.
-#[derive(Debug, Clone, Copy)]
+#[derive(Clone, Copy)]
 pub(crate) struct FetchParts<'a> {
     pub(crate) replicas: &'a Replicas,
     pub(crate) sessions: &'a SessionCache,
@@ -48,6 +48,7 @@ pub(crate) struct FetchParts<'a> {
     pub(crate) response_bytes_max: i32,
     /// From which replicas a consumer may be served.
     pub(crate) nearest: &'a Nearest,
+    pub(crate) may_read: MayRead<'a>,
 }
 
 /// Answers a fetch. The slices fill the gaps of the response, in their order.
@@ -56,6 +57,7 @@ pub(crate) struct FetchParts<'a> {
 pub(crate) async fn handle(
     ctx: &RequestContext,
     request: FetchRequest,
+    may_read: MayRead<'_>,
 ) -> (FetchResponse, Vec<LogSlice>) {
     let services = &ctx.services;
     let reader = reader(ctx, &request);
@@ -67,6 +69,7 @@ pub(crate) async fn handle(
         now_ms: services.clock.now_ms(),
         response_bytes_max: services.config.fetch.response_bytes_max,
         nearest: &nearest,
+        may_read,
     };
     let by_topic_id = TOPIC_IDS_FROM <= ctx.api_version;
     let (mut response, slices) = answer(parts, by_topic_id, reader, request).await;
@@ -176,7 +179,7 @@ pub(crate) async fn answer(
     // It may be large, and the wait long.
     drop(request);
     let mut pass = Pass::new(Arc::clone(&session), limits);
-    pass.look(&resolve, parts.disk).await;
+    pass.look(&resolve, parts.may_read, parts.disk).await;
     let waiting = sessions.wait();
     while 0 < followed && !pass.is_enough() && !session.take_hurry() {
         if timeout_at(deadline, session.interest.marked())
@@ -185,7 +188,7 @@ pub(crate) async fn answer(
         {
             break;
         }
-        pass.look(&resolve, parts.disk).await;
+        pass.look(&resolve, parts.may_read, parts.disk).await;
     }
     drop(waiting);
     let looked = pass.answer(incremental);

@@ -153,8 +153,8 @@ pub(crate) enum CloseConnection {
     /// The client should have logged in again.
     #[error("the login has expired")]
     LoginExpired,
-    /// The request is for brokers of this cluster, and the peer has not introduced itself as one.
-    #[error("{key} is only for brokers of this cluster")]
+    /// The peer has not introduced itself as a broker, or uses a listener for clients.
+    #[error("{key} is only for brokers of this cluster, on the listener of the controllers")]
     NotABroker { key: ApiKey },
     /// The active controller did not answer; it may have done what was asked.
     #[error("{key} was not answered by the controller: {reason}")]
@@ -185,7 +185,8 @@ pub(crate) fn start(
         sasl.check(key)?;
     }
     let is_broker = connection.broker.get().is_some();
-    if key.is_between_brokers() && !is_broker && key != ApiKey::PeerHello {
+    let is_for_controllers = key.is_between_brokers() && key != ApiKey::PeerHello;
+    if is_for_controllers && !connection.is_privileged(&services.config) {
         return Err(CloseConnection::NotABroker { key });
     }
     // What a broker asks for itself is meant for this one, whoever is the controller.
@@ -384,17 +385,11 @@ fn start_produce(ctx: RequestContext, reply: Reply, mut body: ProduceRequest) ->
 /// Reads what the client's rights and its quota allow.
 fn start_fetch(ctx: RequestContext, reply: Reply, mut body: FetchRequest) -> Answer {
     Box::pin(async move {
-        let verdict = authorize::guard(&ctx, &mut body);
-        if let Verdict::Refuse(response) = verdict {
-            return reply.with(response);
-        }
         if let Some(empty) = throttle::before_fetch(&ctx, &mut body) {
             return reply.with(empty);
         }
-        let (mut response, ranges) = fetch::handle(&ctx, body).await;
-        if let Verdict::Amend(amend) = verdict {
-            amend(&mut response);
-        }
+        let may_read = authorize::readable_topics(&ctx, &body);
+        let (response, ranges) = fetch::handle(&ctx, body, &may_read).await;
         throttle::after_fetch(&ctx, &ranges);
         reply.with_ranges(response, ranges)
     })

@@ -37,7 +37,7 @@ pub(super) async fn handle(ctx: &RequestContext, hello: PeerHelloRequest) -> Pee
     } else if hello.purpose != PROBE && ctx.connection.broker.set(peer).is_err() {
         ErrorCode::InvalidRequest
     } else {
-        if hello.purpose == LIFECYCLE {
+        if hello.purpose == LIFECYCLE && ctx.connection.is_privileged(&ctx.services.config) {
             let line = ctx.services.observer.life_line(PeerIdentity::of(&hello));
             // Empty until now, because the connection had no broker either.
             let _ = ctx.connection.life_line.set(line);

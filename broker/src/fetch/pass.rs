@@ -7,15 +7,19 @@
 use std::sync::Arc;
 
 use hashbrown::HashMap;
+use odradek_protocol::ErrorCode;
 use tokio::task::coop;
 
 use super::{
     nearest::Nearest,
     reading::{self, Reader, Reading, Room},
     session::Session,
-    subscription::{Candidate, Resolve},
+    subscription::{Candidate, Resolve, TopicKey},
 };
 use crate::disk::pool::DiskPool;
+
+/// Checks the client's right to a topic. The error goes into the response.
+pub(crate) type MayRead<'a> = &'a (dyn Fn(&TopicKey) -> Result<(), ErrorCode> + Sync);
 
 /// What bounds one fetch.
 #[derive(Debug, Clone)]
@@ -73,7 +77,12 @@ impl Pass {
     /// Looks at every partition that was marked since the last call.
     ///
     /// Cancellation: the tokens being looked at when it is dropped are put back with the pass.
-    pub(crate) async fn look(&mut self, resolve: Resolve<'_>, pool: &DiskPool) {
+    pub(crate) async fn look(
+        &mut self,
+        resolve: Resolve<'_>,
+        may_read: MayRead<'_>,
+        pool: &DiskPool,
+    ) {
         let tokens = self.session.interest.take();
         let candidates = self
             .session
@@ -85,7 +94,10 @@ impl Pass {
             tokens: &tokens,
             done: 0,
         };
-        for candidate in candidates {
+        for mut candidate in candidates {
+            if let Err(code) = may_read(&candidate.key.topic) {
+                candidate.partition = Err(code);
+            }
             let place = self.places.get(&candidate.token).copied();
             let before = place.and_then(|place| self.looked.get(place));
             self.bytes -= before.map_or(0, |looked| looked.reading.len());

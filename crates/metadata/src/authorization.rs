@@ -226,20 +226,29 @@ fn is_from(host: &str, address: IpAddr) -> bool {
     if host == "*" {
         return true;
     }
-    if let Some((network, len)) = host.split_once('/') {
-        return match (network.parse(), len.parse::<u32>(), address) {
-            (Ok(IpAddr::V4(network)), Ok(len @ 0..=32), IpAddr::V4(address)) => {
-                let mask = u32::MAX.checked_shl(32 - len).unwrap_or(0);
-                network.to_bits() & mask == address.to_bits() & mask
-            }
-            (Ok(IpAddr::V6(network)), Ok(len @ 0..=128), IpAddr::V6(address)) => {
-                let mask = u128::MAX.checked_shl(128 - len).unwrap_or(0);
-                network.to_bits() & mask == address.to_bits() & mask
-            }
-            _ => false,
-        };
+    if !host.contains('/') {
+        return host
+            .parse()
+            .is_ok_and(|host: IpAddr| host.to_canonical() == address);
     }
-    host.parse().is_ok_and(|host: IpAddr| host == address)
+    match (address_range(host), address) {
+        (Some((IpAddr::V4(network), len)), IpAddr::V4(address)) => {
+            len <= (network.to_bits() ^ address.to_bits()).leading_zeros()
+        }
+        (Some((IpAddr::V6(network), len)), IpAddr::V6(address)) => {
+            len <= (network.to_bits() ^ address.to_bits()).leading_zeros()
+        }
+        _ => false,
+    }
+}
+
+/// Reads a CIDR range: its network, and the length of its prefix in bits. An IPv4 range in IPv6
+/// form is invalid, because the addresses of IPv4 clients never have that form here.
+pub(crate) fn address_range(host: &str) -> Option<(IpAddr, u32)> {
+    let (network, len) = host.split_once('/')?;
+    let (network, len) = (network.parse::<IpAddr>().ok()?, len.parse().ok()?);
+    let len_max = if network.is_ipv4() { 32 } else { 128 };
+    (len <= len_max && network == network.to_canonical()).then_some((network, len))
 }
 
 /// What two names have in common at their beginnings, in whole characters.

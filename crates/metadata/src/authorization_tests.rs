@@ -110,7 +110,7 @@ yes        read *foo: allow alice * read topic prefix *
 # Everybody, and every operation.
 yes        read foo: allow * * read topic literal foo
 yes        delete foo: allow alice * all topic literal foo
-no         describe foo: deny * * all topic literal foo
+no         describe foo: deny * * all topic literal foo; allow alice * read topic literal foo
 # To deny wins, wherever it stands.
 no         read foo: allow alice * read topic literal foo; deny alice * read topic literal *
 no         read foo: allow alice * read topic literal *; deny * * read topic prefix f
@@ -127,6 +127,7 @@ no         describe foo: allow alice * alter_configs topic literal foo
 yes        describe foo: deny alice * read topic literal foo; allow alice * write topic literal foo
 # Hosts.
 yes        read foo: allow alice 10.1.2.3 read topic literal foo
+yes        read foo: allow alice ::ffff:10.1.2.3 read topic literal foo
 no         read foo: allow alice 10.1.2.4 read topic literal foo
 yes        read foo: allow alice 10.0.0.0/8 read topic literal foo
 yes        read foo: allow alice 10.1.2.0/30 read topic literal foo
@@ -134,7 +135,7 @@ no         read foo: allow alice 10.2.0.0/16 read topic literal foo
 yes        read foo: allow alice 0.0.0.0/0 read topic literal foo
 no         read foo: allow alice ::/0 read topic literal foo
 no         read foo: allow alice 10.0.0.0/x read topic literal foo
-no         read foo: deny alice 10.0.0.0/8 read topic literal foo
+no         read foo: deny * 10.0.0.0/8 read topic literal foo; allow * * all topic literal foo
 ";
 
 #[test]

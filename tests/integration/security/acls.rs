@@ -13,7 +13,7 @@ use odradek_tests::{
 use super::{Keys, admin, create, keys, read, write};
 
 /// A broker that judges. Whoever comes by the open listener is a super user.
-fn broker(port: u16) -> Broker {
+pub(super) fn broker(port: u16) -> Broker {
     let users = "org.apache.kafka.common.security.plain.PlainLoginModule required \
                  user_alice=\"a\" user_bob=\"b\";";
     let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
@@ -22,6 +22,8 @@ fn broker(port: u16) -> Broker {
         .set("sasl.enabled.mechanisms", "PLAIN")
         .set("listener.name.sasl_plaintext.plain.sasl.jaas.config", users)
         .set("authorizer.class.name", authorizer)
+        .set("offsets.topic.num.partitions", "1")
+        .set("transaction.state.log.num.partitions", "1")
         .set("super.users", "User:admin;User:ANONYMOUS")
         .start()
 }

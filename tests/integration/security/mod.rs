@@ -1,6 +1,7 @@
 //! Who may connect, and what they may do: TLS, logins and access rules, with clients that are
 //! configured as Java's are.
 
+mod acl_traps;
 mod acls;
 mod sasl;
 mod tls;

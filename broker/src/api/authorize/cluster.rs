@@ -8,6 +8,7 @@ use odradek_protocol::{
         alter_client_quotas::{AlterClientQuotasRequest, AlterClientQuotasResponse, EntryResult},
         alter_partition_reassignments::{
             AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse,
+            ReassignablePartitionResponse, ReassignableTopicResponse,
         },
         alter_user_scram_credentials::{
             AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse,
@@ -24,7 +25,9 @@ use odradek_protocol::{
         describe_user_scram_credentials::{
             DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse,
         },
-        elect_leaders::{ElectLeadersRequest, ElectLeadersResponse},
+        elect_leaders::{
+            ElectLeadersRequest, ElectLeadersResponse, PartitionResult, ReplicaElectionResult,
+        },
         init_producer_id::{InitProducerIdRequest, InitProducerIdResponse},
         list_config_resources::{ListConfigResourcesRequest, ListConfigResourcesResponse},
         list_partition_reassignments::{
@@ -88,9 +91,6 @@ with_right! {
         { error_message: Some(NOT_ALLOWED.to_owned()), };
     Alter: UpdateFeaturesRequest => UpdateFeaturesResponse
         { error_message: Some(NOT_ALLOWED.to_owned()), };
-    Alter: ElectLeadersRequest => ElectLeadersResponse;
-    Alter: AlterPartitionReassignmentsRequest => AlterPartitionReassignmentsResponse
-        { error_message: Some(NOT_ALLOWED.to_owned()), };
     Describe: ListPartitionReassignmentsRequest => ListPartitionReassignmentsResponse
         { error_message: Some(NOT_ALLOWED.to_owned()), };
     Describe: DescribeAclsRequest => DescribeAclsResponse
@@ -104,6 +104,60 @@ with_right! {
     DescribeConfigs: DescribeClientQuotasRequest => DescribeClientQuotasResponse
         { error_message: Some(NOT_ALLOWED.to_owned()), };
     DescribeConfigs: ListConfigResourcesRequest => ListConfigResourcesResponse;
+}
+
+/// Each partition gets the error, too: version 0 has no other place for it.
+impl Guarded for ElectLeadersRequest {
+    fn guard(&mut self, judge: &Judge) -> Verdict<ElectLeadersResponse> {
+        if judge.may_to_cluster(Operation::Alter) {
+            return Verdict::Serve;
+        }
+        let error_code = ErrorCode::ClusterAuthorizationFailed;
+        let refused = |partition_id| PartitionResult {
+            partition_id,
+            error_code,
+            error_message: None,
+        };
+        let topics = self.topic_partitions.take().into_iter().flatten();
+        let results = topics.map(|topic| ReplicaElectionResult {
+            topic: topic.topic,
+            partition_result: topic.partitions.into_iter().map(refused).collect(),
+        });
+        Verdict::Refuse(ElectLeadersResponse {
+            error_code,
+            replica_election_results: results.collect(),
+            ..Default::default()
+        })
+    }
+}
+
+impl Guarded for AlterPartitionReassignmentsRequest {
+    fn guard(&mut self, judge: &Judge) -> Verdict<AlterPartitionReassignmentsResponse> {
+        if judge.may_to_cluster(Operation::Alter) {
+            return Verdict::Serve;
+        }
+        let error_code = ErrorCode::ClusterAuthorizationFailed;
+        let responses = self.topics.drain(..).map(|topic| {
+            let partitions = topic
+                .partitions
+                .iter()
+                .map(|it| ReassignablePartitionResponse {
+                    partition_index: it.partition_index,
+                    error_code,
+                    error_message: None,
+                });
+            ReassignableTopicResponse {
+                partitions: partitions.collect(),
+                name: topic.name,
+            }
+        });
+        Verdict::Refuse(AlterPartitionReassignmentsResponse {
+            error_code,
+            error_message: Some(NOT_ALLOWED.to_owned()),
+            responses: responses.collect(),
+            ..Default::default()
+        })
+    }
 }
 
 impl Guarded for AlterUserScramCredentialsRequest {
@@ -184,7 +238,7 @@ impl Guarded for DeleteAclsRequest {
 /// Everybody may know the brokers: without them there is no other request.
 impl Guarded for DescribeClusterRequest {
     fn guard(&mut self, judge: &Judge) -> Verdict<DescribeClusterResponse> {
-        let judge = judge.for_later();
+        let judge = judge.clone();
         Verdict::Amend(Box::new(move |response| {
             let operations = &mut response.cluster_authorized_operations;
             *operations = judge.cluster_operations(*operations);
@@ -220,7 +274,7 @@ impl Guarded for InitProducerIdRequest {
 /// What may not be described is left out.
 impl Guarded for ListTransactionsRequest {
     fn guard(&mut self, judge: &Judge) -> Verdict<ListTransactionsResponse> {
-        let judge = judge.for_later();
+        let judge = judge.clone();
         Verdict::Amend(Box::new(move |response| {
             response.transaction_states.retain(|state| {
                 let id = &state.transactional_id;

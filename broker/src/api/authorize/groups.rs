@@ -2,6 +2,8 @@
 //!
 //! As in Kafka the group comes first: whoever may not touch it learns nothing about topics.
 
+use std::collections::BTreeMap;
+
 use odradek_protocol::{
     ErrorCode,
     acl::{Operation, ResourceType},
@@ -106,7 +108,7 @@ impl Guarded for DescribeGroupsRequest {
         let denied = take_out(&mut self.groups, |id| {
             judge.may_to_group(Operation::Describe, id)
         });
-        let judge = judge.for_later();
+        let judge = judge.clone();
         Verdict::Amend(Box::new(move |response| {
             for group in &mut response.groups {
                 let operations = group.authorized_operations;
@@ -130,7 +132,7 @@ impl Guarded for ListGroupsRequest {
         if judge.could_to_cluster(Operation::Describe) {
             return Verdict::Serve;
         }
-        let judge = judge.for_later();
+        let judge = judge.clone();
         Verdict::Amend(Box::new(move |response| {
             let may = |id: &str| judge.could(Operation::Describe, ResourceType::Group, id);
             response.groups.retain(|group| may(&group.group_id));
@@ -263,14 +265,17 @@ impl Guarded for OffsetFetchRequest {
             .as_mut()
             .map(|topics| take_out(topics, may_topic))
             .unwrap_or_default();
-        let mut denied_topics = Vec::new();
+        let mut denied_topics = BTreeMap::<_, Vec<_>>::new();
         for group in &mut self.groups {
             if let Some(topics) = &mut group.topics {
                 let denied = take_out(topics, may_topic);
-                denied_topics.push((group.group_id.clone(), denied));
+                denied_topics
+                    .entry(group.group_id.clone())
+                    .or_default()
+                    .extend(denied);
             }
         }
-        let judge = judge.for_later();
+        let judge = judge.clone();
         Verdict::Amend(Box::new(move |response: &mut OffsetFetchResponse| {
             let may_see = |topic: &OffsetFetchResponseTopic| {
                 judge.could(Operation::Describe, ResourceType::Topic, &topic.name)
@@ -282,13 +287,9 @@ impl Guarded for OffsetFetchRequest {
             response.topics.extend(refused);
             for group in &mut response.groups {
                 group.topics.retain(may_see);
-            }
-            for (group_id, denied) in denied_topics {
-                let mut groups = response.groups.iter_mut();
-                if let Some(group) = groups.find(|group| group.group_id == group_id) {
-                    let refused = denied.into_iter().map(|topic| not_fetched(topic, DENIED));
-                    group.topics.extend(refused);
-                }
+                let denied = denied_topics.remove(&group.group_id).unwrap_or_default();
+                let refused = denied.into_iter().map(|topic| not_fetched(topic, DENIED));
+                group.topics.extend(refused);
             }
             let refused = denied_groups
                 .into_iter()

@@ -1,23 +1,24 @@
-//! Who may do what: one check for each API, before its handler sees the request.
+//! Authorization: one check for each API, before its handler sees the request.
 //!
-//! A request implements [`Guarded`] in one of the files here. What the client may not do is taken
-//! out of the request, and what is said about it is put into the response, so that handlers know
-//! nothing of rights. An API without a check does not compile: the dispatch in [`super`] asks for
-//! one.
+//! Each request implements [`Guarded`] in one of the files here. The check removes the denied parts
+//! from the request, and adds their errors to the response. So handlers know nothing about ACLs.
+//! An API without a check does not compile, because the dispatch in [`super`] needs the trait.
 //!
 //! - `cluster`: APIs about the cluster as a whole
 //! - `configs`: configuration of topics, brokers and groups
+//! - `fetch`: the one exception, because a fetch session reads topics that its request omits
 //! - `groups`: consumer groups and their positions
 //! - `topics`: topics and their records
 //! - `transactions`: transactional ids
 //!
 //! The decisions themselves are made in [`odradek_metadata::authorization`].
 //!
-//! **Invariant:** what brokers ask each other is not judged here. Who is a broker is: only a
-//! principal with ClusterAction may introduce itself as one.
+//! **Invariant:** every request on a listener for clients is checked, also that of a broker. Only
+//! brokers on the listener of the controllers are exempt, after they have shown ClusterAction.
 
 mod cluster;
 mod configs;
+mod fetch;
 mod groups;
 mod topics;
 mod transactions;
@@ -29,16 +30,18 @@ use odradek_metadata::{
     authorization::{Asker, Decision},
 };
 use odradek_protocol::{
+    ErrorCode,
     acl::{CLUSTER_NAME, Operation, ResourceType},
     request::Request,
 };
 use uuid::Uuid;
 
 use super::{authorized_operations, context::RequestContext};
+pub(super) use fetch::readable_topics;
 
 /// A request that is judged before it is served.
 pub(super) trait Guarded: Request {
-    /// Takes out of the request what the client may not do.
+    /// Removes the denied parts from the request.
     fn guard(&mut self, judge: &Judge) -> Verdict<Self::Response>;
 }
 
@@ -52,7 +55,8 @@ pub(super) enum Verdict<R> {
     Refuse(R),
 }
 
-/// One client's rights as of one moment.
+/// One client's rights at the start of a request.
+#[derive(Clone)]
 pub(super) struct Judge {
     ctx: RequestContext,
     image: Arc<MetadataImage>,
@@ -60,27 +64,29 @@ pub(super) struct Judge {
     host: IpAddr,
 }
 
-/// Judges a request. Without an authorizer everybody may do everything, and brokers may anyway.
+/// Checks a request. Without an authorizer everything is allowed.
 pub(super) fn guard<R: Guarded>(ctx: &RequestContext, request: &mut R) -> Verdict<R::Response> {
-    if ctx.services.authorizer.is_none() || ctx.connection.broker.get().is_some() {
-        return Verdict::Serve;
-    }
-    request.guard(&Judge::new(ctx))
+    Judge::new(ctx).map_or(Verdict::Serve, |judge| request.guard(&judge))
 }
 
 /// Whether the client may be a broker of this cluster.
 pub(super) fn may_be_broker(ctx: &RequestContext) -> bool {
-    ctx.services.authorizer.is_none() || Judge::new(ctx).may_to_cluster(Operation::ClusterAction)
+    Judge::new(ctx).is_none_or(|judge| judge.may_to_cluster(Operation::ClusterAction))
 }
 
 impl Judge {
-    fn new(ctx: &RequestContext) -> Self {
-        Self {
+    /// `None` if the client needs no check.
+    fn new(ctx: &RequestContext) -> Option<Self> {
+        let services = &ctx.services;
+        if services.authorizer.is_none() || ctx.connection.is_privileged(&services.config) {
+            return None;
+        }
+        Some(Self {
             image: ctx.services.metadata.image(),
             principal: ctx.connection.principal().to_string(),
             host: ctx.connection.peer.ip().to_canonical(),
             ctx: ctx.clone(),
-        }
+        })
     }
 
     fn asker(&self) -> Asker<'_> {
@@ -90,13 +96,13 @@ impl Judge {
         }
     }
 
-    /// Whether the client may do that. Nothing is said about a no, which need not be one to the
-    /// whole request.
+    /// Whether the operation is allowed. A denial is not reported: use this for filters, and where
+    /// another right would do as well.
     fn could(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         self.decide(operation, resource_type, name).is_ok()
     }
 
-    /// A no comes with the decision behind it.
+    /// The error has the reason for the denial.
     fn decide(
         &self,
         operation: Operation,
@@ -109,7 +115,7 @@ impl Judge {
         authorizer.decide(&self.image, self.asker(), operation, resource_type, name)
     }
 
-    /// The same, and a no is counted and told in the log.
+    /// Whether the operation is allowed. A denial is counted and logged.
     fn may(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         let decided = self.decide(operation, resource_type, name);
         if let Err(decision) = &decided {
@@ -126,7 +132,12 @@ impl Judge {
         self.could(operation, ResourceType::Cluster, CLUSTER_NAME)
     }
 
+    /// A client learns its rights to the cluster only if it may describe the cluster.
     fn cluster_operations(&self, asked: i32) -> i32 {
+        if asked != authorized_operations::NOT_ASKED && !self.could_to_cluster(Operation::Describe)
+        {
+            return 0;
+        }
         self.operations(asked, ResourceType::Cluster, CLUSTER_NAME)
     }
 
@@ -134,10 +145,21 @@ impl Judge {
         self.may(operation, ResourceType::Topic, name)
     }
 
-    /// The same for a topic named by its id. One that does not exist is left to the handler.
-    fn may_to_topic_with_id(&self, operation: Operation, id: Uuid) -> bool {
-        let topic = self.image.topic_by_id(id);
-        topic.is_none_or(|topic| self.may_to_topic(operation, &topic.name))
+    /// Checks a topic that is named by its id, or by `name` if the id is nil.
+    ///
+    /// An unknown id is an error here, and must not reach the handler: the partitions of a deleted
+    /// topic outlive its metadata for a moment.
+    fn check_topic(&self, operation: Operation, name: &str, id: Uuid) -> Result<(), ErrorCode> {
+        let name = match self.image.topic_by_id(id) {
+            Some(topic) => &*topic.name,
+            None if id.is_nil() => name,
+            None => return Err(ErrorCode::UnknownTopicId),
+        };
+        if self.may_to_topic(operation, name) {
+            Ok(())
+        } else {
+            Err(ErrorCode::TopicAuthorizationFailed)
+        }
     }
 
     fn may_to_group(&self, operation: Operation, id: &str) -> bool {
@@ -173,7 +195,7 @@ impl Judge {
                 operation = operation.name(),
                 resource_type = resource_type.name(),
                 resource = format!("{name:.255}"),
-                client_id = self.ctx.client_id,
+                client_id = self.ctx.client_id.as_ref().map(|id| format!("{id:.255}")),
                 reason = %decision,
                 "denied{left_out}"
             );
@@ -192,24 +214,26 @@ impl Judge {
             .filter(|it| self.could(**it, resource_type, name));
         allowed.fold(0, |field, operation| field | 1 << operation.number())
     }
-
-    /// The same rights later, when the response is there.
-    fn for_later(&self) -> Self {
-        Self {
-            ctx: self.ctx.clone(),
-            image: Arc::clone(&self.image),
-            principal: self.principal.clone(),
-            host: self.host,
-        }
-    }
 }
 
-/// Takes out what must not stay, and gives it back.
+/// Removes and returns the denied items.
 fn take_out<T>(all: &mut Vec<T>, mut may_stay: impl FnMut(&T) -> bool) -> Vec<T> {
     all.extract_if(.., |one| !may_stay(one)).collect()
 }
 
-/// Serves what is left, and tells the client about what was taken out, if anything was.
+/// Removes the items that fail the check, and returns them with their errors.
+fn take_out_failed<T>(
+    all: &mut Vec<T>,
+    check: impl Fn(&T) -> Result<(), ErrorCode>,
+) -> Vec<(T, ErrorCode)> {
+    let mut codes = Vec::new();
+    let failed = take_out(all, |one| {
+        check(one).map_err(|code| codes.push(code)).is_ok()
+    });
+    failed.into_iter().zip(codes).collect()
+}
+
+/// Serves the rest of a request. `tell` adds the errors of the denied items to the response.
 fn amended<T: Send + 'static, R>(
     taken_out: Vec<T>,
     tell: impl FnOnce(&mut R, Vec<T>) + Send + 'static,

@@ -20,9 +20,8 @@ use odradek_protocol::{
         describe_producers::{self, DescribeProducersRequest, DescribeProducersResponse},
         describe_topic_partitions::{
             DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse,
-            DescribeTopicPartitionsResponseTopic,
+            DescribeTopicPartitionsResponseTopic, TopicRequest,
         },
-        fetch::{FetchRequest, FetchResponse, FetchTopic, FetchableTopicResponse, PartitionData},
         list_offsets::{
             ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse,
             ListOffsetsTopicResponse,
@@ -39,10 +38,11 @@ use odradek_protocol::{
             TopicProduceResponse,
         },
     },
+    records::BatchHeader,
 };
 use uuid::Uuid;
 
-use super::{Guarded, Judge, Verdict, amended, take_out};
+use super::{Guarded, Judge, Verdict, amended, take_out, take_out_failed};
 
 const DENIED: ErrorCode = ErrorCode::TopicAuthorizationFailed;
 
@@ -53,13 +53,14 @@ const NOT_ALLOWED: &str = "Authorization failed.";
 const NO_OFFSET: i64 = -1;
 
 impl Judge {
-    /// The same right, for a topic that is named by its id or by its name.
-    fn may_to_either(&self, operation: Operation, name: &str, id: Uuid) -> bool {
-        if id.is_nil() {
-            self.may_to_topic(operation, name)
-        } else {
-            self.may_to_topic_with_id(operation, id)
+    /// A client that may describe a topic learns that it is missing, also without Delete.
+    fn check_deletion(&self, name: &str, id: Uuid) -> Result<(), ErrorCode> {
+        self.check_topic(Operation::Describe, name, id)?;
+        let is_missing = id.is_nil() && self.image.topic(name).is_none();
+        if is_missing && !self.could(Operation::Delete, ResourceType::Topic, name) {
+            return Err(ErrorCode::UnknownTopicOrPartition);
         }
+        self.check_topic(Operation::Delete, name, id)
     }
 
     fn topic_operations(&self, asked: i32, name: Option<&String>) -> i32 {
@@ -83,11 +84,18 @@ fn not_produced(topic: TopicProduceData, error_code: ErrorCode) -> TopicProduceR
     }
 }
 
+fn has_transactional_batch(request: &ProduceRequest) -> bool {
+    let partitions = request.topic_data.iter().flat_map(|it| &it.partition_data);
+    let mut headers = partitions.filter_map(|it| BatchHeader::parse(it.records.as_ref()?).ok());
+    headers.any(|header| header.attributes.is_transactional())
+}
+
+/// The batch says whether it belongs to a transaction, also if the request names none.
 impl Guarded for ProduceRequest {
     fn guard(&mut self, judge: &Judge) -> Verdict<ProduceResponse> {
         let transaction = self.transactional_id.as_deref();
         let may_write = |id| judge.may(Operation::Write, ResourceType::TransactionalId, id);
-        if transaction.is_some_and(|id| !may_write(id)) {
+        if has_transactional_batch(self) && !transaction.is_some_and(may_write) {
             let error_code = ErrorCode::TransactionalIdAuthorizationFailed;
             let topics = self.topic_data.drain(..);
             return Verdict::Refuse(ProduceResponse {
@@ -97,55 +105,14 @@ impl Guarded for ProduceRequest {
                 ..Default::default()
             });
         }
-        let denied = take_out(&mut self.topic_data, |topic| {
-            judge.may_to_either(Operation::Write, &topic.name, topic.topic_id)
+        let denied = take_out_failed(&mut self.topic_data, |topic| {
+            judge.check_topic(Operation::Write, &topic.name, topic.topic_id)
         });
         amended(denied, |response: &mut ProduceResponse, denied| {
-            let refused = denied.into_iter().map(|topic| not_produced(topic, DENIED));
+            let refused = denied
+                .into_iter()
+                .map(|(topic, code)| not_produced(topic, code));
             response.responses.extend(refused);
-        })
-    }
-}
-
-fn not_read(topic: FetchTopic) -> FetchableTopicResponse {
-    let partitions = topic.partitions.into_iter();
-    FetchableTopicResponse {
-        topic: topic.topic,
-        topic_id: topic.topic_id,
-        partitions: partitions
-            .map(|it| PartitionData {
-                partition_index: it.partition,
-                error_code: DENIED,
-                high_watermark: NO_OFFSET,
-                ..Default::default()
-            })
-            .collect(),
-    }
-}
-
-/// A session remembers topics that earlier requests have named (KIP-227). When the rules have
-/// changed since, it has to begin anew: then the client names, and this judges, all of them again.
-impl Guarded for FetchRequest {
-    fn guard(&mut self, judge: &Judge) -> Verdict<FetchResponse> {
-        let rules = &judge.image.acls;
-        let before = judge
-            .ctx
-            .connection
-            .fetch_rules
-            .lock()
-            .replace(rules.clone());
-        let is_incremental = 0 < self.session_epoch;
-        if is_incremental && !before.is_some_and(|before| before.is_same(rules)) {
-            return Verdict::Refuse(FetchResponse {
-                error_code: ErrorCode::FetchSessionIdNotFound,
-                ..Default::default()
-            });
-        }
-        let denied = take_out(&mut self.topics, |topic| {
-            judge.may_to_either(Operation::Read, &topic.topic, topic.topic_id)
-        });
-        amended(denied, |response: &mut FetchResponse, denied| {
-            response.responses.extend(denied.into_iter().map(not_read));
         })
     }
 }
@@ -157,18 +124,20 @@ impl Guarded for MetadataRequest {
         let mut denied = Vec::new();
         if let Some(topics) = &mut self.topics {
             let was_empty = topics.is_empty();
-            denied = take_out(topics, |topic| {
+            denied = take_out_failed(topics, |topic| {
                 let name = topic.name.as_deref().unwrap_or_default();
-                judge.may_to_either(Operation::Describe, name, topic.topic_id)
+                judge.check_topic(Operation::Describe, name, topic.topic_id)
             });
             let creates = self.allow_auto_topic_creation
                 && judge.ctx.services.config.topics.auto_create
                 && !judge.could_to_cluster(Operation::Create);
             if creates {
-                denied.extend(take_out(topics, |topic| {
+                denied.extend(take_out_failed(topics, |topic| {
                     let name = topic.name.as_deref().filter(|_| topic.topic_id.is_nil());
                     let missing = name.filter(|name| judge.image.topic(name).is_none());
-                    missing.is_none_or(|name| judge.may_to_topic(Operation::Create, name))
+                    missing.map_or(Ok(()), |name| {
+                        judge.check_topic(Operation::Create, name, Uuid::nil())
+                    })
                 }));
             }
             if judge.ctx.api_version == 0 && topics.is_empty() && !was_empty {
@@ -184,7 +153,7 @@ impl Guarded for MetadataRequest {
         let version = judge.ctx.api_version;
         let topics = self.topics.as_ref();
         let names_all = topics.is_none_or(|topics| version == 0 && topics.is_empty());
-        let judge = judge.for_later();
+        let judge = judge.clone();
         Verdict::Amend(Box::new(move |response| {
             let operations = &mut response.cluster_authorized_operations;
             *operations = judge.cluster_operations(*operations);
@@ -203,16 +172,22 @@ impl Guarded for MetadataRequest {
             }
             response
                 .topics
-                .extend(denied.into_iter().map(|topic| MetadataResponseTopic {
-                    error_code: DENIED,
-                    name: topic.name,
-                    topic_id: topic.topic_id,
-                    ..Default::default()
-                }));
+                .extend(denied.into_iter().map(not_described));
         }))
     }
 }
 
+fn not_described((topic, error_code): (MetadataRequestTopic, ErrorCode)) -> MetadataResponseTopic {
+    MetadataResponseTopic {
+        error_code,
+        name: topic.name,
+        topic_id: topic.topic_id,
+        ..Default::default()
+    }
+}
+
+/// A request for all topics becomes one for the visible topics. To filter the response is not
+/// enough: its cursor would name the next topic, visible or not.
 impl Guarded for DescribeTopicPartitionsRequest {
     fn guard(&mut self, judge: &Judge) -> Verdict<DescribeTopicPartitionsResponse> {
         let names_all = self.topics.is_empty();
@@ -227,19 +202,38 @@ impl Guarded for DescribeTopicPartitionsRequest {
                 ..Default::default()
             });
         let denied: Vec<_> = denied.collect();
-        if self.topics.is_empty() && !names_all {
+        if names_all {
+            let all = judge.image.topics.names();
+            let visible =
+                all.filter(|it| judge.could(Operation::Describe, ResourceType::Topic, it));
+            self.topics = visible
+                .map(|name| TopicRequest {
+                    name: name.to_string(),
+                })
+                .collect();
+            // The handler accepts only a cursor whose topic is in the list.
+            let topics = &mut self.topics;
+            let lost = self
+                .cursor
+                .take_if(|at| topics.iter().all(|it| it.name != at.topic_name));
+            if let Some(cursor) = lost {
+                topics.retain(|topic| cursor.topic_name < topic.name);
+            }
+        }
+        if self.topics.is_empty() {
             // An empty list would stand for all topics.
             return Verdict::Refuse(DescribeTopicPartitionsResponse {
                 topics: denied,
                 ..Default::default()
             });
         }
-        let judge = judge.for_later();
+        let judge = judge.clone();
         Verdict::Amend(Box::new(move |response| {
-            response.topics.retain(|topic| {
-                let name = topic.name.as_deref().unwrap_or_default();
-                !names_all || judge.could(Operation::Describe, ResourceType::Topic, name)
-            });
+            if names_all {
+                // Topics that were deleted meanwhile.
+                let topics = &mut response.topics;
+                topics.retain(|topic| topic.error_code != ErrorCode::UnknownTopicOrPartition);
+            }
             for topic in &mut response.topics {
                 let operations = topic.topic_authorized_operations;
                 topic.topic_authorized_operations =
@@ -261,7 +255,7 @@ impl Guarded for CreateTopicsRequest {
                 judge.may_to_topic(Operation::Create, &it.name)
             })
         };
-        let judge = judge.for_later();
+        let judge = judge.clone();
         Verdict::Amend(Box::new(move |response: &mut CreateTopicsResponse| {
             for topic in &mut response.topics {
                 let name = &topic.name;
@@ -305,27 +299,28 @@ impl Guarded for CreatePartitionsRequest {
 
 impl Guarded for DeleteTopicsRequest {
     fn guard(&mut self, judge: &Judge) -> Verdict<DeleteTopicsResponse> {
-        let mut denied = take_out(&mut self.topics, |topic| {
-            let name = topic.name.as_deref().unwrap_or_default();
-            judge.may_to_either(Operation::Delete, name, topic.topic_id)
+        if judge.could_to_cluster(Operation::Delete) {
+            return Verdict::Serve;
+        }
+        // Older versions have a list of names.
+        self.topics
+            .extend(self.topic_names.drain(..).map(|name| DeleteTopicState {
+                name: Some(name),
+                topic_id: Uuid::nil(),
+            }));
+        let denied = take_out_failed(&mut self.topics, |topic| {
+            judge.check_deletion(topic.name.as_deref().unwrap_or_default(), topic.topic_id)
         });
-        // Older versions name topics apart.
-        let names = take_out(&mut self.topic_names, |it| {
-            judge.may_to_topic(Operation::Delete, it)
-        });
-        denied.extend(names.into_iter().map(|name| DeleteTopicState {
-            name: Some(name),
-            topic_id: Uuid::nil(),
-        }));
         amended(denied, |response: &mut DeleteTopicsResponse, denied| {
-            response
-                .responses
-                .extend(denied.into_iter().map(|topic| DeletableTopicResult {
+            let results = denied
+                .into_iter()
+                .map(|(topic, error_code)| DeletableTopicResult {
                     name: topic.name,
                     topic_id: topic.topic_id,
-                    error_code: DENIED,
-                    error_message: Some(NOT_ALLOWED.to_owned()),
-                }));
+                    error_code,
+                    error_message: (error_code == DENIED).then(|| NOT_ALLOWED.to_owned()),
+                });
+            response.responses.extend(results);
         })
     }
 }
@@ -380,6 +375,9 @@ impl Guarded for ListOffsetsRequest {
 
 impl Guarded for OffsetForLeaderEpochRequest {
     fn guard(&mut self, judge: &Judge) -> Verdict<OffsetForLeaderEpochResponse> {
+        if judge.could_to_cluster(Operation::ClusterAction) {
+            return Verdict::Serve;
+        }
         let denied = take_out(&mut self.topics, |it| {
             judge.may_to_topic(Operation::Describe, &it.topic)
         });

@@ -39,8 +39,13 @@ impl Judge {
 impl Guarded for AddPartitionsToTxnRequest {
     fn guard(&mut self, judge: &Judge) -> Verdict<AddPartitionsToTxnResponse> {
         if Self::BETWEEN_BROKERS_FROM <= judge.ctx.api_version {
-            // The handler refuses everybody else.
-            return Verdict::Serve;
+            if judge.may_to_cluster(Operation::ClusterAction) {
+                return Verdict::Serve;
+            }
+            return Verdict::Refuse(AddPartitionsToTxnResponse {
+                error_code: ErrorCode::ClusterAuthorizationFailed,
+                ..Default::default()
+            });
         }
         let id = &self.v3_and_below_transactional_id;
         let topics = &self.v3_and_below_topics;
@@ -158,7 +163,7 @@ fn not_committed(
     }
 }
 
-/// For administrators who end a hanging transaction. Brokers are not judged.
+/// For brokers, and for administrators who end a hanging transaction.
 impl Guarded for WriteTxnMarkersRequest {
     fn guard(&mut self, judge: &Judge) -> Verdict<WriteTxnMarkersResponse> {
         let is_allowed = judge.could_to_cluster(Operation::ClusterAction)
@@ -197,7 +202,7 @@ impl Guarded for DescribeTransactionsRequest {
         let denied = take_out(&mut self.transactional_ids, |id| {
             judge.may_to_transaction(Operation::Describe, id)
         });
-        let judge = judge.for_later();
+        let judge = judge.clone();
         Verdict::Amend(Box::new(move |response| {
             for state in &mut response.transaction_states {
                 state.topics.retain(|topic| {

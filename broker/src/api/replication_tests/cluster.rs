@@ -393,6 +393,7 @@ impl LeaderEndpoint for Dialler {
                 now_ms: 0,
                 response_bytes_max: i32::MAX,
                 nearest: &Nearest::default(),
+                may_read: &|_| Ok(()),
             };
             let reader = Reader::Follower(FollowerIdentity {
                 broker: BrokerId(request.replica_state.replica_id),

@@ -1,4 +1,6 @@
-//! Access rules come and go.
+//! Creates and deletes ACLs.
+
+use std::collections::BTreeSet;
 
 use odradek_protocol::{
     ErrorCode,
@@ -10,6 +12,7 @@ use odradek_protocol::{
 
 use super::Refusal;
 use crate::{
+    authorization::address_range,
     features::SECURITY,
     image::{AccessRule, MetadataImage, ResourcePattern, access_rule_record},
     records::{AccessRuleRecord, Record},
@@ -110,7 +113,7 @@ pub fn delete_rules(
     image: &MetadataImage,
     filters: &[RuleFilter],
 ) -> (Vec<Record>, Vec<Result<Vec<Binding>, Refusal>>) {
-    let mut gone: Vec<Binding> = Vec::new();
+    let mut gone = BTreeSet::<Binding>::new();
     let filters = filters.iter().map(|filter| {
         filter.check()?;
         let all = image.acls.iter();
@@ -181,6 +184,10 @@ fn check(pattern: &ResourcePattern, rule: &AccessRule) -> Result<(), Refusal> {
     }
     if rule.host.is_empty() {
         return invalid("Host should not be empty: write * for all of them".to_owned());
+    }
+    // A DENY with a mistyped range would deny nothing, and nobody would notice.
+    if rule.host.contains('/') && address_range(&rule.host).is_none() {
+        return invalid(format!("Invalid CIDR range {:.255}", rule.host));
     }
     let texts = [&pattern.name, &rule.principal, &rule.host];
     if texts.iter().any(|text| TEXT_BYTES_MAX < text.len()) {
