@@ -9,7 +9,7 @@
 //! - [`bench`]: the figures of docs/benchmarks.md, beside Apache Kafka.
 //! - [`chaos`]: brokers are killed under load, and nothing may be lost.
 //! - [`compat`]: every client, every case, on both brokers.
-//! - [`rights`]: what users may do, here and on Apache Kafka.
+//! - [`security`]: TLS, logins, ACLs and quotas, here and on Apache Kafka.
 //! - [`cluster`]: several brokers of one cluster on this machine.
 //! - [`image`]: the container image, without a container engine.
 //! - [`e2e`]: the operator on a real Kubernetes, scenario by scenario.
@@ -50,7 +50,7 @@ mod mutants;
 mod other_commit;
 mod peer;
 mod process;
-mod rights;
+mod security;
 mod sim;
 mod tidy;
 mod tools;
@@ -93,8 +93,8 @@ enum Command {
     Upgrade(upgrade::Arguments),
     /// Runs the clients of tests/compat on Odradek and on Apache Kafka.
     Compat(compat::Arguments),
-    /// Compares what a user may do under each access rule with Apache Kafka, API by API.
-    Rights(rights::Arguments),
+    /// Checks docs/security.md, and compares logins and ACLs with Apache Kafka.
+    Security(security::Arguments),
     /// Runs a cluster of several brokers on this machine: `cluster up`.
     Cluster(cluster::Arguments),
     /// Builds the container image into target/image: a root folder and an OCI archive.
@@ -133,7 +133,7 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::Chaos(arguments) => chaos::run(&arguments),
         Command::Upgrade(arguments) => upgrade::run(&arguments),
         Command::Compat(arguments) => compat::run(&arguments),
-        Command::Rights(arguments) => rights::run(&arguments),
+        Command::Security(arguments) => security::run(&arguments),
         Command::Cluster(arguments) => cluster::run(&arguments),
         Command::Image(arguments) => image::run(&arguments),
         Command::E2e(arguments) => e2e::run(&arguments),

@@ -13,6 +13,7 @@ use crate::{peer::Peer, workspace};
 
 /// Apache Kafka's tools by the names of its scripts, and their classes.
 const CLASSES: &[(&str, &str)] = &[
+    ("acls", "org.apache.kafka.tools.AclCommand"),
     (
         "broker-api-versions",
         "org.apache.kafka.tools.BrokerApiVersionsCommand",

@@ -1,0 +1,60 @@
+//! Runs the commands of docs/security.md as printed, in a folder that looks like a checkout.
+
+use std::{fs, os::unix::fs::symlink, path::Path, process::Command};
+
+use anyhow::{Context, ensure};
+
+use crate::workspace;
+
+/// The beginnings of the headings whose indented lines are commands, in the order of use.
+const SECTIONS: [&str; 2] = ["From an open broker", "Quotas"];
+
+/// The guide begins with a broker that runs as in the README.
+const BEFORE: &str = "trap bin/kafka-server-stop.sh EXIT
+bin/kafka-server-start.sh -daemon config/server.properties
+";
+
+/// The record of the guide has arrived, and alice has no right that the guide did not give her.
+const AFTER: &str = r#"
+as="--bootstrap-server localhost:9092 --command-config"
+test "$(bin/kafka-get-offsets.sh $as admin.properties --topic orders)" = orders:0:1
+bin/kafka-topics.sh $as alice.properties --delete --topic orders 2>&1 | grep -i authoriz
+"#;
+
+/// `broker` is the program; the tools are beside it.
+pub(super) fn run(broker: &Path) -> anyhow::Result<()> {
+    let root = workspace::root();
+    let commands = commands(&fs::read_to_string(root.join("docs/security.md"))?)?;
+    let folder = workspace::target_folder("security/guide")?;
+    symlink(root.join("bin"), folder.join("bin"))?;
+    fs::create_dir(folder.join("config"))?;
+    let config = fs::read_to_string(root.join("config/server.properties"))?;
+    let config = format!("{config}\nlog.dirs={}/data\n", folder.display());
+    fs::write(folder.join("config/server.properties"), config)?;
+    let output = Command::new("bash")
+        .args(["-exc", &format!("exec 2>&1\n{BEFORE}{commands}{AFTER}")])
+        .current_dir(&folder)
+        .env("LOG_DIR", folder.join("logs"))
+        .env(
+            "ODRADEK_BIN_DIR",
+            broker.parent().context("find the programs")?,
+        )
+        .output()?;
+    let printed = String::from_utf8_lossy(&output.stdout);
+    ensure!(
+        output.status.success(),
+        "a command of docs/security.md failed:\n{printed}"
+    );
+    println!("guide: the commands of docs/security.md work as printed");
+    Ok(())
+}
+
+fn commands(document: &str) -> anyhow::Result<String> {
+    let mut lines = Vec::new();
+    for heading in SECTIONS {
+        let section = document.split("\n## ").find(|it| it.starts_with(heading));
+        let section = section.with_context(|| format!("find the section \"{heading}\""))?;
+        lines.extend(section.lines().filter_map(|line| line.strip_prefix("    ")));
+    }
+    Ok(lines.join("\n"))
+}
