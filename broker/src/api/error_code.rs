@@ -258,6 +258,8 @@ fn of_transaction_check(error: &LogTransactionError) -> ErrorCode {
     match error {
         LogTransactionError::Unconfirmed { .. }
         | LogTransactionError::OutsideTransaction { .. } => ErrorCode::InvalidTxnState,
+        // Every client sends the batch again, and the leader then asks the coordinator again.
+        LogTransactionError::OutdatedConfirmation { .. } => ErrorCode::NotEnoughReplicas,
         LogTransactionError::InvalidProducerEpoch { .. } => ErrorCode::InvalidProducerEpoch,
         LogTransactionError::CoordinatorFenced { .. } => ErrorCode::TransactionCoordinatorFenced,
     }

@@ -170,3 +170,26 @@ fn an_index_goes_with_its_segment() {
     );
     assert_eq!(aborted(&log, 0..9), [(7, 8)]);
 }
+
+#[test]
+fn a_marker_that_raises_the_epoch_does_not_outdate_the_confirmation_of_the_next_transaction() {
+    let place = Place::new(small_segments());
+    let mut log = place.open();
+    write(&mut log, 1, 0);
+    let asked_at = log.view().log_end_offset();
+    let commit = EndTransactionMarker {
+        outcome: Outcome::Commit,
+        coordinator_epoch: 0,
+    };
+    let marker = BatchBuilder::end_transaction(1, 1, commit, NOW_MS);
+    push(&mut log, marker, Admission::Marker { raises_epoch: true });
+    let next = batch(0, 1, 10).producer(1, 1, 0).transactional();
+    assert_eq!(
+        push(
+            &mut log,
+            next,
+            Admission::Transaction(Confirmation { asked_at })
+        ),
+        2
+    );
+}

@@ -172,6 +172,9 @@ impl Group<'_> {
             pending.append(&known.lock(), sequenced, placed.base_offset);
         } else if let Some(marker) = &marker {
             pending.end_transaction(&known.lock(), marker, placed.base_offset);
+            if matches!(admission, Admission::Marker { raises_epoch: true }) {
+                pending.keep_confirmations(marker.producer_id);
+            }
         }
         let appended = Appended {
             base_offset: placed.base_offset,

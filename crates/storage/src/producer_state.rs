@@ -187,7 +187,7 @@ struct Producer {
     seen_from_zero: bool,
     /// The newest offset this producer wrote: the order of forgetting.
     last_written: i64,
-    /// Where its last transaction ended, as far as this process has seen it.
+    /// The offset of the last marker that outdates a [`Confirmation`], or -1. Only in memory.
     last_marker: i64,
 }
 

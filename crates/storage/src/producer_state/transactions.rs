@@ -5,8 +5,8 @@
 //! its first offset.
 //!
 //! **Invariant:** a batch that begins a transaction is let in only if the coordinator has confirmed
-//! the partition, and no marker of that producer has come since the question was asked. Otherwise a
-//! batch that was late would begin a transaction that nobody ends (KIP-890).
+//! the partition, and no marker can have ended that transaction since the leader asked. Otherwise a
+//! late batch would begin a transaction that nobody ends (KIP-890).
 
 use odradek_protocol::records::control::Outcome;
 use thiserror::Error;
@@ -54,10 +54,16 @@ pub struct Confirmation {
 /// Why a batch, or the end of a transaction, does not fit the producer's transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum TransactionError {
-    /// The batch would begin a transaction that the coordinator has not confirmed, or has ended
-    /// since.
+    /// The batch would begin a transaction that the coordinator has not confirmed.
     #[error("producer {producer_id} has no transaction here that its coordinator has confirmed")]
     Unconfirmed {
+        /// The producer.
+        producer_id: i64,
+    },
+    /// A marker was written after the leader asked the coordinator. The confirmed transaction may
+    /// have ended, so the leader must ask again.
+    #[error("a transaction of producer {producer_id} ended while its coordinator was asked")]
+    OutdatedConfirmation {
         /// The producer.
         producer_id: i64,
     },
@@ -108,11 +114,11 @@ impl Producer {
                 Err(TransactionError::OutsideTransaction { producer_id })
             };
         }
-        let is_confirmed = confirmation.is_some_and(|it| self.last_marker < it.asked_at);
-        if !batch.transactional || is_confirmed {
-            Ok(())
-        } else {
-            Err(TransactionError::Unconfirmed { producer_id })
+        match confirmation {
+            _ if !batch.transactional => Ok(()),
+            Some(confirmation) if self.last_marker < confirmation.asked_at => Ok(()),
+            Some(_) => Err(TransactionError::OutdatedConfirmation { producer_id }),
+            None => Err(TransactionError::Unconfirmed { producer_id }),
         }
     }
 
@@ -232,6 +238,15 @@ impl PendingProducers {
             outcome: marker.outcome,
             last_stable_offset: self.first_open(state).unwrap_or(offset + 1),
         });
+    }
+
+    /// The producer's pending marker has raised the epoch. The epoch check refuses late batches of
+    /// the ended transaction, so the marker does not outdate confirmations for the next one. A
+    /// producer usually begins its next transaction before the markers are written.
+    pub(crate) fn keep_confirmations(&mut self, producer_id: i64) {
+        if let Some(producer) = self.producers.get_mut(&producer_id) {
+            producer.last_marker = -1;
+        }
     }
 
     fn first_open(&self, state: &ProducerState) -> Option<i64> {

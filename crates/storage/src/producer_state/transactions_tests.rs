@@ -55,7 +55,10 @@ fn a_transaction_begins_only_with_a_confirmation_that_no_marker_has_overtaken() 
     state.replay_marker(&marker(PRODUCER, 0, Outcome::Abort), 11);
     assert!(!state.has_open_transaction(PRODUCER, 0));
     // Asked before the marker was written: the answer was about the transaction that has ended.
-    assert_eq!(check(&state, &first, Some(11)), unconfirmed);
+    let outdated = TransactionError::OutdatedConfirmation {
+        producer_id: PRODUCER,
+    };
+    assert_eq!(check(&state, &first, Some(11)), Err(outdated));
     assert_eq!(check(&state, &first, Some(12)), Ok(()));
 }
 
