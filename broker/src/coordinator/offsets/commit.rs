@@ -212,7 +212,6 @@ fn stage(
     {
         offsets.stage(producer, &topic, partition, committed);
     }
-    state.has_staged(producer, &group);
     let ended = Arc::clone(shard);
     shard
         .log()
@@ -223,6 +222,7 @@ fn stage(
             };
             if appended.is_ok() {
                 entry.offsets.staged_in_log(producer, count);
+                state.has_staged(producer, &group);
             } else {
                 entry.offsets.staged_refused(producer, count);
             }

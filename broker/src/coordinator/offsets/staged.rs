@@ -17,7 +17,7 @@ pub(super) struct StagedOffset {
     topic: Arc<str>,
     partition: i32,
     committed: CommittedOffset,
-    /// What the log said of the other positions before it had this one was earlier.
+    /// Whether the log has this position. The log reports its appends in their order.
     is_in_log: bool,
 }
 
@@ -67,10 +67,11 @@ impl GroupOffsets {
         }
     }
 
-    /// The transaction of `producer` has ended.
+    /// The log has a marker of `producer`. Positions that are still on their way to the log are
+    /// behind the marker, so the marker does not apply to them.
     pub(crate) fn end_transaction(&mut self, producer: i64, outcome: Outcome) {
         for staged in std::mem::take(&mut self.staged) {
-            if staged.producer != producer {
+            if staged.producer != producer || !staged.is_in_log {
                 self.staged.push(staged);
                 continue;
             }

@@ -91,3 +91,14 @@ fn what_the_log_refused_was_never_staged() {
     offsets.end_transaction(1, Outcome::Commit);
     assert_eq!(offset(&offsets), Some(5));
 }
+
+#[test]
+fn a_marker_does_not_apply_to_a_position_behind_it() {
+    let (mut offsets, topic) = staged(&[(1, 5)]);
+    offsets.stage(1, &topic, 0, at(6));
+    offsets.end_transaction(1, Outcome::Commit);
+    assert_eq!(offset(&offsets), Some(5));
+    offsets.staged_in_log(1, 1);
+    offsets.end_transaction(1, Outcome::Commit);
+    assert_eq!(offset(&offsets), Some(6));
+}
