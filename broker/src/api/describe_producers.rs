@@ -1,7 +1,6 @@
 //! DescribeProducers: what partitions remember of those who write to them (KIP-664).
 //!
-//! Whoever looks for a hanging transaction begins here. As long as there are no transactions,
-//! nobody has one open.
+//! The search for a hanging transaction begins here.
 
 use odradek_metadata::topic_name;
 use odradek_protocol::{

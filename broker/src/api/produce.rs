@@ -185,10 +185,8 @@ impl Started {
                 mut turn,
             } => {
                 turn.comes().await;
-                // Those before may have opened the transaction.
-                let unconfirmed = unconfirmed(ctx, &request);
-                let asking = admissions(ctx, &transactional_id, unconfirmed, deadline);
-                enqueue_all(ctx, request, acks, &asking.await)
+                let admissions = admissions(ctx, &transactional_id, &request, deadline).await;
+                enqueue_all(ctx, request, acks, &admissions)
             }
         }
     }

@@ -33,6 +33,9 @@ const TOPIC_IDS_FROM: i16 = 13;
 /// records again.
 const CONFIRMATION_TIME_MAX: Duration = Duration::from_secs(5);
 
+/// After this code every client sends the batch again, without asking for metadata.
+const SEND_AGAIN: ErrorCode = ErrorCode::NotEnoughReplicas;
+
 /// How the batches of a request may enter their partitions. One that is not here enters as it says.
 #[derive(Debug, Default)]
 pub(super) struct Admissions(BTreeMap<TopicPartition, Result<Admission, ErrorCode>>);
@@ -96,20 +99,21 @@ fn find(
     }
 }
 
-/// Asks the coordinator of the transaction about these partitions.
+/// Asks the coordinator about the partitions of the request in which the transaction is not open.
 pub(super) async fn admissions(
     ctx: &RequestContext,
     transactional_id: &str,
-    unconfirmed: Vec<Unconfirmed>,
+    request: &ProduceRequest,
     deadline: Instant,
 ) -> Admissions {
-    let Some(producer) = unconfirmed.first().map(|first| first.producer) else {
+    let asked = unconfirmed(ctx, request);
+    let Some(producer) = asked.first().map(|first| first.producer) else {
         return Admissions::default();
     };
     let question = Question {
         transactional_id: transactional_id.to_owned(),
         producer,
-        partitions: unconfirmed.iter().map(|it| it.partition.clone()).collect(),
+        partitions: asked.iter().map(|it| it.partition.clone()).collect(),
         version: if ADDS_PARTITIONS_FROM <= ctx.api_version {
             TransactionVersion::Newer
         } else {
@@ -118,7 +122,7 @@ pub(super) async fn admissions(
     };
     let deadline = deadline.min(Instant::now() + CONFIRMATION_TIME_MAX);
     let answers = confirm(&ctx.services, question, deadline).await;
-    let admissions = unconfirmed.into_iter().map(|asked| {
+    let admissions = asked.into_iter().map(|asked| {
         let code = answers.get(&asked.partition).copied();
         let admission = match code.unwrap_or(ErrorCode::CoordinatorNotAvailable) {
             // A transaction has one producer.
@@ -130,7 +134,15 @@ pub(super) async fn admissions(
         };
         (asked.partition, admission)
     });
-    Admissions(admissions.collect())
+    let mut admissions: BTreeMap<_, _> = admissions.collect();
+    // This broker may have become the leader of more partitions meanwhile. Their logs would refuse
+    // the batches with a code that is fatal for the producer.
+    for unasked in unconfirmed(ctx, request) {
+        admissions
+            .entry(unasked.partition)
+            .or_insert(Err(SEND_AGAIN));
+    }
+    Admissions(admissions)
 }
 
 /// What the producer is told when its partition was not confirmed.
@@ -140,11 +152,7 @@ fn told(code: ErrorCode, api_version: i16) -> ErrorCode {
         ErrorCode::TransactionAbortable if api_version < ABORTABLE_FROM => {
             ErrorCode::InvalidTxnState
         }
-        // Of the codes that every client takes for "send it again", the one that has it ask nobody
-        // for metadata.
-        code if code.retriable() || code == ErrorCode::OperationNotAttempted => {
-            ErrorCode::NotEnoughReplicas
-        }
+        code if code.retriable() || code == ErrorCode::OperationNotAttempted => SEND_AGAIN,
         code => code,
     }
 }

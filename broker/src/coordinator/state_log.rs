@@ -173,6 +173,15 @@ impl StateLog {
         }
     }
 
+    /// Whether records of earlier leader epochs may still be added to the log, or lost from it.
+    pub(super) fn has_uncommitted_past(&self) -> bool {
+        match self.shared.partition() {
+            Ok(partition) => !(partition.may_be_followed() && partition.has_caught_up()),
+            // The replay reports the error.
+            Err(_) => false,
+        }
+    }
+
     /// Appends the records and resolves when every in-sync replica has them. They are enqueued
     /// before this returns; dropping the future changes nothing about that.
     pub(crate) fn append(

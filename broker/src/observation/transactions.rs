@@ -15,35 +15,28 @@ const GRACE_MS: i64 = 5 * 60 * 1000;
 
 /// Transactions coordinated here that are open.
 pub(super) fn open(broker: &Observed) -> u64 {
-    started(broker, TransactionStatus::Ongoing).len() as u64
+    started(broker).len() as u64
 }
 
 /// How long the oldest transaction coordinated here has been open, in seconds.
 pub(super) fn oldest_seconds(broker: &Observed) -> u64 {
     let now_ms = broker.services.clock.now_ms();
-    let oldest = started(broker, TransactionStatus::Ongoing)
-        .into_iter()
-        .min();
+    let oldest = started(broker).into_iter().min();
     oldest.map_or(0, |started_ms| (now_ms - started_ms).max(0) as u64 / 1000)
 }
 
 /// Transactions coordinated here that are decided, while some partition does not know it yet.
 pub(super) fn ending(broker: &Observed) -> u64 {
-    let decided = [
-        TransactionStatus::PrepareCommit,
-        TransactionStatus::PrepareAbort,
-    ];
-    decided
-        .map(|status| started(broker, status).len() as u64)
-        .iter()
-        .sum()
+    broker.services.transactions.unmarked() as u64
 }
 
-/// When the transactions in that state began.
-fn started(broker: &Observed, status: TransactionStatus) -> Vec<i64> {
+/// When the open transactions began, in ms since the Unix epoch.
+fn started(broker: &Observed) -> Vec<i64> {
     let transactions = &broker.services.transactions;
-    let listed = transactions.list(|_, it| it.started_ms.filter(|_| it.status == status));
-    listed.unwrap_or_default()
+    transactions.list_loaded(|_, it| {
+        it.started_ms
+            .filter(|_| it.status == TransactionStatus::Ongoing)
+    })
 }
 
 /// Partitions led here with a transaction that its coordinator should have ended long ago.

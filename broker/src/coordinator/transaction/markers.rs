@@ -63,6 +63,8 @@ pub(crate) struct Markers {
     pub(super) writer: MarkerWriter,
     pub(super) peers: BrokerConnections<Lane>,
     pub(super) tasks: TaskTracker,
+    /// Counts the decided transactions that lack a committed marker.
+    pub(super) unmarked: TaskTracker,
 }
 
 /// A decision that is being carried out.
@@ -94,12 +96,12 @@ impl Executor for Markers {
                 version: transaction.version,
             },
         };
-        let partitions = transaction.partitions.clone();
+        let transaction = transaction.clone();
         self.tasks.spawn(async move {
             let ended = decided.shard.ended().clone();
             let carrying_out = async {
-                decided.mark(partitions).await;
-                decided.complete().await;
+                decided.mark(transaction.partitions.clone()).await;
+                decided.complete(&transaction).await;
             };
             ended.run_until_cancelled(carrying_out).await;
         });
@@ -189,6 +191,7 @@ impl Markers {
 impl Decided {
     /// Sends markers until every partition has one.
     async fn mark(&self, mut left: BTreeSet<TopicPartition>) {
+        let _counted = self.markers.unmarked.token();
         let lane = Lane::Markers(self.shard.partition());
         let [mut pause, pause_max] = PAUSES;
         loop {
@@ -226,11 +229,13 @@ impl Decided {
     }
 
     /// Writes down that every partition has its marker.
-    async fn complete(&self) {
+    async fn complete(&self, marked: &Transaction) {
         let [mut pause, pause_max] = PAUSES;
         loop {
             let decided = self.shard.decide(&self.id, |known, now_ms| {
-                let completed = known.ok_or(Refusal::UnknownProducer)?.complete(now_ms)?;
+                let completed = known
+                    .ok_or(Refusal::InvalidState)?
+                    .markers_written(marked, now_ms)?;
                 Ok(Decision::Write(completed, ()))
             });
             let outcome = match decided {

@@ -32,7 +32,6 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use super::{
     Coordinator,
     internal_topic::{self, TRANSACTIONS_TOPIC},
-    load,
     shards::{self, Shards},
     state_log::{StateLog, StateTopic},
 };
@@ -53,6 +52,10 @@ use state::{Decision, ProducerIdentity, Refusal, Transaction, TransactionVersion
 /// How long a client's request waits for the last decision to be carried out, which takes some
 /// milliseconds. Then the client asks again.
 const PATIENCE: Duration = Duration::from_millis(500);
+
+/// The same for a request of a partition's leader. It is shorter, because the request delays the
+/// requests of other transactions on its connection.
+const LEADER_PATIENCE: Duration = Duration::from_millis(50);
 
 /// How long a change may take to be on every in-sync replica.
 const APPEND_TIME_MAX: Duration = Duration::from_secs(5);
@@ -104,6 +107,7 @@ impl Transactions {
                 ANSWER_TIME_MAX,
             ),
             tasks: tasks.clone(),
+            unmarked: TaskTracker::new(),
         });
         Arc::new(Self {
             config: Arc::clone(config),
@@ -160,7 +164,7 @@ impl Transactions {
             });
         if !new.is_empty() {
             let chunk_bytes = self.config.transactions.load_bytes;
-            let loading = load::load(new, Arc::clone(&self.disk), chunk_bytes);
+            let loading = restore::load_committed(new, Arc::clone(&self.disk), chunk_bytes);
             self.tasks.spawn(loading);
         }
     }
@@ -203,6 +207,11 @@ impl Transactions {
         &self.markers.writer
     }
 
+    /// How many transactions are decided, and lack a committed marker in some partition.
+    pub(crate) fn unmarked(&self) -> usize {
+        self.markers.unmarked.len()
+    }
+
     /// Connections to other coordinators and leaders.
     pub(crate) fn peers(&self) -> &BrokerConnections<Lane> {
         &self.markers.peers
@@ -228,10 +237,7 @@ impl Transactions {
         loop {
             let renewed = self.change(transactional_id, deadline, |known, fresh_id, now_ms| {
                 let Some(known) = known else {
-                    if expected.is_some() {
-                        // It was forgotten, and with it who may go on.
-                        return Err(Refusal::UnknownProducer);
-                    }
+                    // A producer whose transactional id has expired gets a new id too (KIP-360).
                     let producer_id = fresh_id.ok_or(Refusal::ProducerIdNeeded)?;
                     let new = Transaction::new(producer_id, timeout_ms, now_ms);
                     let producer = new.producer;
@@ -254,10 +260,9 @@ impl Transactions {
         partitions: &[TopicPartition],
         version: TransactionVersion,
     ) -> Result<(), TransactionError> {
-        // Between brokers an answer holds up those behind it: the leader asks again by itself.
         let patience = match version {
             TransactionVersion::Older => PATIENCE,
-            TransactionVersion::Newer => Duration::ZERO,
+            TransactionVersion::Newer => LEADER_PATIENCE,
         };
         let deadline = Instant::now() + patience;
         let added = self.change(transactional_id, deadline, |known, _, now_ms| {

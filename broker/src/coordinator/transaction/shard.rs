@@ -9,9 +9,8 @@
 //! - The lock is never held across an `.await`.
 //! - A decision that the log has is carried out, see [`Executor`].
 
-use std::{fmt, sync::Arc};
+use std::{collections::BTreeMap, fmt, sync::Arc};
 
-use hashbrown::HashMap;
 use odradek_protocol::{EncodeError, transaction_records};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
@@ -82,7 +81,8 @@ pub(crate) struct TransactionShard {
 #[derive(Debug)]
 struct ShardState {
     phase: Phase,
-    ids: HashMap<Arc<str>, Entry>,
+    /// Sorted, so that a simulation visits the ids in the same order in each run.
+    ids: BTreeMap<Arc<str>, Entry>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -134,7 +134,7 @@ impl TransactionShard {
             executor,
             state: Mutex::new(ShardState {
                 phase: Phase::Loading,
-                ids: HashMap::new(),
+                ids: BTreeMap::new(),
             }),
             changed: Notify::new(),
             ended: CancellationToken::new(),
@@ -320,8 +320,11 @@ impl TransactionShard {
             return;
         }
         state.phase = Phase::Active;
-        for (id, entry) in &state.ids {
-            if let Some(transaction) = &entry.transaction {
+        let now_ms = self.clock.now_ms();
+        for (id, entry) in &mut state.ids {
+            if let Some(transaction) = &mut entry.transaction {
+                // The clock of the last coordinator may be ahead, which would delay the time-out.
+                transaction.started_ms = transaction.started_ms.map(|it| it.min(now_ms));
                 self.carry_out(id, transaction);
             }
         }

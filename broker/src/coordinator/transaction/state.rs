@@ -134,12 +134,17 @@ impl Transaction {
         let is_current = expected.is_none_or(|expected| expected == self.producer);
         if self.status == TransactionStatus::Ongoing {
             return if is_current {
-                Ok(Decision::Write(self.abandon(fresh_id, now_ms)?, None))
+                // The producer asks again with its old epoch, and must not fence itself.
+                let aborting = Self {
+                    renewed_for: expected,
+                    ..self.abandon(fresh_id, now_ms)?
+                };
+                Ok(Decision::Write(aborting, None))
             } else {
                 Err(Refusal::Fenced)
             };
         }
-        if expected.is_some() && expected == self.renewed_for {
+        if expected.is_some_and(|expected| self.was_raised_for(expected)) {
             return Ok(Decision::Answer(Some(self.producer)));
         }
         if !is_current {
@@ -269,8 +274,17 @@ impl Transaction {
         Ok(self.decide(Outcome::Abort, self.raised(), next, now_ms))
     }
 
-    /// Every partition has the marker.
-    pub(crate) fn complete(&self, now_ms: i64) -> Result<Self, Refusal> {
+    /// Every partition has the marker for the decision in `marked`. Refused if the state is another
+    /// one by now: a write that timed out may have succeeded, and the next transaction may be
+    /// decided already.
+    pub(crate) fn markers_written(&self, marked: &Self, now_ms: i64) -> Result<Self, Refusal> {
+        if self != marked {
+            return Err(Refusal::InvalidState);
+        }
+        self.complete(now_ms)
+    }
+
+    fn complete(&self, now_ms: i64) -> Result<Self, Refusal> {
         let status = match self.status {
             TransactionStatus::PrepareCommit => TransactionStatus::CompleteCommit,
             TransactionStatus::PrepareAbort => TransactionStatus::CompleteAbort,
@@ -329,6 +343,14 @@ impl Transaction {
         } else {
             Ok(())
         }
+    }
+
+    /// Whether the present epoch is meant for `producer`, which does not know it yet. Either the
+    /// producer asked for it, or its transaction was aborted in the newer protocol.
+    fn was_raised_for(&self, producer: ProducerIdentity) -> bool {
+        let was_aborted =
+            self.version == TransactionVersion::Newer && self.ended_with(Outcome::Abort);
+        self.renewed_for == Some(producer) || was_aborted && self.follows(producer)
     }
 
     /// Whether the present producer is the one that came after `producer`.

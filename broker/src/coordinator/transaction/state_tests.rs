@@ -225,3 +225,31 @@ fn every_state_is_restored_from_its_record() {
     };
     assert_eq!(Transaction::from_value(nonsense), None);
 }
+
+#[test]
+fn a_repeated_completion_does_not_complete_the_next_transaction() {
+    let me = producer(7, 5);
+    let (first, _) = written(ongoing(5, Older).end(me, Outcome::Commit, Older, None, 20));
+    let ended = first.markers_written(&first, 21).unwrap();
+    let (open, ()) = written(ended.add(me, &[partition(0)], Older, 6000));
+    let (second, _) = written(open.end(me, Outcome::Commit, Older, None, 6001));
+    assert_eq!(
+        second.markers_written(&first, 6002),
+        Err(Refusal::InvalidState)
+    );
+}
+
+#[test]
+fn a_producer_may_go_on_after_a_time_out_but_not_after_a_commit_that_it_missed() {
+    let timed_out = ongoing(4, Newer)
+        .abandon(None, 20)
+        .unwrap()
+        .complete(21)
+        .unwrap();
+    let renew = |state: &Transaction| state.renew(Some(producer(7, 4)), 1000, None, 40);
+    assert_eq!(
+        renew(&timed_out),
+        Ok(Decision::Answer(Some(producer(7, 5))))
+    );
+    assert_eq!(renew(&ended(Outcome::Commit, Newer)), Err(Refusal::Fenced));
+}

@@ -22,7 +22,7 @@ impl Transactions {
             let overdue = |id: &Arc<str>, transaction: &super::Transaction| {
                 transaction.is_overdue(now_ms).then(|| Arc::clone(id))
             };
-            for id in self.select_everywhere(overdue) {
+            for id in self.list_loaded(overdue) {
                 match self.abort_if_overdue(&id).await {
                     Ok(()) => {
                         let transactional_id = &*id;
@@ -66,7 +66,7 @@ impl Transactions {
                 let has_expired = transaction.has_expired(expiration_ms, now_ms);
                 has_expired.then(|| Arc::clone(id))
             };
-            for id in self.select_everywhere(expired) {
+            for id in self.list_loaded(expired) {
                 let Ok(shard) = self.shard_of(&id) else {
                     continue;
                 };
@@ -78,8 +78,8 @@ impl Transactions {
         }
     }
 
-    /// As `list`, but of the shards that are loaded.
-    fn select_everywhere<T>(
+    /// As [`list`](Self::list), but leaves out the shards that are still loading.
+    pub(crate) fn list_loaded<T>(
         &self,
         condition: impl Fn(&Arc<str>, &super::Transaction) -> Option<T>,
     ) -> Vec<T> {

@@ -77,6 +77,8 @@ impl Partition {
                 return Ok(None);
             };
             log.expire_producers(now_ms);
+            // This frees the memory of ended transactions. On a follower no fetch does it.
+            self.view.first_unstable_offset(self.high_watermark());
             log.delete_old_segments(Offset(self.high_watermark()), now_ms)?
         };
         if start < self.log_start() {
