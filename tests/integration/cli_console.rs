@@ -339,7 +339,7 @@ fn the_producers_test_prints_kafkas_lines() {
     let error = failure(&broker, &given, "");
     assert!(error.contains("max.request.size"), "{error}");
     let error = failure(&broker, &format!("{given} --transactional-id t"), "");
-    assert!(error.contains("no transactions"), "{error}");
+    assert!(error.contains("does not measure transactions"), "{error}");
 }
 
 #[test]

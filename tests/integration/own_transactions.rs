@@ -10,6 +10,7 @@ use odradek_client::{
     admin::{features::LevelChange, topics::NewTopic},
     consumer::{
         config::{ConsumerConfig, IsolationLevel, OffsetReset},
+        group::GroupMembership,
         record::ConsumerRecord,
     },
     producer::{
@@ -23,6 +24,7 @@ use odradek_client::{
     },
 };
 use odradek_tests::{broker::Broker, wait};
+use rustix::process::Signal;
 
 use crate::client::read_to_end;
 
@@ -55,17 +57,20 @@ fn record(topic: &str, partition: i32, value: &str) -> ProducerRecord {
     record
 }
 
+async fn use_protocol(broker: &Broker, level: i16) {
+    if level < 2 {
+        let levels = BTreeMap::from([("transaction.version".to_owned(), level)]);
+        let admin = Admin::new(cluster(broker));
+        let changed = admin.update_features(LevelChange::SafeDowngrade, &levels, false);
+        changed.await.unwrap();
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn transactions_are_whole_in_both_protocols() {
     let broker = Broker::start();
     for level in [2, 1] {
-        if level < 2 {
-            let levels = BTreeMap::from([("transaction.version".to_owned(), level)]);
-            let change = LevelChange::SafeDowngrade;
-            let admin = Admin::new(cluster(&broker));
-            let changed = admin.update_features(change, &levels, false);
-            changed.await.unwrap();
-        }
+        use_protocol(&broker, level).await;
         let topic = format!("whole-{level}");
         create(&broker, &topic, 2).await;
         let mut producer = producer(&broker, "own").await;
@@ -190,4 +195,50 @@ async fn records_are_copied_exactly_once_by_processes_that_die_and_come_back() {
         .collect();
     assert_eq!(numbers.len(), copied.len(), "nothing is there twice");
     assert_eq!(numbers, (0..copied.len()).collect(), "nothing is left out");
+}
+
+/// An application repeats the work of an aborted transaction. A wrong answer duplicates it.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_abort_after_a_commit_without_an_answer_tells_the_true_outcome() {
+    let broker = Broker::start();
+    for level in [2, 1] {
+        use_protocol(&broker, level).await;
+        let topic = format!("doubt-{level}");
+        create(&broker, &topic, 1).await;
+        let mut first = producer(&broker, "own").await;
+        let mut transaction = first.begin().await.unwrap();
+        let sent = transaction.send(record(&topic, 0, "once")).await.unwrap();
+        sent.wait().await.unwrap();
+        broker.signal(Signal::STOP);
+        let answer = tokio::time::timeout(Duration::from_millis(200), transaction.commit()).await;
+        broker.signal(Signal::CONT);
+        if answer.is_ok() {
+            // The broker was faster than the signal.
+            continue;
+        }
+        let aborted = transaction.abort().await.map_err(|error| error.remedy);
+        // A new producer waits for the markers.
+        producer(&broker, "own").await;
+        let is_committed = committed(&broker, &topic, 0) == ["once"];
+        assert_eq!(
+            aborted.err(),
+            is_committed.then_some(Remedy::Close),
+            "{topic}"
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_consumer_that_has_lost_its_membership_cannot_commit_offsets() {
+    let broker = Broker::start();
+    let lost = GroupMembership {
+        group_id: "g".to_owned(),
+        instance_id: None,
+        member_id: String::new(),
+        generation: -1,
+    };
+    let mut producer = producer(&broker, "own").await;
+    let transaction = producer.begin().await.unwrap();
+    let refused = transaction.commit_offsets(&lost, &BTreeMap::new()).await;
+    assert_eq!(refused.unwrap_err().remedy, Remedy::Abort);
 }

@@ -16,13 +16,14 @@ use odradek_client::{
     Address, ClientConfig, Consumer,
     consumer::{
         config::{ConsumerConfig, IsolationLevel, OffsetReset},
+        group::GroupMembership,
         record::ConsumerRecord,
     },
     producer::{
         config::ProducerConfig,
         record::ProducerRecord,
         transactional::{
-            TransactionalProducer,
+            Transaction, TransactionalProducer,
             config::TransactionalConfig,
             error::{Remedy, TransactionError},
         },
@@ -36,8 +37,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         return Err("usage: exactly_once HOST:PORT NAME FROM TO".into());
     };
     let cluster = ClientConfig::new(Address::parse_list(servers)?);
-    // Who comes back under its old name ends what it had left open, and has its old partitions at
-    // once. Nobody has to wait for a time-out.
+    // A process that restarts under its old name aborts its open transaction and gets its old
+    // partitions back, without waiting for a time-out.
     let config = TransactionalConfig::new(name, ProducerConfig::new(cluster.clone()));
     let mut producer = TransactionalProducer::new(config).await?;
     let mut consumer = Consumer::new(ConsumerConfig {
@@ -56,11 +57,15 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         if records.is_empty() {
             continue;
         }
-        match copy(&mut producer, &consumer, &records, to).await {
+        let group = consumer.group_membership().ok_or("not subscribed")?;
+        let mut transaction = producer.begin().await?;
+        match copy(&mut transaction, &group, &records, to).await {
             Ok(()) => println!("{} lines", records.len()),
             Err(error) if error.remedy == Remedy::Close => return Err(error.into()),
             Err(error) => {
                 println!("once more: {error}");
+                // The group does not tell its offsets while a transaction may change them.
+                transaction.abort().await?;
                 rewind(&consumer).await?;
             }
         }
@@ -71,13 +76,11 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 
 /// One transaction: the lines, and how far they were read.
 async fn copy(
-    producer: &mut TransactionalProducer,
-    consumer: &Consumer,
+    transaction: &mut Transaction<'_>,
+    group: &GroupMembership,
     records: &[ConsumerRecord],
     to: &str,
 ) -> Result<(), TransactionError> {
-    // Dropped without an end it is aborted before the next one begins.
-    let mut transaction = producer.begin().await?;
     for record in records {
         let line = String::from_utf8_lossy(record.value.as_deref().unwrap_or_default());
         // Whether it arrives is told by the commit.
@@ -87,9 +90,7 @@ async fn copy(
     }
     // The last record of each partition counts.
     let read: BTreeMap<_, _> = records.iter().map(ConsumerRecord::position_after).collect();
-    if let Some(group) = consumer.group_membership() {
-        transaction.commit_offsets(&group, &read).await?;
-    }
+    transaction.commit_offsets(group, &read).await?;
     while let Err(error) = transaction.commit().await {
         if error.remedy != Remedy::Retry {
             return Err(error);

@@ -90,10 +90,10 @@ pub(crate) struct Options {
     /// Taken for the sake of scripts: this client keeps no metrics.
     #[arg(long, hide = true)]
     print_metrics: bool,
-    /// Refused: this client has no transactions yet.
+    /// Refused: this tool does not measure transactions.
     #[arg(long, hide = true)]
     transactional_id: Option<String>,
-    /// Refused: this client has no transactions yet.
+    /// Refused: this tool does not measure transactions.
     #[arg(long, hide = true)]
     transaction_duration_ms: Option<u64>,
 }
@@ -159,7 +159,7 @@ async fn measure(options: &Options) -> Result<u64, String> {
 /// What the options do not check by themselves.
 fn check(options: &Options) -> Result<(), String> {
     if options.transactional_id.is_some() || options.transaction_duration_ms.is_some() {
-        return Err("--transactional-id: this client has no transactions yet".to_owned());
+        return Err("--transactional-id: this tool does not measure transactions".to_owned());
     }
     if options.num_records <= options.warmup_records {
         return Err(

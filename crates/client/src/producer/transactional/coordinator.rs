@@ -3,16 +3,13 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use odradek_protocol::{
-    ErrorCode,
-    messages::{
-        add_offsets_to_txn::AddOffsetsToTxnRequest,
-        add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnTopic},
-        end_txn::EndTxnRequest,
-        init_producer_id::InitProducerIdRequest,
-        txn_offset_commit::{
-            TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
-        },
+use odradek_protocol::messages::{
+    add_offsets_to_txn::AddOffsetsToTxnRequest,
+    add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnTopic},
+    end_txn::EndTxnRequest,
+    init_producer_id::InitProducerIdRequest,
+    txn_offset_commit::{
+        TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
     },
 };
 
@@ -212,11 +209,7 @@ impl TransactionCoordinator {
             }
             Protocol::Older => {
                 let answer = self.link.call_up_to(END_VERSION_MAX, &request).await?;
-                match answer.error_code {
-                    // None of its partitions was named, or somebody has ended it.
-                    ErrorCode::InvalidTxnState if !is_commit => {}
-                    code => self.link.check(what, code)?,
-                }
+                self.link.check(what, answer.error_code)?;
                 Ok(None)
             }
         };

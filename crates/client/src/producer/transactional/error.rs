@@ -7,11 +7,11 @@ use crate::error::Error;
 /// What helps after a failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Remedy {
-    /// The same call again.
+    /// Repeat the call.
     Retry,
-    /// To abort the transaction, and to begin another one.
+    /// Abort the transaction, and begin another one.
     Abort,
-    /// To close the producer: another one has its transactional id, or it may not have it.
+    /// Close the producer: it is fenced, lacks rights, or tried to abort a committed transaction.
     Close,
 }
 
@@ -32,6 +32,9 @@ impl TransactionError {
         let told = Self::from(error);
         Self {
             remedy: match told.remedy {
+                // The transaction may only have timed out. The abort tells if the producer is
+                // fenced (KIP-588).
+                _ if told.error.code() == Some(ErrorCode::InvalidProducerEpoch) => Remedy::Abort,
                 Remedy::Close => Remedy::Close,
                 Remedy::Retry | Remedy::Abort => Remedy::Abort,
             },
@@ -94,5 +97,7 @@ mod tests {
         };
         assert_eq!(TransactionError::from(late.clone()).remedy, Remedy::Retry);
         assert_eq!(TransactionError::of_lost_record(late).remedy, Remedy::Abort);
+        let old_epoch = TransactionError::of_lost_record(refused(ErrorCode::InvalidProducerEpoch));
+        assert_eq!(old_epoch.remedy, Remedy::Abort);
     }
 }

@@ -77,6 +77,9 @@ impl Membership {
         group: &GroupMembership,
         offsets: &BTreeMap<TopicPartition, CommittedOffset>,
     ) -> Result<(), Error> {
+        if offsets.is_empty() {
+            return Ok(());
+        }
         self.has_begun.store(true, Ordering::Relaxed);
         let (coordinator, identity) = (&self.coordinator, self.identity);
         if self.protocol == Protocol::Older {

@@ -12,6 +12,7 @@
 //!   that of the next; with older ones the client asks for it. Whatever of one transaction comes
 //!   late cannot reach the next.
 //! - A transaction is committed only if every record was acknowledged.
+//! - An abort succeeds only if the transaction is not committed.
 
 pub mod config;
 mod coordinator;
@@ -20,10 +21,12 @@ pub(super) mod membership;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use odradek_protocol::ErrorCode;
+
 use self::{
     config::TransactionalConfig,
     coordinator::{Protocol, TransactionCoordinator},
-    error::TransactionError,
+    error::{Remedy, TransactionError},
     membership::Membership,
 };
 use super::{
@@ -32,7 +35,7 @@ use super::{
 };
 use crate::{
     TopicPartition, admin::group_offsets::CommittedOffset, cluster::Cluster,
-    consumer::group::GroupMembership,
+    consumer::group::GroupMembership, error::Error,
 };
 
 /// A producer whose records belong to transactions, one after the other.
@@ -75,6 +78,8 @@ enum Standing {
     Ready,
     /// It has not ended, as far as is known.
     Open(Arc<Membership>),
+    /// Its commit was sent, and the result is not known.
+    InDoubt,
     /// It has ended, and its epoch was used.
     Used,
 }
@@ -137,23 +142,36 @@ impl TransactionalProducer {
 
     /// Ends the last transaction, if it has not ended.
     async fn end(&mut self, is_commit: bool) -> Result<(), TransactionError> {
-        let Standing::Open(membership) = &self.standing else {
-            return Ok(());
-        };
-        if !membership.has_begun() {
-            // Nobody but this client knows of it.
-            self.standing = Standing::Ready;
-            return Ok(());
+        match &self.standing {
+            Standing::Ready | Standing::Used => return Ok(()),
+            Standing::Open(membership) if !membership.has_begun() => {
+                // No broker knows of it.
+                self.standing = Standing::Ready;
+                return Ok(());
+            }
+            Standing::Open(_) if is_commit => self.standing = Standing::InDoubt,
+            Standing::Open(_) | Standing::InDoubt => {}
         }
         let ending = self
             .coordinator
             .end(self.identity, self.protocol, is_commit);
-        self.standing = match ending.await? {
-            Some(next) => {
+        self.standing = match ending.await {
+            Ok(Some(next)) => {
                 self.identity = next;
                 Standing::Ready
             }
-            None => Standing::Used,
+            Err(error) if is_commit || error.code() != Some(ErrorCode::InvalidTxnState) => {
+                return Err(error.into());
+            }
+            // The commit was first. An application that repeated the work would do it twice.
+            Err(error) if matches!(self.standing, Standing::InDoubt) => {
+                return Err(TransactionError {
+                    remedy: Remedy::Close,
+                    error,
+                });
+            }
+            // The error means that the coordinator knows no partition, and has nothing to abort.
+            Ok(None) | Err(_) => Standing::Used,
         };
         Ok(())
     }
@@ -168,35 +186,54 @@ impl Transaction<'_> {
 
     /// Commits positions of a group if the transaction is committed: of each partition the offset
     /// of the next record that is wanted. `group` comes from
-    /// [`Consumer::group_membership`](crate::Consumer::group_membership); somebody who does not
-    /// belong to the group any more is refused (KIP-447).
+    /// [`Consumer::group_membership`](crate::Consumer::group_membership). A consumer that has lost
+    /// its membership is refused, and the transaction must be aborted (KIP-447).
     pub async fn commit_offsets(
         &self,
         group: &GroupMembership,
         offsets: &BTreeMap<TopicPartition, CommittedOffset>,
     ) -> Result<(), TransactionError> {
-        if offsets.is_empty() {
-            return Ok(());
+        if group.generation < 0 {
+            // A broker would take this for a commit without membership, and accept it.
+            Error::check("commit offsets", ErrorCode::IllegalGeneration, None)?;
         }
         Ok(self.membership.commit_offsets(group, offsets).await?)
     }
 
+    /// As [`commit_offsets`](Self::commit_offsets), for a consumer that assigns its partitions
+    /// itself. Only the transactional id fences an older instance of such an application.
+    pub async fn commit_assigned_offsets(
+        &self,
+        group_id: &str,
+        offsets: &BTreeMap<TopicPartition, CommittedOffset>,
+    ) -> Result<(), TransactionError> {
+        let no_member = GroupMembership {
+            group_id: group_id.to_owned(),
+            instance_id: None,
+            member_id: String::new(),
+            generation: -1,
+        };
+        Ok(self.membership.commit_offsets(&no_member, offsets).await?)
+    }
+
     /// Waits until every record is acknowledged, and commits. Refused if one of them has failed.
     ///
-    /// After an error that says [`Retry`](error::Remedy::Retry) nobody knows whether it is
+    /// After an error that says [`Retry`](Remedy::Retry) nobody knows whether it is
     /// committed; calling this again tells. After a success there is nothing more to do with it.
     pub async fn commit(&mut self) -> Result<(), TransactionError> {
         self.records.flush().await;
         if let Some(error) = self.records.accumulator.promises.failure() {
             return Err(TransactionError::of_lost_record(error.clone()));
         }
-        self.producer.end(true).await?;
-        // Nothing can be added to it.
+        // A record that is sent after a commit without an answer would miss the transaction.
         self.records.accumulator.close();
-        Ok(())
+        self.producer.end(true).await
     }
 
-    /// Aborts: nobody who reads only what is committed will see any of it.
+    /// Aborts: `read_committed` consumers see none of the records.
+    ///
+    /// After a commit without an answer the transaction may be committed. Then this fails with
+    /// `InvalidTxnState` and [`Close`](Remedy::Close).
     pub async fn abort(self) -> Result<(), TransactionError> {
         let Self {
             producer, records, ..
