@@ -1,6 +1,8 @@
 //! Transactions as the wire shows them: the newer protocol (KIP-890), and everything that no client
 //! library would do.
 
+use std::process::Command;
+
 use odradek_protocol::{
     ErrorCode, Uuid,
     messages::{
@@ -15,7 +17,12 @@ use odradek_protocol::{
         find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse},
         init_producer_id::{InitProducerIdRequest, InitProducerIdResponse},
         list_transactions::{ListTransactionsRequest, ListTransactionsResponse},
+        offset_fetch::{OffsetFetchRequest, OffsetFetchRequestTopic, OffsetFetchResponse},
         produce::ProduceResponse,
+        txn_offset_commit::{
+            TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
+            TxnOffsetCommitResponse,
+        },
         write_txn_markers::{
             WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
             WriteTxnMarkersResponse,
@@ -23,7 +30,7 @@ use odradek_protocol::{
     },
     records::BatchBuilder,
 };
-use odradek_tests::{broker::Broker, wait};
+use odradek_tests::{broker::Broker, http, program, wait};
 
 use crate::{
     client::{create_topic, delete_topic, topic_id},
@@ -55,20 +62,26 @@ impl Producer {
             id: -1,
             epoch: -1,
         };
-        let answer = wait::until("the transactions are loaded", || {
-            let answer = producer.init(60_000);
-            (answer.error_code != ErrorCode::CoordinatorLoadInProgress).then_some(answer)
+        producer.renew(600_000);
+        producer
+    }
+
+    /// Asks for the next epoch, and names the present one (KIP-360).
+    fn renew(&mut self, transaction_timeout_ms: i32) {
+        let answer = wait::until("the coordinator has a final answer", || {
+            let answer = self.init(transaction_timeout_ms);
+            (!answer.error_code.retriable()).then_some(answer)
         });
         assert_eq!(answer.error_code, ErrorCode::None);
-        (producer.id, producer.epoch) = (answer.producer_id, answer.producer_epoch);
-        producer
+        (self.id, self.epoch) = (answer.producer_id, answer.producer_epoch);
     }
 
     fn init(&mut self, transaction_timeout_ms: i32) -> InitProducerIdResponse {
         let request = InitProducerIdRequest {
             transactional_id: Some(self.transactional_id.to_owned()),
             transaction_timeout_ms,
-            ..Default::default()
+            producer_id: self.id,
+            producer_epoch: self.epoch,
         };
         self.wire.call(5, &request)
     }
@@ -110,6 +123,35 @@ impl Producer {
         };
         let answer: AddPartitionsToTxnResponse = self.wire.call(3, &request);
         answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
+    }
+
+    /// Commits an offset of the group `readers` for partition 0, in the newer protocol.
+    fn commit_offset(&mut self, topic: &str, committed_offset: i64) {
+        let find = FindCoordinatorRequest {
+            key: "readers".to_owned(),
+            ..Default::default()
+        };
+        let request = TxnOffsetCommitRequest {
+            transactional_id: self.transactional_id.to_owned(),
+            group_id: "readers".to_owned(),
+            producer_id: self.id,
+            producer_epoch: self.epoch,
+            topics: vec![TxnOffsetCommitRequestTopic {
+                name: topic.to_owned(),
+                partitions: vec![TxnOffsetCommitRequestPartition {
+                    committed_offset,
+                    ..Default::default()
+                }],
+            }],
+            ..Default::default()
+        };
+        let code = wait::until("the group has a coordinator", || {
+            let _: FindCoordinatorResponse = self.wire.call(3, &find);
+            let answer: TxnOffsetCommitResponse = self.wire.call(5, &request);
+            let code = answer.topics[0].partitions[0].error_code;
+            (!code.retriable()).then_some(code)
+        });
+        assert_eq!(code, ErrorCode::None);
     }
 
     fn describe(&mut self) -> TransactionState {
@@ -259,6 +301,10 @@ async fn a_transaction_over_a_topic_that_is_deleted_ends_all_the_same() {
 }
 
 fn mark(wire: &mut Wire, topic: &str, marker: &WritableTxnMarker) -> ErrorCode {
+    mark_in(2, wire, topic, marker)
+}
+
+fn mark_in(version: i16, wire: &mut Wire, topic: &str, marker: &WritableTxnMarker) -> ErrorCode {
     let request = WriteTxnMarkersRequest {
         markers: vec![WritableTxnMarker {
             topics: vec![WritableTxnMarkerTopic {
@@ -268,11 +314,11 @@ fn mark(wire: &mut Wire, topic: &str, marker: &WritableTxnMarker) -> ErrorCode {
             ..marker.clone()
         }],
     };
-    let answer: WriteTxnMarkersResponse = wire.call(2, &request);
+    let answer: WriteTxnMarkersResponse = wire.call(version, &request);
     answer.markers[0].topics[0].partitions[0].error_code
 }
 
-/// How an administrator ends a transaction that its coordinator knows nothing of.
+/// A new coordinator sends all markers again (KAFKA-19999).
 #[tokio::test(flavor = "multi_thread")]
 async fn markers_are_taken_from_the_newest_coordinator_and_may_come_twice() {
     let broker = Broker::start();
@@ -309,4 +355,177 @@ async fn markers_are_taken_from_the_newest_coordinator_and_may_come_twice() {
         ErrorCode::TransactionCoordinatorFenced
     );
     assert_eq!(read_committed(&mut wire, id), (3, 3, 1));
+}
+
+const TIMEOUT_CHECK: &str = "transaction.abort.timed.out.transaction.cleanup.interval.ms";
+
+/// A broker with the topic `t`, the id of the topic, and a producer.
+async fn start(settings: &[(&str, &str)]) -> (Broker, Uuid, Producer) {
+    let few = [
+        ("transaction.state.log.num.partitions", "1"),
+        ("offsets.topic.num.partitions", "1"),
+    ];
+    let broker = Broker::start_with(&[&few, settings].concat());
+    create_topic(&broker, "t", 1, &[]).await;
+    let mut producer = Producer::begin(&broker, "p");
+    let id = topic_id(&mut producer.wire, "t");
+    (broker, id, producer)
+}
+
+/// During an upgrade a leader may know only version 1, which cannot name the protocol
+/// (KAFKA-20322).
+#[tokio::test(flavor = "multi_thread")]
+async fn a_marker_of_the_newer_protocol_can_be_sent_in_the_older_version() {
+    let (_broker, id, mut producer) = start(&[]).await;
+    assert_eq!(producer.produce(12, "t", id, 0), ErrorCode::None);
+    let marker = WritableTxnMarker {
+        producer_id: producer.id,
+        producer_epoch: producer.epoch + 1,
+        transaction_version: 2,
+        ..Default::default()
+    };
+    assert_eq!(
+        mark_in(1, &mut producer.wire, "t", &marker),
+        ErrorCode::None
+    );
+    assert_eq!(read_committed(&mut producer.wire, id), (2, 2, 1));
+}
+
+/// KAFKA-19367.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_producer_that_renews_its_epoch_aborts_its_transaction_and_is_not_fenced() {
+    let (_broker, id, mut producer) = start(&[]).await;
+    assert_eq!(producer.add("t", 0), ErrorCode::None);
+    assert_eq!(producer.produce(9, "t", id, 0), ErrorCode::None);
+    producer.renew(600_000);
+    assert_eq!(producer.epoch, 1);
+    assert_eq!(read_committed(&mut producer.wire, id), (2, 2, 1));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_producer_whose_transactional_id_has_expired_gets_a_new_id() {
+    let (_broker, _, mut producer) = start(&[
+        ("transactional.id.expiration.ms", "1"),
+        (
+            "transaction.remove.expired.transaction.cleanup.interval.ms",
+            "100",
+        ),
+    ])
+    .await;
+    wait::until("the id has expired", || {
+        (producer.describe().error_code == ErrorCode::TransactionalIdNotFound).then_some(())
+    });
+    let expired = producer.id;
+    producer.renew(600_000);
+    assert_ne!(producer.id, expired);
+}
+
+/// redpanda#30003 and redpanda#18324.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_transaction_without_records_ends_after_a_restart_and_by_its_time_out() {
+    let (mut broker, _, mut producer) = start(&[(TIMEOUT_CHECK, "50")]).await;
+    assert_eq!(producer.add("t", 0), ErrorCode::None);
+    broker.stop();
+    broker.start_again();
+    producer.wire = Wire::connect(&broker);
+    producer.wait_for_state("Ongoing");
+    assert_eq!(producer.end(3, true).error_code, ErrorCode::None);
+    producer.wait_for_state("CompleteCommit");
+
+    producer.renew(1);
+    assert_eq!(producer.add("t", 0), ErrorCode::None);
+    producer.wait_for_state("CompleteAbort");
+    assert_eq!(producer.end(3, true).error_code, ErrorCode::ProducerFenced);
+}
+
+/// redpanda#28360, redpanda#28346 and redpanda#10671.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_last_stable_offset_is_the_same_after_a_kill_and_after_a_stop() {
+    let (mut broker, id, mut producer) = start(&[]).await;
+    assert_eq!(producer.produce(12, "t", id, 0), ErrorCode::None);
+    producer.epoch = producer.end(5, false).producer_epoch;
+    assert_eq!(producer.produce(12, "t", id, 0), ErrorCode::None);
+    assert_eq!(read_committed(&mut producer.wire, id), (3, 2, 1));
+    // The first start replays the log, the second one loads a snapshot.
+    broker.kill();
+    broker.start_again();
+    assert_eq!(read_committed(&mut Wire::connect(&broker), id), (3, 2, 1));
+    broker.stop();
+    broker.start_again();
+    assert_eq!(read_committed(&mut Wire::connect(&broker), id), (3, 2, 1));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_successor_of_a_dead_consumer_waits_for_the_time_out_of_its_transaction() {
+    // The first process never looks for time-outs, so the test has no race with them.
+    let (mut broker, _, mut producer) = start(&[(TIMEOUT_CHECK, "3600000")]).await;
+    producer.renew(1);
+    producer.commit_offset("t", 3);
+    producer.epoch = producer.end(5, true).producer_epoch;
+    producer.commit_offset("t", 7);
+    let request = OffsetFetchRequest {
+        group_id: "readers".to_owned(),
+        topics: Some(vec![OffsetFetchRequestTopic {
+            name: "t".to_owned(),
+            partition_indexes: vec![0],
+        }]),
+        require_stable: true,
+        ..Default::default()
+    };
+    let answer: OffsetFetchResponse = producer.wire.call(7, &request);
+    assert_eq!(
+        answer.topics[0].partitions[0].error_code,
+        ErrorCode::UnstableOffsetCommit
+    );
+
+    broker.kill();
+    broker.set(TIMEOUT_CHECK, "50");
+    broker.start_again();
+    let mut wire = Wire::connect(&broker);
+    let offset = wait::until("the offset is stable", || {
+        let answer: OffsetFetchResponse = wire.call(7, &request);
+        let partition = answer.topics.first()?.partitions.first()?;
+        let is_refused = answer.error_code.is_error() || partition.error_code.is_error();
+        (!is_refused).then_some(partition.committed_offset)
+    });
+    assert_eq!(offset, 3);
+}
+
+/// The steps of docs/operations.md.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_hanging_transaction_is_found_and_aborted() {
+    let (broker, id, mut producer) = start(&[]).await;
+    assert_eq!(producer.produce(12, "t", id, 0), ErrorCode::None);
+    let tool = |arguments: &str| {
+        let output = Command::new(program::cli())
+            .args(["transactions", "--bootstrap-server", &broker.bootstrap()])
+            .args(arguments.split(' '))
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{arguments}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+    // The first line has the titles.
+    let hanging = || {
+        tool("find-hanging --topic t --max-transaction-timeout 0")
+            .lines()
+            .count()
+            - 1
+    };
+    assert!(tool("list").contains("Ongoing"));
+    assert!(tool("describe --transactional-id p").contains("t-0"));
+    assert_eq!(hanging(), 0);
+    let page = |path| http::get(broker.admin_port(), path).unwrap().1;
+    assert!(page("/metrics").contains("\nodradek_transactions_open 1"));
+    let status: serde_json::Value = serde_json::from_str(&page("/v1/broker")).unwrap();
+    assert_eq!(
+        status["held_back_partitions"][0]["producer_id"],
+        producer.id
+    );
+
+    // The coordinator forgets the transaction.
+    delete_topic(&broker, "__transaction_state").await;
+    wait::until("the transaction hangs", || (hanging() == 1).then_some(()));
+    tool("abort --topic t --partition 0 --start-offset 0");
+    assert_eq!(read_committed(&mut producer.wire, id), (2, 2, 1));
 }

@@ -1,9 +1,18 @@
 //! Transactions while leaders and coordinators are killed.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
-use odradek_protocol::messages::find_coordinator::{
-    FindCoordinatorRequest, FindCoordinatorResponse,
+use odradek_client::{
+    Address, ClientConfig,
+    producer::{
+        config::ProducerConfig,
+        record::ProducerRecord,
+        transactional::{TransactionalProducer, config::TransactionalConfig},
+    },
+};
+use odradek_protocol::messages::{
+    find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse},
+    init_producer_id::{InitProducerIdRequest, InitProducerIdResponse},
 };
 use odradek_tests::wait;
 use rdkafka::{
@@ -229,4 +238,89 @@ async fn records_are_copied_exactly_once_while_brokers_are_killed() {
     wait::until("every record is there once", || {
         (committed(&cluster, "copy") == expected).then_some(())
     });
+}
+
+/// The first batch of a transaction reaches its leader before the marker of the last transaction.
+#[tokio::test(flavor = "multi_thread")]
+async fn transactions_of_the_newer_protocol_follow_each_other_without_a_pause() {
+    let cluster = Cluster::start();
+    cluster.create_topic("quick").await;
+    let client = ClientConfig::new(Address::parse_list(&cluster.bootstrap()).unwrap());
+    // Some of these have their coordinator on another broker than the leader.
+    for id in ["a", "b", "c"] {
+        let config = TransactionalConfig::new(id, ProducerConfig::new(client.clone()));
+        let mut producer = TransactionalProducer::new(config).await.unwrap();
+        for _ in 0..15 {
+            let mut transaction = producer.begin().await.unwrap();
+            let _ = transaction
+                .send(ProducerRecord::new("quick", id))
+                .await
+                .unwrap();
+            transaction.commit().await.unwrap();
+        }
+    }
+    wait::until("every record is there once", || {
+        (committed(&cluster, "quick").len() == 45).then_some(())
+    });
+}
+
+/// The answer of one broker to InitProducerId, unless it is an error.
+fn init(
+    cluster: &Cluster,
+    node: i32,
+    transactional_id: Option<&str>,
+) -> Option<InitProducerIdResponse> {
+    let request = InitProducerIdRequest {
+        transactional_id: transactional_id.map(str::to_owned),
+        transaction_timeout_ms: 60_000,
+        ..Default::default()
+    };
+    let answer: InitProducerIdResponse = Wire::connect(cluster.broker(node)).call(5, &request);
+    (!answer.error_code.is_error()).then_some(answer)
+}
+
+/// KAFKA-9666.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fence_that_cannot_be_written_uses_up_no_epochs() {
+    const ATTEMPTS: i16 = 20;
+    let mut cluster =
+        Cluster::start_with(&NODES.map(|node| (node, "transaction.state.log.min.isr", "3")));
+    cluster.create_topic("fenced").await;
+    let zombie = transactional(&cluster, "writer");
+    zombie.begin_transaction().unwrap();
+    send_all(&zombie, "fenced", Some(0), &values("zombie", 1)).await;
+    let node = coordinator(&cluster, "writer");
+    let follower = node % 3 + 1;
+    cluster.broker_mut(follower).kill();
+    cluster
+        .wait_for("__transaction_state", |partition| partition.isr.len() < 3)
+        .await;
+    for _ in 0..ATTEMPTS {
+        assert_eq!(init(&cluster, node, Some("writer")), None);
+    }
+    cluster.broker_mut(follower).start_again();
+    let answer = wait::until("the fence is written", || {
+        init(&cluster, coordinator(&cluster, "writer"), Some("writer"))
+    });
+    assert!(answer.producer_epoch < ATTEMPTS, "{answer:?}");
+}
+
+/// KAFKA-20031.
+#[test]
+fn producer_ids_are_not_given_out_again_after_a_change_of_controller() {
+    let mut cluster = Cluster::start();
+    let mut given = BTreeSet::new();
+    let mut ask_all = |cluster: &Cluster| {
+        for node in NODES {
+            let id = wait::until("a producer id", || init(cluster, node, None)).producer_id;
+            assert!(given.insert(id), "{id} is given out again");
+        }
+    };
+    ask_all(&cluster);
+    // One of the victims is the controller.
+    for victim in NODES {
+        cluster.broker_mut(victim).kill();
+        cluster.broker_mut(victim).start_again();
+        ask_all(&cluster);
+    }
 }
