@@ -24,6 +24,8 @@
 //! - [`clock`]: the time of day.
 //! - [`random`]: random ids.
 //! - [`descriptors`]: limits of open files and connections.
+//! - [`newcomers`]: limits of connections that are not authenticated.
+//! - [`certificates`]: reads certificate files again when they change.
 //! - [`error_chain`]: an error and its causes in one line.
 //! - [`config`]: `server.properties` and flags, checked and typed.
 //! - [`telemetry`]: metrics, log lines, health, the admin port.
@@ -47,6 +49,7 @@ mod liveness;
 mod machine;
 mod metadata;
 mod network;
+mod newcomers;
 mod node;
 mod observation;
 mod peer;

@@ -23,11 +23,11 @@ use crate::{
         Network,
         frame_reader::FrameReader,
         memory_budget::Charge,
-        newcomers::Place,
         pipeline::{Answered, Pipeline},
         response_writer::{ResponseWriter, WriteError},
         transport::Transport,
     },
+    newcomers::Place,
 };
 
 /// How long requests under way may take once the peer has ended its side, or the broker stops.

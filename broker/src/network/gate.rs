@@ -15,10 +15,7 @@ use rustls::{ServerConnection, pki_types::CertificateDer};
 use tokio::net::TcpStream;
 use tokio_util::sync::CancellationToken;
 
-use super::{
-    newcomers::{Newcomers, Place},
-    transport::Transport,
-};
+use super::transport::Transport;
 use crate::{
     api::{
         context::Principal,
@@ -27,6 +24,7 @@ use crate::{
     certificates::Renewed,
     config::security::{ListenerSecurity, ListenerTls},
     disk::DiskPool,
+    newcomers::{Newcomers, Place},
     telemetry::metrics::Metrics,
 };
 

@@ -15,7 +15,6 @@
 //!
 //! - [`memory_budget`], [`buffer_pool`]: bytes in memory.
 //! - [`pace`]: how slow a peer may be.
-//! - [`newcomers`]: clients that have not said yet who they are.
 //!
 //! **Invariant:** nothing here blocks a runtime thread on a disk, and no peer, however slow or
 //! hostile, makes the broker hold more memory than [`memory_budget`] says.
@@ -28,7 +27,6 @@ pub(crate) mod gate;
 pub(crate) mod in_memory;
 pub(crate) mod listener;
 mod memory_budget;
-mod newcomers;
 mod pace;
 mod pipeline;
 mod response_writer;
@@ -43,12 +41,12 @@ use crate::{
     config,
     disk::pool::DiskPool,
     error_chain::ErrorChain,
+    newcomers::Newcomers,
     telemetry::{log_limiter::LogLimiter, metrics::Refusal},
 };
 use buffer_pool::BufferPool;
 use gate::NotAdmitted;
 use memory_budget::MemoryBudget;
-use newcomers::Newcomers;
 
 /// What all connections share.
 #[derive(Debug)]

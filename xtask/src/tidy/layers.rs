@@ -29,7 +29,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "telemetry disk start_error",
             "config",
             "machine",
-            "clock descriptors error_chain random shutdown tasks threads",
+            "clock descriptors error_chain newcomers random shutdown tasks threads",
         ],
     ),
     (
