@@ -1,67 +1,111 @@
-//! Clients that have not said yet who they are: how many there may be, and for how long.
+//! Limits the number and the time of connections that are not authenticated.
 //!
-//! A handshake costs a stranger nothing and the broker some kilobytes. So when there are too many,
-//! the oldest gives way: whoever means it was ready long before.
+//! An unfinished handshake costs an attacker nothing, and the broker some kilobytes. When there are
+//! too many, the address with the most connections loses its oldest one. So a flood from a few
+//! addresses does not disturb clients elsewhere, however slow their network is.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, HashMap},
+    net::IpAddr,
+    sync::Arc,
+    time::Duration,
+};
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-/// How many newcomers there may be.
-const NEWCOMERS_MAX: usize = 1000;
-
-/// How long a client may take for the TLS handshake and its login together.
-const TIME_MAX: Duration = Duration::from_secs(30);
-
-/// The newcomers of all listeners.
-#[derive(Debug, Default)]
-pub(crate) struct Newcomers(Mutex<Waiting>);
+/// The connections that share one limit.
+#[derive(Debug)]
+pub(crate) struct Newcomers {
+    count_max: usize,
+    time_max: Duration,
+    waiting: Mutex<Waiting>,
+}
 
 #[derive(Debug, Default)]
 struct Waiting {
+    /// The number of the last connection.
     arrived: u64,
-    /// Rings for whoever gives way, in the order of arrival.
-    by_number: BTreeMap<u64, CancellationToken>,
+    count: usize,
+    /// The tokens that close the connections, by address and in the order of arrival.
+    by_address: HashMap<IpAddr, BTreeMap<u64, CancellationToken>>,
 }
 
-/// A newcomer's place; free again when it is dropped.
+/// The place of one connection. Dropping it frees the place.
 #[derive(Debug)]
 pub(crate) struct Place {
     newcomers: Arc<Newcomers>,
+    address: IpAddr,
     number: u64,
-    gives_way: CancellationToken,
+    evicted: CancellationToken,
     deadline: Instant,
 }
 
 impl Newcomers {
-    /// Takes a place for a client that has just arrived.
-    pub(crate) fn enter(self: &Arc<Self>) -> Place {
-        let mut waiting = self.0.lock();
-        if NEWCOMERS_MAX <= waiting.by_number.len()
-            && let Some((_, oldest)) = waiting.by_number.pop_first()
+    /// Allows `count_max` connections at a time, each for `time_max`.
+    pub(crate) fn new(count_max: usize, time_max: Duration) -> Arc<Self> {
+        Arc::new(Self {
+            count_max,
+            time_max,
+            waiting: Mutex::default(),
+        })
+    }
+
+    /// Takes a place for a new connection. If none is free, another connection loses its place.
+    pub(crate) fn enter(self: &Arc<Self>, address: IpAddr) -> Place {
+        let mut waiting = self.waiting.lock();
+        if self.count_max <= waiting.count
+            && let Some((address, number)) = waiting.next_to_evict()
         {
-            oldest.cancel();
+            waiting.remove(address, number);
         }
         waiting.arrived += 1;
-        let (number, gives_way) = (waiting.arrived, CancellationToken::new());
-        waiting.by_number.insert(number, gives_way.clone());
+        waiting.count += 1;
+        let (number, evicted) = (waiting.arrived, CancellationToken::new());
+        let of_address = waiting.by_address.entry(address).or_default();
+        of_address.insert(number, evicted.clone());
         Place {
             newcomers: Arc::clone(self),
+            address,
             number,
-            gives_way,
-            deadline: Instant::now() + TIME_MAX,
+            evicted,
+            deadline: Instant::now() + self.time_max,
+        }
+    }
+}
+
+impl Waiting {
+    fn next_to_evict(&self) -> Option<(IpAddr, u64)> {
+        let candidates = self.by_address.iter().filter_map(|(address, places)| {
+            let (oldest, _) = places.first_key_value()?;
+            Some((places.len(), Reverse(*oldest), *address))
+        });
+        let (_, Reverse(number), address) = candidates.max()?;
+        Some((address, number))
+    }
+
+    fn remove(&mut self, address: IpAddr, number: u64) {
+        let Some(places) = self.by_address.get_mut(&address) else {
+            return;
+        };
+        if let Some(evicted) = places.remove(&number) {
+            evicted.cancel();
+            self.count -= 1;
+        }
+        if places.is_empty() {
+            self.by_address.remove(&address);
         }
     }
 }
 
 impl Place {
-    /// Returns when the client has to go: its time is over, or there are too many. Cancellation
-    /// safe.
+    /// Returns when the connection must be closed: its time is over, or there are too many.
+    /// Cancellation safe.
     pub(crate) async fn lost(&self) {
         tokio::select! {
-            () = self.gives_way.cancelled() => {}
+            () = self.evicted.cancelled() => {}
             () = tokio::time::sleep_until(self.deadline) => {}
         }
     }
@@ -69,7 +113,8 @@ impl Place {
 
 impl Drop for Place {
     fn drop(&mut self) {
-        self.newcomers.0.lock().by_number.remove(&self.number);
+        let mut waiting = self.newcomers.waiting.lock();
+        waiting.remove(self.address, self.number);
     }
 }
 
@@ -77,17 +122,24 @@ impl Drop for Place {
 mod tests {
     use super::*;
 
+    const TIME_MAX: Duration = Duration::from_secs(30);
+
     #[tokio::test(start_paused = true)]
-    async fn the_oldest_gives_way_and_nobody_stays_for_ever() {
-        let newcomers = Arc::<Newcomers>::default();
-        let places: Vec<_> = (0..NEWCOMERS_MAX).map(|_| newcomers.enter()).collect();
-        assert!(!places[0].gives_way.is_cancelled());
-        let last = newcomers.enter();
-        assert!(places[0].gives_way.is_cancelled() && !places[1].gives_way.is_cancelled());
+    async fn a_flood_evicts_only_its_own_oldest_connections() {
+        let newcomers = Newcomers::new(3, TIME_MAX);
+        let places = [1, 2, 2, 2, 2].map(|host| newcomers.enter([10, 0, 0, host].into()));
+        let evicted = places.each_ref().map(|it| it.evicted.is_cancelled());
+        assert_eq!(evicted, [false, true, true, false, false]);
         drop(places);
-        assert_eq!(newcomers.0.lock().by_number.len(), 1);
+        let waiting = newcomers.waiting.lock();
+        assert_eq!((waiting.count, waiting.by_address.len()), (0, 0));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_place_ends_with_its_time() {
         let began = Instant::now();
-        last.lost().await;
-        assert!(TIME_MAX <= began.elapsed());
+        let place = Newcomers::new(3, TIME_MAX).enter([10, 0, 0, 1].into());
+        place.lost().await;
+        assert_eq!(began.elapsed().as_secs(), TIME_MAX.as_secs());
     }
 }

@@ -4,7 +4,7 @@
 //!
 //! Certificates are read again when their files change, see [`certificates`](crate::certificates).
 
-use std::{io, sync::Arc};
+use std::{io, net::IpAddr, sync::Arc};
 
 use odradek_security::{
     distinguished_name::{self, UnreadableCertificate},
@@ -71,6 +71,14 @@ pub(crate) enum NotAdmitted {
     NoRule(String),
 }
 
+impl NotAdmitted {
+    /// Whether the client just closed the connection, as the health checks of load balancers do.
+    pub(crate) fn is_peer_gone(&self) -> bool {
+        use io::ErrorKind::{ConnectionReset, UnexpectedEof};
+        matches!(self, Self::Handshake(it) if matches!(it.kind(), UnexpectedEof | ConnectionReset))
+    }
+}
+
 impl Gate {
     /// Reads the certificates. Blocks.
     pub(crate) fn open(security: &ListenerSecurity) -> Result<Self, TlsError> {
@@ -87,6 +95,7 @@ impl Gate {
     pub(crate) async fn let_in(
         &self,
         socket: TcpStream,
+        peer: IpAddr,
         newcomers: &Arc<Newcomers>,
     ) -> Result<Admitted, NotAdmitted> {
         let sasl = self
@@ -97,11 +106,11 @@ impl Gate {
             return Ok(Admitted {
                 transport: Transport::plain(socket),
                 principal: None,
-                place: sasl.is_some().then(|| newcomers.enter()),
+                place: sasl.is_some().then(|| newcomers.enter(peer)),
                 sasl,
             });
         };
-        let place = newcomers.enter();
+        let place = newcomers.enter(peer);
         let session = ServerConnection::new(Arc::clone(&tls.own.now().config));
         let session = session.map_err(|error| NotAdmitted::Handshake(io::Error::other(error)))?;
         let transport = Transport::encrypted(socket, session);

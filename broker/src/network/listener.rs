@@ -165,7 +165,7 @@ impl Listener {
                 if !network.is_within_connection_quota(peer, &listener).await {
                     return None;
                 }
-                Some(gate.let_in(socket, &network.newcomers).await)
+                Some(gate.let_in(socket, peer.ip(), &network.newcomers).await)
             };
             let admitted = tokio::select! {
                 biased; // First of all, stop.

@@ -48,6 +48,12 @@ use buffer_pool::BufferPool;
 use gate::NotAdmitted;
 use memory_budget::MemoryBudget;
 
+/// The most connections that are in their TLS handshake or their login, over all listeners.
+const NEWCOMERS_MAX: usize = 1000;
+
+/// The time limit for the TLS handshake and the login together.
+const NEWCOMER_TIME_MAX: Duration = Duration::from_secs(30);
+
 /// What all connections share.
 #[derive(Debug)]
 pub(crate) struct Network {
@@ -98,7 +104,7 @@ impl Network {
             idle_timeout: config.idle_timeout,
             stopping,
             newcomer_request_bytes_max: config.newcomer_request_bytes_max,
-            newcomers: Arc::default(),
+            newcomers: Newcomers::new(NEWCOMERS_MAX, NEWCOMER_TIME_MAX),
             complaints: LogLimiter::default(),
         })
     }
@@ -120,8 +126,12 @@ impl Network {
         is_within
     }
 
-    /// Says why a client was not let in, unless the log has heard enough of that.
+    /// Counts and logs a refused client.
     fn not_admitted(&self, error: &NotAdmitted, peer: SocketAddr, listener: &str) {
+        if error.is_peer_gone() {
+            tracing::debug!(%peer, listener, "the client left during the TLS handshake");
+            return;
+        }
         self.services.metrics.authentication_failed(listener);
         if let Some(left_out) = self.complaints.permit() {
             let error = ErrorChain(error);
