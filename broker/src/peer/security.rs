@@ -1,10 +1,10 @@
-//! How this broker shows others who it is: as a client of their listeners, with the keys that the
-//! listener of the same name has here.
+//! TLS and SASL for connections to other brokers. This broker uses the keys of its own listener
+//! with the same name as the one that it connects to.
 
 use std::sync::Arc;
 
 use odradek_connection::security::{Login, Security};
-use odradek_protocol::messages::peer_hello::{PROBE, REPLICATION};
+use odradek_protocol::messages::peer_hello::{PROBE, REPLICATION, TRANSACTIONS};
 use odradek_security::tls::{TlsError, TlsSettings, client::ClientConfig};
 use tokio_util::sync::CancellationToken;
 
@@ -51,7 +51,7 @@ impl PeerSecurity {
 
     /// For a connection with that purpose, see [`odradek_protocol::messages::peer_hello`].
     pub(super) fn of(&self, purpose: i8) -> Security {
-        let side = if [PROBE, REPLICATION].contains(&purpose) {
+        let side = if [PROBE, REPLICATION, TRANSACTIONS].contains(&purpose) {
             &self.brokers
         } else {
             &self.controllers

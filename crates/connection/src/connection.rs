@@ -172,10 +172,8 @@ impl Connection {
                 };
                 let encrypting = encrypt(Arc::clone(tls), address, stream);
                 let encrypted = match timeout(options.connect_timeout, encrypting).await {
-                    Ok(encrypted) => encrypted.map_err(|source| ConnectError::Tls {
-                        address: address.clone(),
-                        source,
-                    })?,
+                    Ok(encrypted) => encrypted
+                        .map_err(|error| ConnectError::of_handshake(address, error.into()))?,
                     Err(_) => {
                         return Err(ConnectError::TimedOut {
                             address: address.clone(),
@@ -217,10 +215,9 @@ impl Connection {
                     address: address.clone(),
                 });
             }
-            Ok(negotiated) => negotiated.map_err(|reason| ConnectError::Handshake {
-                address: address.clone(),
-                reason,
-            })?,
+            Ok(negotiated) => {
+                negotiated.map_err(|reason| ConnectError::of_handshake(address, reason))?
+            }
             Err(_) => {
                 return Err(ConnectError::TimedOut {
                     address: address.clone(),

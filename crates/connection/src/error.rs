@@ -7,6 +7,7 @@ use odradek_protocol::{
 };
 
 use odradek_security::{mechanism::Mechanism, scram::ScramError};
+use tokio_rustls::rustls;
 
 use crate::address::Address;
 
@@ -43,7 +44,7 @@ pub enum ConnectError {
         /// The address.
         address: Address,
     },
-    /// The two sides do not agree on encryption, or one does not believe the other.
+    /// The two sides have no common TLS settings, or one refuses the certificate of the other.
     #[error("the TLS handshake with {address} failed: {source}")]
     Tls {
         /// The address.
@@ -92,6 +93,22 @@ pub enum LoginError {
 }
 
 impl ConnectError {
+    /// The error for a connection that ended before the first response. Only a refusal by TLS is
+    /// final: a broker that restarts also ends handshakes. In TLS 1.3 a client learns only with its
+    /// first read that its certificate was refused.
+    pub(crate) fn of_handshake(address: &Address, reason: Lost) -> Self {
+        let address = address.clone();
+        if let Lost::Io(error) = &reason
+            && let Some(source) = error
+                .get_ref()
+                .and_then(|it| it.downcast_ref::<rustls::Error>())
+        {
+            let source = io::Error::other(source.clone());
+            return Self::Tls { address, source };
+        }
+        Self::Handshake { address, reason }
+    }
+
     /// Whether a later dial may do better without anybody changing anything.
     pub const fn retriable(&self) -> bool {
         match self {
