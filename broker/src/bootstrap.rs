@@ -16,8 +16,8 @@
 use std::{
     fs,
     io::{self, ErrorKind},
-    net::TcpListener as StdListener,
     path::Path,
+    sync::Arc,
     time::Duration,
 };
 
@@ -27,8 +27,8 @@ use odradek_storage::{
     log_dir::{self, LogDirError},
     uuid_text,
 };
-use tokio::{net::TcpListener, sync::mpsc, time::timeout};
-use tokio_util::sync::CancellationToken;
+use tokio::{sync::mpsc, time::timeout};
+use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 use uuid::Uuid;
 
 use crate::{
@@ -36,7 +36,7 @@ use crate::{
     format::{self, FormatOptions},
     shutdown::StopSignals,
     telemetry::{
-        admin_http::BoundedListener,
+        admin_port::{AdminPort, Site},
         membership::{self, Cluster, Membership, Told},
         permission::Permission,
     },
@@ -55,9 +55,6 @@ pub(crate) enum BootstrapError {
     /// A signal has stopped the node.
     #[error("stopped by {0} while waiting for the cluster id and the voters")]
     Interrupted(&'static str),
-    /// The file with the secret cannot be read.
-    #[error("read admin.token.file")]
-    Token(#[source] io::Error),
     /// The data folder cannot be created.
     #[error(transparent)]
     Directory(#[from] LogDirError),
@@ -72,7 +69,7 @@ pub(crate) enum BootstrapError {
 /// Returns when the data folder is formatted. `port` is the admin port, which stays open.
 pub(crate) async fn wait(
     config: &Config,
-    port: Option<&StdListener>,
+    port: Option<&Arc<AdminPort>>,
     signals: &mut StopSignals,
 ) -> Result<(), BootstrapError> {
     let folder = &config.storage.directory;
@@ -85,16 +82,12 @@ pub(crate) async fn wait(
     log_dir::create(&RealDisk, folder)?;
     let directory_id = directory_id(folder).map_err(BootstrapError::DirectoryId)?;
     let (waiting, mut told) = mpsc::channel(1);
-    let routes = routes(config, directory_id, waiting)?;
+    let site = Site {
+        routes: routes(config, port.permission.clone(), directory_id, waiting),
+        ..Site::default()
+    };
     let stop = CancellationToken::new();
-    let listener = port.try_clone().and_then(|port| {
-        port.set_nonblocking(true)?;
-        TcpListener::from_std(port)
-    });
-    let listener = BoundedListener::new(listener.map_err(BootstrapError::Port)?);
-    let server =
-        axum::serve(listener, routes).with_graceful_shutdown(stop.clone().cancelled_owned());
-    let server = tokio::spawn(server.into_future());
+    let server = AbortOnDropHandle::new(tokio::spawn(Arc::clone(port).serve(site, stop.clone())));
     tracing::info!("waiting for the cluster id and the voters on the admin port");
     loop {
         let next = tokio::select! {
@@ -120,12 +113,10 @@ pub(crate) async fn wait(
 
 fn routes(
     config: &Config,
+    permission: Permission,
     directory_id: Uuid,
     waiting: mpsc::Sender<Told>,
-) -> Result<Router, BootstrapError> {
-    // The configuration was refused without a token.
-    let permission = Permission::new(config.admin_token_file.as_ref(), false);
-    let permission = permission.map_err(BootstrapError::Token)?;
+) -> Router {
     let membership = Membership {
         node_id: config.node_id.0,
         directory_id: uuid_text::encode(directory_id),
@@ -135,9 +126,9 @@ fn routes(
         StatusCode::SERVICE_UNAVAILABLE,
         "starting: waiting for the cluster id and the voters\n",
     );
-    Ok(membership::routes(permission, membership, Some(waiting))
+    membership::routes(permission, membership, Some(waiting))
         .route("/livez", get("ok\n"))
-        .route("/readyz", get(not_ready)))
+        .route("/readyz", get(not_ready))
 }
 
 /// Formats the data folder, or returns the reason why this node does not belong to the cluster.

@@ -47,8 +47,8 @@ fn wait_while(config: &Config, during: impl FnOnce(SocketAddr) + Send + 'static)
         .enable_all()
         .build()
         .unwrap();
-    let port = StdListener::bind("127.0.0.1:0").unwrap();
-    let address = port.local_addr().unwrap();
+    let port = AdminPort::on_loopback(Permission::Token("secret".into()));
+    let address = port.socket.local_addr().unwrap();
     let (done, ended) = oneshot::channel::<()>();
     let talking = thread::spawn(move || {
         // Dropped at the end, also of a failed test.

@@ -1,6 +1,6 @@
-//! What is made of certificate files, made again when they change.
+//! Reads certificate files again when they change.
 //!
-//! **Invariant:** a file that cannot be used changes nothing: what there was stays in use.
+//! **Invariant:** a file that cannot be used changes nothing: the old certificates stay in use.
 
 use std::{fmt, fs, os::unix::fs::MetadataExt as _, path::Path, sync::Arc, time::Duration};
 
@@ -11,8 +11,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{disk::DiskPool, error_chain::ErrorChain};
 
-/// How often the files are looked at.
-const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+/// The time between two checks of the files.
+pub(crate) const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Changes whenever the content of a file does: inode, time of the change, length. `None` if there
 /// is no such file.
@@ -20,7 +20,7 @@ type FileState = Option<(u64, i64, i64, u64)>;
 
 type Make<T> = Box<dyn Fn(&TlsSettings) -> Result<T, TlsError> + Send + Sync>;
 
-/// One thing that is made of the files in these settings.
+/// A TLS configuration that follows the files of its settings.
 pub(crate) struct Renewed<T> {
     settings: TlsSettings,
     make: Make<T>,
@@ -54,13 +54,13 @@ impl<T: Send + Sync + 'static> Renewed<T> {
         })
     }
 
-    /// What was made last.
+    /// The newest configuration.
     pub(crate) fn now(&self) -> Arc<T> {
         self.now.load_full()
     }
 
-    /// Follows the files until `stop`, and calls `renewed` with each new thing. `what` says in the
-    /// log what they are for.
+    /// Checks the files until `stop`, and calls `renewed` with each new configuration. `what` names
+    /// their purpose in the log.
     pub(crate) async fn follow(
         self: &Arc<Self>,
         what: &str,
@@ -70,18 +70,27 @@ impl<T: Send + Sync + 'static> Renewed<T> {
     ) {
         let mut looks = tokio::time::interval(LOOK_INTERVAL);
         while stop.run_until_cancelled(looks.tick()).await.is_some() {
-            let this = Arc::clone(self);
-            match disk.run(move || this.look()).await {
-                Ok(None) => {}
-                Ok(Some(Ok(()))) => {
-                    renewed(&self.now());
-                    tracing::info!("new connections get the new certificates {what}");
-                }
-                Ok(Some(Err(error))) => {
-                    let error = ErrorChain(&error);
-                    tracing::warn!("the old certificate stays in use {what}: {error}");
-                }
+            let (this, what) = (Arc::clone(self), what.to_owned());
+            match disk.run(move || this.renew(&what)).await {
+                Ok(true) => renewed(&self.now()),
+                Ok(false) => {}
                 Err(_) => return,
+            }
+        }
+    }
+
+    /// Checks the files once, and returns whether there is a new configuration. Blocks.
+    pub(crate) fn renew(&self, what: &str) -> bool {
+        match self.look() {
+            None => false,
+            Some(Ok(())) => {
+                tracing::info!("new connections get the new certificates {what}");
+                true
+            }
+            Some(Err(error)) => {
+                let error = ErrorChain(&error);
+                tracing::warn!("the old certificate stays in use {what}: {error}");
+                false
             }
         }
     }

@@ -4,7 +4,8 @@
 //! has the single values of `/metrics`, [`cluster`] the document behind `/v1/cluster`,
 //! [`restart_safety`] the one behind `/v1/restart-safety`. [`brokers`] answers for `/v1/brokers`:
 //! [`duties`] and [`recovery`] have its documents.
-//! [`transactions`] says what several of them show of transactions.
+//! [`transactions`] says what several of them show of transactions. [`why_denied`] explains the
+//! decisions of the authorizer.
 
 mod brokers;
 mod cluster;
@@ -13,13 +14,9 @@ mod gauges;
 mod recovery;
 mod restart_safety;
 mod transactions;
+mod why_denied;
 
-use std::{
-    fmt, io,
-    net::{SocketAddr, TcpListener},
-    sync::Arc,
-    time::Instant,
-};
+use std::{fmt, io, net::SocketAddr, sync::Arc, time::Instant};
 
 use odradek_quorum::QuorumHealth;
 use odradek_storage::{log_dir::LogDir, uuid_text};
@@ -29,18 +26,18 @@ use tokio::runtime::Handle;
 use self::gauges::Gauges;
 use crate::{
     api::context::Services,
-    config::listeners::Address,
+    config::{listeners::Address, security::ADMIN_LISTENER},
     coordinator::{group::error::GroupError, lag::LagMetrics},
     network::Network,
     peer::dial::Dialler,
     replica::SpaceReport,
     telemetry::{
-        admin_http::{Admin, AdminServer, GroupDocument},
+        admin_http::{self, Admin, AdminServer, GroupDocument},
+        admin_port::{AdminPort, Site},
         broker_routes,
         cluster_status::ClusterStatus,
         health::{Readiness, Watchdog},
         membership::{self, Cluster, Membership},
-        permission::Permission,
         process::Process,
         restart_safety::RestartSafety,
         status::{
@@ -80,7 +77,7 @@ impl Observed {
     /// Starts the admin port. `/livez` checks `runtime`.
     pub(crate) fn serve(
         self,
-        port: TcpListener,
+        port: Arc<AdminPort>,
         mut registry: Registry,
         runtime: &Handle,
     ) -> io::Result<AdminServer> {
@@ -98,25 +95,28 @@ impl Observed {
         let group = Box::new(move |id: &str| of_group.group(id));
         let cluster = Box::new(move || of_cluster.cluster());
         let restart_safety = Box::new(move |ids| of_restarts.restart_safety(ids));
-        let token_file = observed.services.config.admin_token_file.as_ref();
-        let permission = Permission::new(token_file, port.local_addr()?.ip().is_loopback())?;
+        let (services, permission) = (Arc::clone(&observed.services), port.permission.clone());
         let membership = membership::routes(permission.clone(), observed.membership(), None);
         let brokers = brokers::answers(&observed, permission, runtime);
         let status = Box::new(move || observed.status());
-        AdminServer::start(
-            port,
-            Admin {
-                watchdog,
-                readiness,
-                failure,
-                registry,
-                status,
-                cluster,
-                restart_safety,
-                group,
-                others: broker_routes::routes(brokers).merge(membership),
-            },
-        )
+        let admin = Admin {
+            watchdog,
+            readiness,
+            failure,
+            registry,
+            status,
+            cluster,
+            restart_safety,
+            group,
+            others: broker_routes::routes(brokers).merge(membership),
+        };
+        let expiry = |_| services.metrics.certificate_expiry(ADMIN_LISTENER);
+        let site = Site {
+            routes: admin_http::routes(admin).merge(why_denied::routes(Arc::clone(&services))),
+            cluster_id: services.identity.cluster_id.to_string(),
+            certificate_expiry: port.tls.as_ref().map(expiry),
+        };
+        AdminServer::start(port, site)
     }
 
     fn membership(&self) -> Membership {

@@ -11,7 +11,7 @@ use std::{
     sync::Arc,
 };
 
-use odradek_security::tls::TlsError;
+use odradek_security::tls::{TlsError, server::ClientAuth};
 use odradek_storage::{
     disk::{Disk, RealDisk},
     log_dir::{self, LOCK_FILE},
@@ -19,14 +19,17 @@ use odradek_storage::{
 use rustix::fs::Access;
 
 use crate::{
+    certificates::Renewed,
     config::{
         self, Config,
         listeners::Address,
         problem::{Problem, Problems},
         quorum::QuorumRole,
+        security::ADMIN_LISTENER,
     },
     error_chain::ErrorChain,
     network::{gate::Gate, listener::Listener},
+    telemetry::{admin_port::AdminPort, permission::Permission},
 };
 
 /// The ports of one broker, bound.
@@ -37,7 +40,7 @@ pub(crate) struct Ports {
     /// For other controllers, if there is a listener for them.
     pub(crate) controller: Option<Listener>,
     /// `None` when it is switched off.
-    pub(crate) admin: Option<TcpListener>,
+    pub(crate) admin: Option<Arc<AdminPort>>,
 }
 
 /// Binds all ports and checks the data folder. Call it inside a tokio runtime.
@@ -45,7 +48,7 @@ pub(crate) fn check(config: &Config) -> Result<Ports, Problems> {
     let mut problems = Vec::new();
     let mut bind = |listener: &config::listeners::Listener| {
         let gate = Gate::open(&config.security[&listener.name]);
-        let gate = gate.map_err(|error| problems.push(tls_problem(config, listener, &error)));
+        let gate = gate.map_err(|error| problems.push(tls_problem(config, &listener.name, &error)));
         let gate = Arc::new(gate.ok()?);
         let bind = |address| Listener::bind(&listener.name, &gate, address, &config.network);
         let bound = bind_any(&listener.bind, bind);
@@ -55,12 +58,7 @@ pub(crate) fn check(config: &Config) -> Result<Ports, Problems> {
     };
     let listeners: Vec<_> = config.listeners.open.iter().filter_map(&mut bind).collect();
     let controller = config.listeners.controller.as_ref().and_then(&mut bind);
-    let admin = config.admin_listener.as_ref().and_then(|address| {
-        let bound = bind_any(address, TcpListener::bind);
-        bound
-            .map_err(|e| problems.push(port_problem(config, "admin.listener", address, &e)))
-            .ok()
-    });
+    let admin = admin_port(config, &mut problems).map(Arc::new);
     problems.extend(directory_problem(config));
     if problems.is_empty() {
         Ok(Ports {
@@ -71,6 +69,30 @@ pub(crate) fn check(config: &Config) -> Result<Ports, Problems> {
     } else {
         Err(Problems(problems))
     }
+}
+
+/// Binds the admin port, and reads its certificate and its token. `None` if the port is switched
+/// off, or a problem was added.
+fn admin_port(config: &Config, problems: &mut Vec<Problem>) -> Option<AdminPort> {
+    let address = config.admin_listener.as_ref()?;
+    let socket = bind_any(address, TcpListener::bind)
+        .map_err(|error| problems.push(port_problem(config, "admin.listener", address, &error)));
+    let open = |settings| Renewed::open(settings, |settings| settings.server(ClientAuth::None));
+    let tls = config.admin_tls.clone().map(open).transpose();
+    let tls = tls.map_err(|error| problems.push(tls_problem(config, ADMIN_LISTENER, &error)));
+    let bound = socket.as_ref().ok().and_then(|it| it.local_addr().ok());
+    let is_loopback = bound.is_some_and(|bound| bound.ip().is_loopback());
+    let permission = Permission::new(config.admin_token_file.as_ref(), is_loopback);
+    let permission = permission.map_err(|error| {
+        let (key, remedy) = ("admin.token.file", "write a secret into that file");
+        problems.push(config.settings.problem(key, error.to_string(), remedy));
+    });
+    Some(AdminPort {
+        socket: socket.ok()?,
+        tls: tls.ok()?,
+        permission: permission.ok()?,
+        is_private: config.authorization.is_some(),
+    })
 }
 
 /// Binds the first address of `address` that works. A host name may have several addresses, and
@@ -105,16 +127,12 @@ fn bind_any<T>(address: &Address, bind: impl Fn(SocketAddr) -> io::Result<T>) ->
     Err(failure)
 }
 
-fn tls_problem(
-    config: &Config,
-    listener: &config::listeners::Listener,
-    error: &TlsError,
-) -> Problem {
+fn tls_problem(config: &Config, listener: &str, error: &TlsError) -> Problem {
     let key = match error {
         TlsError::NoTruststore | TlsError::NoRoots => "ssl.truststore.location",
         _ => "ssl.keystore.location",
     };
-    let what = format!("for the listener {}: {}", listener.name, ErrorChain(error));
+    let what = format!("for the listener {listener}: {}", ErrorChain(error));
     let remedy = "docs/security.md shows how to make certificates";
     config.settings.problem(key, what, remedy)
 }

@@ -380,6 +380,7 @@ async fn the_keys_described_are_kafkas_with_kafkas_types() {
         [
             "admin.bootstrap",
             "admin.listener",
+            "admin.ssl.enable",
             "admin.token.file",
             "allow.everyone.if.no.acl.found",
             "broker.drained",

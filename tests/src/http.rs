@@ -13,6 +13,16 @@ pub fn get(port: u16, path: &str) -> Result<(u16, String)> {
     ask(port, "GET", path, "")
 }
 
+/// The same with the secret of `admin.token.file`.
+pub fn get_with_token(port: u16, path: &str, token: &str) -> Result<(u16, String)> {
+    ask(
+        port,
+        "GET",
+        path,
+        &format!("Authorization: Bearer {token}\r\n"),
+    )
+}
+
 /// The same of a `POST path` without a body, as a program on the same machine sends it.
 pub fn post(port: u16, path: &str) -> Result<(u16, String)> {
     let headers = "Content-Type: application/json\r\nContent-Length: 0\r\n";

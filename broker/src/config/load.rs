@@ -10,6 +10,7 @@ use std::{
 };
 
 use odradek_protocol::{BrokerId, records::Compression};
+use odradek_security::tls::TlsSettings;
 
 use super::{
     Cleaner, Config, Fetch, Groups, Liveness, Loaded, Network, Offsets, QuotaWindows, Replication,
@@ -78,6 +79,7 @@ pub(super) fn build(
     let quorum = quorum::resolve(&settings, node_id, listeners.as_ref(), &mut problems);
     let (security, peers) = security(&settings, listeners.as_ref(), &quorum, &mut problems);
     let admin_listener = admin_listener(&settings, &mut problems);
+    let admin_tls = security::resolve_admin(&settings, &mut problems);
     check_bootstrap(&settings, &quorum, listeners.as_ref(), &mut problems);
     let directory = data_folder(&settings, surroundings, &mut problems);
     let (Some(listeners), Some(directory), true) = (listeners, directory, problems.is_empty())
@@ -91,6 +93,7 @@ pub(super) fn build(
         security,
         peers,
         admin_listener,
+        admin_tls,
         directory,
     };
     let config = Config::assemble(node, settings);
@@ -108,6 +111,7 @@ struct Node {
     security: BTreeMap<String, ListenerSecurity>,
     peers: Peers,
     admin_listener: Option<Address>,
+    admin_tls: Option<TlsSettings>,
     directory: PathBuf,
 }
 
@@ -121,6 +125,7 @@ impl Config {
             security,
             peers,
             admin_listener,
+            admin_tls,
             directory,
         } = node;
         Self {
@@ -132,6 +137,7 @@ impl Config {
             peers,
             authorization: Authorization::read(&settings),
             admin_listener,
+            admin_tls,
             admin_token_file: settings.text("admin.token.file").map(PathBuf::from),
             admin_bootstrap: settings.boolean("admin.bootstrap"),
             network: Network::new(&settings),
@@ -158,6 +164,7 @@ impl Config {
             security: self.security.clone(),
             peers: self.peers.clone(),
             admin_listener: self.admin_listener.clone(),
+            admin_tls: self.admin_tls.clone(),
             directory: self.storage.directory.clone(),
         };
         Self::assemble(node, settings)

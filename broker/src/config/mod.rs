@@ -39,6 +39,7 @@ use std::{collections::BTreeMap, ffi::OsString, path::PathBuf, time::Duration};
 
 use listeners::{Address, Listeners};
 use odradek_protocol::{BrokerId, records::Compression};
+use odradek_security::tls::TlsSettings;
 use problem::Warning;
 use quorum::QuorumRole;
 use security::{Authorization, ListenerSecurity, Peers};
@@ -64,6 +65,8 @@ pub struct Config {
     pub authorization: Option<Authorization>,
     /// `admin.listener`; `None` when switched off.
     pub admin_listener: Option<Address>,
+    /// The certificate of the admin port; `None` without `admin.ssl.enable`.
+    pub admin_tls: Option<TlsSettings>,
     /// `admin.token.file`.
     pub admin_token_file: Option<PathBuf>,
     /// `admin.bootstrap`: whether the admin port is where an unformatted node learns its cluster.

@@ -23,6 +23,9 @@ use super::{
     listeners::Listener, problem::Problem, security_protocol::SecurityProtocol, settings::Settings,
 };
 
+/// The name of the admin port in `listener.name.NAME.` and in metrics.
+pub const ADMIN_LISTENER: &str = "ADMIN";
+
 /// Whose requests are judged, and how.
 #[derive(Debug, Clone)]
 pub struct Authorization {
@@ -131,6 +134,18 @@ pub(super) fn resolve(
         sasl: uses_sasl.then(|| keys.sasl(problems)).flatten(),
     };
     (problems.len() == before).then_some(security)
+}
+
+/// The TLS settings of the admin port; `None` without `admin.ssl.enable`, or after a problem.
+pub(super) fn resolve_admin(
+    settings: &Settings,
+    problems: &mut Vec<Problem>,
+) -> Option<TlsSettings> {
+    if !settings.boolean("admin.ssl.enable") {
+        return None;
+    }
+    let name = ADMIN_LISTENER;
+    KeysOfListener { settings, name }.tls_settings(problems)
 }
 
 /// How this broker shows the others who it is. `controllers` is the name of their listener, which

@@ -5,20 +5,9 @@
 //! It has its own thread and its own small runtime, so that it answers even if the runtimes for
 //! clients are stuck.
 //!
-//! Everything here is read-only and therefore open. Whoever changes something elsewhere needs
-//! permission ([`permission`](super::permission)).
-//! What a client can make this port hold is bounded: [`CONNECTIONS_MAX`] connections, each closed
-//! after [`CONNECTION_TIME_MAX`] whatever it does.
+//! Everything here is read-only. [`admin_port`](super::admin_port) decides who may read it.
 
-use std::{
-    fmt, io,
-    net::{SocketAddr, TcpListener as StdListener},
-    pin::Pin,
-    sync::Arc,
-    task::{Context, Poll},
-    thread::JoinHandle,
-    time::Duration,
-};
+use std::{fmt, io, sync::Arc, thread::JoinHandle};
 
 use axum::{
     Json, Router,
@@ -26,34 +15,19 @@ use axum::{
     http::{HeaderMap, StatusCode, header},
     response::{IntoResponse, Response},
     routing::get,
-    serve::Listener,
 };
 use prometheus_client::{encoding::text::encode, registry::Registry};
-use tokio::{
-    io::{AsyncRead, AsyncWrite, ReadBuf},
-    net::{TcpListener, TcpStream},
-    runtime::Builder,
-    sync::{OwnedSemaphorePermit, Semaphore},
-    time::{Sleep, sleep},
-};
+use tokio::runtime::Builder;
 use tokio_util::sync::CancellationToken;
 
 use super::{
+    admin_port::{AdminPort, Site},
     cluster_status::ClusterStatus,
     exposition::Format,
     health::{Readiness, Stage, Watchdog},
     restart_safety::{RestartSafety, brokers_in},
     status::BrokerStatus,
 };
-
-/// The most connections at the same time. Probes, a scraper and a few people need fewer.
-const CONNECTIONS_MAX: usize = 64;
-
-/// A connection is closed after this time, so that idle ones cannot crowd out the probes.
-const CONNECTION_TIME_MAX: Duration = Duration::from_mins(1);
-
-/// The pause after a failed accept. Without a free descriptor the next one would fail at once.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(250);
 
 /// The data for the answers.
 pub(crate) struct Admin {
@@ -97,7 +71,7 @@ impl fmt::Debug for Admin {
 #[derive(Debug)]
 pub(crate) struct AdminServer {
     #[cfg(test)]
-    address: SocketAddr,
+    address: std::net::SocketAddr,
     stop: CancellationToken,
     thread: Option<JoinHandle<()>>,
 }
@@ -105,18 +79,13 @@ pub(crate) struct AdminServer {
 impl AdminServer {
     /// Starts on a listener that is bound already, so that a used port is reported together with
     /// the other problems of a start.
-    pub(crate) fn start(listener: StdListener, admin: Admin) -> io::Result<Self> {
-        listener.set_nonblocking(true)?;
+    pub(crate) fn start(port: Arc<AdminPort>, site: Site) -> io::Result<Self> {
         #[cfg(test)]
-        let address = listener.local_addr()?;
+        let address = port.socket.local_addr()?;
         let runtime = Builder::new_current_thread()
             .enable_io()
             .enable_time()
             .build()?;
-        let listener = {
-            let _in_runtime = runtime.enter();
-            TcpListener::from_std(listener)?
-        };
         let stop = CancellationToken::new();
         let stopped = stop.clone();
         let thread = std::thread::Builder::new()
@@ -126,7 +95,7 @@ impl AdminServer {
                 runtime.block_on(async {
                     tokio::select! {
                         () = stopped.cancelled() => {}
-                        result = serve(listener, admin) => {
+                        result = port.serve(site, stopped.clone()) => {
                             if let Err(error) = result {
                                 tracing::error!(%error, "admin port failed");
                             }
@@ -144,7 +113,7 @@ impl AdminServer {
 
     /// The address it answers on.
     #[cfg(test)]
-    fn address(&self) -> SocketAddr {
+    fn address(&self) -> std::net::SocketAddr {
         self.address
     }
 }
@@ -159,9 +128,10 @@ impl Drop for AdminServer {
     }
 }
 
-async fn serve(listener: TcpListener, mut admin: Admin) -> io::Result<()> {
+/// All paths of a running broker.
+pub(crate) fn routes(mut admin: Admin) -> Router {
     let others = std::mem::take(&mut admin.others);
-    let router = Router::new()
+    Router::new()
         .route("/livez", get(livez))
         .route("/readyz", get(readyz))
         .route("/metrics", get(metrics))
@@ -170,8 +140,7 @@ async fn serve(listener: TcpListener, mut admin: Admin) -> io::Result<()> {
         .route("/v1/restart-safety", get(restart_safety))
         .route("/v1/groups/{id}", get(group))
         .with_state(Arc::new(admin))
-        .merge(others);
-    axum::serve(BoundedListener::new(listener), router).await
+        .merge(others)
 }
 
 async fn livez(State(admin): State<Arc<Admin>>) -> Response {
@@ -232,98 +201,6 @@ async fn group(State(admin): State<Arc<Admin>>, Path(id): Path<String>) -> Respo
     }
 }
 
-/// Accepts no more than [`CONNECTIONS_MAX`] connections at a time.
-pub(crate) struct BoundedListener {
-    listener: TcpListener,
-    permits: Arc<Semaphore>,
-}
-
-impl BoundedListener {
-    pub(crate) fn new(listener: TcpListener) -> Self {
-        let permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
-        Self { listener, permits }
-    }
-}
-
-impl Listener for BoundedListener {
-    type Io = BoundedStream;
-    type Addr = SocketAddr;
-
-    async fn accept(&mut self) -> (BoundedStream, SocketAddr) {
-        let permit = Arc::clone(&self.permits).acquire_owned().await;
-        let permit = permit.expect("the semaphore is never closed");
-        loop {
-            match self.listener.accept().await {
-                Ok((stream, peer)) => {
-                    let deadline = Box::pin(sleep(CONNECTION_TIME_MAX));
-                    return (
-                        BoundedStream {
-                            stream,
-                            deadline,
-                            _permit: permit,
-                        },
-                        peer,
-                    );
-                }
-                Err(error) => {
-                    tracing::debug!(%error, "admin port cannot accept");
-                    sleep(ACCEPT_PAUSE).await;
-                }
-            }
-        }
-    }
-
-    fn local_addr(&self) -> io::Result<SocketAddr> {
-        self.listener.local_addr()
-    }
-}
-
-/// A connection that ends at its deadline.
-pub(crate) struct BoundedStream {
-    stream: TcpStream,
-    deadline: Pin<Box<Sleep>>,
-    _permit: OwnedSemaphorePermit,
-}
-
-impl BoundedStream {
-    fn check_deadline(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
-        match self.deadline.as_mut().poll(cx) {
-            Poll::Ready(()) => Err(io::ErrorKind::TimedOut.into()),
-            Poll::Pending => Ok(()),
-        }
-    }
-}
-
-impl AsyncRead for BoundedStream {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        self.check_deadline(cx)?;
-        Pin::new(&mut self.stream).poll_read(cx, buffer)
-    }
-}
-
-impl AsyncWrite for BoundedStream {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        self.check_deadline(cx)?;
-        Pin::new(&mut self.stream).poll_write(cx, bytes)
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(cx)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
@@ -333,7 +210,7 @@ mod tests {
     };
 
     use super::*;
-    use crate::telemetry::status::StorageStatus;
+    use crate::telemetry::{permission::Permission, status::StorageStatus};
 
     fn start(readiness: &Arc<Readiness>, watchdog: Watchdog) -> AdminServer {
         start_with(readiness, watchdog, || None)
@@ -384,7 +261,11 @@ mod tests {
             }),
             others: Router::new(),
         };
-        AdminServer::start(StdListener::bind("127.0.0.1:0").unwrap(), admin).unwrap()
+        let site = Site {
+            routes: routes(admin),
+            ..Site::default()
+        };
+        AdminServer::start(AdminPort::on_loopback(Permission::Local), site).unwrap()
     }
 
     fn ask(server: &AdminServer, method: &str, path: &str) -> String {

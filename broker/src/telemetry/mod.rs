@@ -10,7 +10,8 @@
 //!   its documents.
 //! - [`permission`]: who may change something through the admin port.
 //! - [`membership`]: `/v1/bootstrap`, where a new node is told its cluster.
-//! - [`admin_http`]: the admin port that serves them.
+//! - [`admin_http`]: the paths and the thread of the admin port; [`admin_port`]: its socket, TLS
+//!   and who may read.
 //! - [`logging`]: log lines for people and for machines.
 //! - [`log_limiter`]: limits the log lines that clients can cause.
 //!
@@ -18,6 +19,7 @@
 //! threads.
 
 pub(crate) mod admin_http;
+pub(crate) mod admin_port;
 pub(crate) mod broker_duty;
 pub(crate) mod broker_routes;
 pub(crate) mod cluster_status;

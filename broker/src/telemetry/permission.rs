@@ -11,12 +11,13 @@ use axum::{
     http::{HeaderMap, StatusCode, header},
     response::{IntoResponse, Response},
 };
+use odradek_security::secret::Secret;
 
 /// The rule for one admin port.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Permission {
     /// The secret is needed.
-    Token(String),
+    Token(Secret),
     /// Programs on this machine may change something.
     Local,
     /// Nobody may change anything.
@@ -38,7 +39,7 @@ impl Permission {
         // Without the end of its line. An empty secret would let everybody in.
         match text.trim_end() {
             "" => Err(problem("the file is empty".to_owned())),
-            token => Ok(Self::Token(token.to_owned())),
+            token => Ok(Self::Token(token.into())),
         }
     }
 
@@ -70,15 +71,12 @@ impl Permission {
     }
 }
 
-fn has_token(headers: &HeaderMap, token: &str) -> bool {
+fn has_token(headers: &HeaderMap, token: &Secret) -> bool {
     let given = headers.get(header::AUTHORIZATION);
-    given.is_some_and(|given| is_same(given.as_bytes(), format!("Bearer {token}").as_bytes()))
-}
-
-/// Takes the same time wherever the difference is, so that nobody finds the token byte by byte.
-fn is_same(one: &[u8], other: &[u8]) -> bool {
-    let differences = one.iter().zip(other).map(|(a, b)| a ^ b);
-    one.len() == other.len() && differences.fold(0, |all, one| all | one) == 0
+    let given = given.and_then(|given| str::from_utf8(given.as_bytes()).ok());
+    given
+        .and_then(|given| given.strip_prefix("Bearer "))
+        .is_some_and(|given| token.is(given))
 }
 
 /// Whether the client used a name that always means this machine. A web page can make any other
@@ -121,7 +119,7 @@ mod tests {
 
     #[test]
     fn a_token_is_enough_and_needed() {
-        let permission = Permission::Token("secret".to_owned());
+        let permission = Permission::Token("secret".into());
         for (given, status) in [
             ("Bearer secret", 200),
             ("Bearer secreT", 401),
@@ -176,7 +174,7 @@ mod tests {
         assert!(Permission::new(Some(&path), true).is_err());
         fs::write(&path, "secret\n").unwrap();
         let found = Permission::new(Some(&path), true).unwrap();
-        assert_eq!(found, Permission::Token("secret".to_owned()));
+        assert_eq!(found, Permission::Token("secret".into()));
         assert_eq!(Permission::new(None, true).unwrap(), Permission::Local);
         assert_eq!(Permission::new(None, false).unwrap(), Permission::Nobody);
     }

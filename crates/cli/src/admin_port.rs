@@ -4,27 +4,23 @@
 //! The addresses are in the configuration of the brokers. Every broker can answer these requests,
 //! so if one does not answer, the next one is asked.
 
-use std::{io, net::IpAddr, time::Duration};
+use std::{net::IpAddr, time::Duration};
 
 use bytes::Bytes;
-use http::{Method, Request, StatusCode, header};
-use http_body_util::{BodyExt, Full};
-use hyper_util::rt::TokioIo;
+use http::{Method, Request, Response, StatusCode, header};
 use odradek_client::{
-    Address, Admin, Error,
+    Address, Admin, ClientConfig, Error, Properties,
     admin::configs::{ConfigDetail, ConfigResource},
+    properties::ConfigError,
 };
+use odradek_connection::http::{HttpError, Server};
 use serde::{Deserialize, de::DeserializeOwned};
-use tokio::{net::TcpStream, time::timeout};
 
 /// The key of a broker's configuration that says where its admin port is.
 const LISTENER: &str = "admin.listener";
 
 /// How long a broker may take to answer. A change may have to wait for a new controller.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(30);
-
-/// How long a dial may take.
-const DIAL_TIME_MAX: Duration = Duration::from_secs(3);
 
 /// See the module's documentation.
 #[derive(Debug)]
@@ -38,7 +34,7 @@ pub(crate) struct AdminPorts {
 #[derive(Debug)]
 struct Port {
     broker: i32,
-    address: Address,
+    server: Server,
     /// Whether the port has told the id of this cluster.
     is_ours: bool,
 }
@@ -48,7 +44,9 @@ struct Port {
 pub(crate) enum Problem {
     #[error(transparent)]
     Client(#[from] Error),
-    #[error("no broker has an admin port: set admin.listener")]
+    #[error(transparent)]
+    Config(#[from] ConfigError),
+    #[error("no broker has an admin port, or this user lacks DescribeConfigs: see admin.listener")]
     NoPort,
     #[error("{0}")]
     Unreachable(String),
@@ -60,19 +58,21 @@ pub(crate) enum Problem {
 /// Why one port has not answered.
 #[derive(Debug, thiserror::Error)]
 enum Unanswered {
-    #[error("{0}")]
-    Io(#[from] io::Error),
-    #[error("{0}")]
-    Http(#[from] hyper::Error),
-    #[error("no answer in time")]
-    Late,
+    #[error(transparent)]
+    Http(#[from] HttpError),
     #[error("another program answers there")]
     Foreign,
 }
 
 impl AdminPorts {
-    /// Asks the brokers where they are. `token` is the secret that changes may need.
-    pub(crate) async fn find(admin: &Admin, token: Option<String>) -> Result<Self, Problem> {
+    /// Asks the brokers for their admin ports. `properties` configure the client; their `ssl.*`
+    /// keys also count for ports with TLS. `token` is the secret of `admin.token.file`.
+    pub(crate) async fn find(
+        properties: Properties,
+        token: Option<String>,
+    ) -> Result<Self, Problem> {
+        let admin = Admin::new(ClientConfig::from_properties(properties.clone())?);
+        let with_tls = properties.with("security.protocol", "SSL");
         let cluster = admin.describe_cluster().await?;
         let resources: Vec<_> = cluster
             .brokers
@@ -87,15 +87,25 @@ impl AdminPorts {
             let Some(Ok(values)) = described.get(&ConfigResource::Broker(id)) else {
                 continue;
             };
-            let listener = values.iter().find(|value| value.name == LISTENER);
-            let listener = listener.and_then(|value| value.value.as_deref());
-            if let Some(address) = listener.and_then(|text| reached_at(text, &broker.address)) {
-                ports.push(Port {
-                    broker: id,
-                    address,
-                    is_ours: false,
-                });
-            }
+            let value = |key: &str| values.iter().find(|it| it.name == key)?.value.as_deref();
+            let Some(address) = value(LISTENER).and_then(|it| reached_at(it, &broker.address))
+            else {
+                continue;
+            };
+            let tls = if value("admin.ssl.enable").is_some_and(|it| it.eq_ignore_ascii_case("true"))
+            {
+                let tls = ClientConfig::from_properties(with_tls.clone())?
+                    .security
+                    .tls;
+                tls.map(|tls| (tls, broker.address.host.clone()))
+            } else {
+                None
+            };
+            ports.push(Port {
+                broker: id,
+                server: Server { address, tls },
+                is_ours: false,
+            });
         }
         if ports.is_empty() {
             return Err(Problem::NoPort);
@@ -163,31 +173,49 @@ impl AdminPorts {
         method: &Method,
         path: &str,
     ) -> Result<(StatusCode, Bytes), Unanswered> {
-        #[derive(Deserialize)]
-        struct Identity {
-            cluster_id: String,
-        }
-        let (address, token) = (self.ports[at].address.clone(), self.token.as_deref());
-        if !self.ports[at].is_ours {
-            // A loopback address on another machine belongs to another program.
-            let (_, body) = exchange(&address, &Method::GET, "/v1/broker", None).await?;
-            let found: Option<Identity> = serde_json::from_slice(&body).ok();
-            if found.is_none_or(|found| found.cluster_id != self.cluster_id) {
+        let port = &mut self.ports[at];
+        if !port.is_ours {
+            // A loopback address on another machine belongs to another program, which must not get
+            // the token.
+            let response = port.send(&Method::GET, "/v1/broker", None).await?;
+            if response.status() == StatusCode::FORBIDDEN {
+                return Ok((response.status(), response.into_body()));
+            }
+            if cluster_id_in(&response).is_none_or(|found| found != self.cluster_id) {
                 return Err(Unanswered::Foreign);
             }
-            self.ports[at].is_ours = true;
+            port.is_ours = true;
         }
-        exchange(&address, method, path, token).await
+        let response = port.send(method, path, self.token.as_deref()).await?;
+        Ok((response.status(), response.into_body()))
     }
 }
 
 impl Port {
+    async fn send(
+        &self,
+        method: &Method,
+        path: &str,
+        token: Option<&str>,
+    ) -> Result<Response<Bytes>, HttpError> {
+        let mut request = Request::builder()
+            .method(method)
+            .uri(path)
+            .header(header::HOST, self.server.address.to_string())
+            .header(header::CONTENT_TYPE, "application/json");
+        if let Some(token) = token {
+            request = request.header(header::AUTHORIZATION, format!("Bearer {token}"));
+        }
+        self.server
+            .send(request, Bytes::new(), ANSWER_TIME_MAX)
+            .await
+    }
+
     fn without_answer(&self, error: &Unanswered) -> String {
-        let Self {
-            broker, address, ..
-        } = self;
+        let (broker, address) = (self.broker, &self.server.address);
         let host: Option<IpAddr> = address.host.parse().ok();
-        let hint = if host.is_some_and(|host| host.is_loopback()) {
+        let has_answered = matches!(error, Unanswered::Http(HttpError::Tls(_)));
+        let hint = if !has_answered && host.is_some_and(|host| host.is_loopback()) {
             ": that port is open on its own machine only, so run this there"
         } else {
             ""
@@ -199,6 +227,9 @@ impl Port {
 /// The address of the admin port. If the broker listens on all addresses, this is the host that its
 /// clients use.
 fn reached_at(listener: &str, broker: &Address) -> Option<Address> {
+    if let Some(port) = listener.strip_prefix(':') {
+        return Some(Address::new(broker.host.clone(), port.parse().ok()?));
+    }
     let address: Address = listener.parse().ok()?;
     let host: Option<IpAddr> = address.host.parse().ok();
     if host.is_some_and(|host| host.is_unspecified()) {
@@ -207,46 +238,18 @@ fn reached_at(listener: &str, broker: &Address) -> Option<Address> {
     Some(address)
 }
 
-/// One question on a connection of its own.
-async fn exchange(
-    address: &Address,
-    method: &Method,
-    path: &str,
-    token: Option<&str>,
-) -> Result<(StatusCode, Bytes), Unanswered> {
-    let dial = TcpStream::connect((address.host.as_str(), address.port));
-    let stream = timeout(DIAL_TIME_MAX, dial)
-        .await
-        .map_err(|_| Unanswered::Late)??;
-    let (mut sender, connection) =
-        hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-    let mut question = Request::builder()
-        .method(method)
-        .uri(path)
-        .header(header::HOST, address.to_string())
-        .header(header::CONTENT_TYPE, "application/json");
-    if let Some(token) = token {
-        question = question.header(header::AUTHORIZATION, format!("Bearer {token}"));
+/// The cluster id in a response to `/v1/broker`. A port that wants the token names it as the realm.
+fn cluster_id_in(response: &Response<Bytes>) -> Option<String> {
+    #[derive(Deserialize)]
+    struct Identity {
+        cluster_id: String,
     }
-    let question = question.body(Full::new(Bytes::new()));
-    let question = question.map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
-    let answer = async {
-        let answer = sender.send_request(question).await?;
-        let status = answer.status();
-        Ok::<_, hyper::Error>((status, answer.into_body().collect().await?.to_bytes()))
-    };
-    let exchanged = async {
-        tokio::pin!(answer, connection);
-        tokio::select! {
-            answer = &mut answer => answer,
-            ended = &mut connection => {
-                ended?;
-                answer.await
-            }
-        }
-    };
-    let exchanged = timeout(ANSWER_TIME_MAX, exchanged).await;
-    Ok(exchanged.map_err(|_| Unanswered::Late)??)
+    if let Some(challenge) = response.headers().get(header::WWW_AUTHENTICATE) {
+        let realm = challenge.to_str().ok()?.strip_prefix("Bearer realm=")?;
+        return Some(realm.trim_matches('"').to_owned());
+    }
+    let identity: Identity = serde_json::from_slice(response.body()).ok()?;
+    Some(identity.cluster_id)
 }
 
 fn text(body: &Bytes) -> String {
@@ -265,6 +268,7 @@ mod tests {
             ("0.0.0.0:9644", Some("kafka-1:9644")),
             ("[::]:9644", Some("kafka-1:9644")),
             ("127.0.0.1:9644", Some("127.0.0.1:9644")),
+            (":9644", Some("kafka-1:9644")),
             ("", None),
         ] {
             let found = reached_at(listener, &broker).map(|address| address.to_string());

@@ -170,7 +170,7 @@ impl Connection {
                 let Some(tls) = &options.security.tls else {
                     return Self::introduce(stream, TcpStream::into_split, address, options).await;
                 };
-                let encrypting = encrypt(Arc::clone(tls), address, stream);
+                let encrypting = encrypt(Arc::clone(tls), &address.host, stream);
                 let encrypted = match timeout(options.connect_timeout, encrypting).await {
                     Ok(encrypted) => encrypted
                         .map_err(|error| ConnectError::of_handshake(address, error.into()))?,

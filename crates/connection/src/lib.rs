@@ -10,6 +10,7 @@
 //! - [`connection`]: requests in flight on one socket, each with its answer
 //! - `in_flight`: whose answer comes next
 //! - [`error`]: what can go wrong
+//! - [`http`]: single HTTP requests, to admin ports and identity providers
 //!
 //! **Invariant:** requests are written in the order of the calls. Each gets exactly one result: its
 //! response, or the reason why the connection was lost. This crate never repeats a request, because
@@ -20,6 +21,7 @@
 pub mod address;
 pub mod connection;
 pub mod error;
+pub mod http;
 pub mod network;
 pub mod security;
 pub mod versions;

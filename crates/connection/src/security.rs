@@ -21,7 +21,6 @@ use tokio_rustls::{TlsConnector, client::TlsStream, rustls::pki_types::ServerNam
 use uuid::Uuid;
 
 use crate::{
-    address::Address,
     error::{LoginError, Lost},
     frames::FrameReader,
     versions::ServedVersions,
@@ -75,13 +74,13 @@ impl PartialEq for Security {
 
 impl Eq for Security {}
 
-/// Encrypts a connection to the broker at `address`.
+/// Does the TLS handshake. The server's certificate must be for `host`.
 pub(crate) async fn encrypt(
     config: Arc<tokio_rustls::rustls::ClientConfig>,
-    address: &Address,
+    host: &str,
     stream: TcpStream,
 ) -> io::Result<TlsStream<TcpStream>> {
-    let name = ServerName::try_from(address.host.clone()).map_err(io::Error::other)?;
+    let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
     TlsConnector::from(config).connect(name, stream).await
 }
 

@@ -3,6 +3,7 @@
 
 mod acl_traps;
 mod acls;
+mod admin_port;
 mod sasl;
 mod tls;
 

@@ -27,6 +27,7 @@ const CRATES: &[(&str, &[&str])] = &[
         "odradek-cli",
         &[
             "odradek-client",
+            "odradek-connection",
             "odradek-placement",
             "odradek-protocol",
             "odradek-storage",

@@ -150,7 +150,15 @@ const LISTENERS: &[Key] = &[
         None,
         "Odradek's own: a file with the secret that changes through the admin port need, as \
          `Authorization: Bearer SECRET`. Without it, only programs on the same machine can change \
-         something there, and only if the port listens on loopback.",
+         something there, and only if the port listens on loopback. With an authorizer every path \
+         except `/livez`, `/readyz` and `/metrics` needs the secret, for reading too.",
+    ),
+    key(
+        "admin.ssl.enable",
+        Kind::Boolean,
+        Some("false"),
+        "Odradek's own: whether the admin port speaks HTTPS, with the `ssl.*` keys or those behind \
+         `listener.name.admin.`. Plain HTTP then serves only `/livez`, `/readyz` and `/metrics`.",
     ),
     key(
         "admin.bootstrap",

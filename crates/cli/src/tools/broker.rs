@@ -5,7 +5,6 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use odradek_client::Admin;
 use serde::Deserialize;
 use tokio::time::sleep;
 
@@ -78,7 +77,7 @@ enum Command {
 struct Place {
     #[command(flatten)]
     connection: ConnectionOptions,
-    /// The file with the secret that changes need, if the brokers have an admin.token.file.
+    /// The file with the secret of the admin port, if the brokers have an admin.token.file.
     #[arg(long, value_name = "FILE")]
     token_file: Option<PathBuf>,
 }
@@ -177,8 +176,8 @@ impl Place {
             let token = text.map(|text| text.trim_end().to_owned());
             token.map_err(|error| Problem::Refused(format!("{}: {error}", file.display())))
         });
-        let admin = Admin::new(self.connection.config("odradek-broker"));
-        AdminPorts::find(&admin, token.transpose()?).await
+        let properties = self.connection.properties("odradek-broker");
+        AdminPorts::find(properties, token.transpose()?).await
     }
 }
 

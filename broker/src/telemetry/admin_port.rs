@@ -1,0 +1,198 @@
+//! The socket of the admin port: connections, TLS, and the check of each request before its route.
+//!
+//! With `admin.ssl.enable` the port tells HTTPS from HTTP by the first byte. Plain HTTP then serves
+//! only [`OPEN_PATHS`], so probes and scrapers need no certificate authority.
+//!
+//! **Invariant:** a new path is protected unless it is added to [`OPEN_PATHS`].
+//! **Invariant:** idle connections cannot keep a probe out: a new connection evicts an old one.
+
+use std::{io, net::TcpListener as StdListener, sync::Arc, time::Duration};
+
+use axum::{
+    Router,
+    http::{Request, StatusCode, header},
+    response::{IntoResponse, Response},
+};
+use hyper::{
+    body::Incoming,
+    server::conn::http1,
+    service::{Service as _, service_fn},
+};
+use hyper_util::{rt::TokioIo, service::TowerToHyperService};
+use odradek_security::tls::server::ServerTls;
+use prometheus_client::metrics::gauge::Gauge;
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    net::{TcpListener, TcpStream},
+    task::JoinSet,
+    time::{interval, sleep},
+};
+use tokio_rustls::TlsAcceptor;
+use tokio_util::sync::CancellationToken;
+
+use super::permission::Permission;
+use crate::{
+    certificates::{LOOK_INTERVAL, Renewed},
+    newcomers::Newcomers,
+};
+
+/// The paths that need neither TLS nor the token.
+const OPEN_PATHS: [&str; 3] = ["/livez", "/readyz", "/metrics"];
+
+/// The most connections at the same time. Probes, a scraper and a few people need fewer.
+const CONNECTIONS_MAX: usize = 64;
+
+/// A connection is closed after this time, whatever it does.
+const CONNECTION_TIME_MAX: Duration = Duration::from_mins(1);
+
+/// The pause after a failed accept. Without a free descriptor the next one would fail at once.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(250);
+
+/// The first byte of every TLS connection: the record type "handshake" (RFC 8446, section 5.1).
+const TLS_HANDSHAKE: u8 = 22;
+
+/// The bound admin port with its protection.
+#[derive(Debug)]
+pub(crate) struct AdminPort {
+    pub(crate) socket: StdListener,
+    /// `None` without `admin.ssl.enable`.
+    pub(crate) tls: Option<Renewed<ServerTls>>,
+    pub(crate) permission: Permission,
+    /// Whether reading needs the token too. It does if there is an authorizer.
+    pub(crate) is_private: bool,
+}
+
+/// The content of the port. A node that waits for its cluster has other content than a broker.
+#[derive(Debug, Default)]
+pub(crate) struct Site {
+    pub(crate) routes: Router,
+    /// The realm of a 401 response. A tool sends its token only to the right cluster.
+    pub(crate) cluster_id: String,
+    /// Gets the end of the port's certificate, in seconds since 1970.
+    pub(crate) certificate_expiry: Option<Gauge>,
+}
+
+impl AdminPort {
+    /// Accepts connections until `stop`, and then waits for the open ones. Cancelling it closes
+    /// them. It reads certificate files on its own thread, so run it where no client waits.
+    pub(crate) async fn serve(
+        self: Arc<Self>,
+        site: Site,
+        stop: CancellationToken,
+    ) -> io::Result<()> {
+        self.socket.set_nonblocking(true)?;
+        let listener = TcpListener::from_std(self.socket.try_clone()?)?;
+        let places = Newcomers::new(CONNECTIONS_MAX, CONNECTION_TIME_MAX);
+        let (site, mut connections) = (Arc::new(site), JoinSet::new());
+        let mut looks = interval(LOOK_INTERVAL);
+        loop {
+            let accepted = tokio::select! {
+                () = stop.cancelled() => break,
+                Some(_) = connections.join_next() => continue,
+                _ = looks.tick(), if self.tls.is_some() => {
+                    self.renew_certificate(&site);
+                    continue;
+                }
+                accepted = listener.accept() => accepted,
+            };
+            let (stream, peer) = match accepted {
+                Ok(accepted) => accepted,
+                Err(error) => {
+                    tracing::debug!(%error, "admin port cannot accept");
+                    sleep(ACCEPT_PAUSE).await;
+                    continue;
+                }
+            };
+            let (port, site) = (Arc::clone(&self), Arc::clone(&site));
+            let place = places.enter(peer.ip());
+            connections.spawn(async move {
+                tokio::select! {
+                    served = port.serve_connection(stream, &site) => if let Err(error) = served {
+                        tracing::debug!(%peer, %error, "a connection to the admin port failed");
+                    },
+                    () = place.lost() => {}
+                }
+            });
+        }
+        while connections.join_next().await.is_some() {}
+        Ok(())
+    }
+
+    fn renew_certificate(&self, site: &Site) {
+        let Some(tls) = &self.tls else { return };
+        tls.renew("of the admin port");
+        if let Some(expiry) = &site.certificate_expiry {
+            expiry.set(tls.now().expires_at.cast_signed());
+        }
+    }
+
+    async fn serve_connection(&self, stream: TcpStream, site: &Site) -> io::Result<()> {
+        let mut first = [0];
+        stream.peek(&mut first).await?;
+        match &self.tls {
+            Some(tls) if first == [TLS_HANDSHAKE] => {
+                stream.set_nodelay(true)?;
+                let acceptor = TlsAcceptor::from(Arc::clone(&tls.now().config));
+                self.serve_http(acceptor.accept(stream).await?, true, site)
+                    .await
+            }
+            _ => self.serve_http(stream, false, site).await,
+        }
+    }
+
+    async fn serve_http(
+        &self,
+        stream: impl AsyncRead + AsyncWrite + Unpin,
+        is_encrypted: bool,
+        site: &Site,
+    ) -> io::Result<()> {
+        let routes = TowerToHyperService::new(site.routes.clone());
+        let service = service_fn(|request: Request<Incoming>| {
+            let (refusal, routes) = (self.refusal(&request, is_encrypted, site), routes.clone());
+            async move {
+                match refusal {
+                    Some(refusal) => Ok(refusal),
+                    None => routes.call(request).await,
+                }
+            }
+        });
+        let connection = http1::Builder::new().serve_connection(TokioIo::new(stream), service);
+        connection.await.map_err(io::Error::other)
+    }
+
+    /// The response to a request that must not reach its route.
+    fn refusal(
+        &self,
+        request: &Request<Incoming>,
+        is_encrypted: bool,
+        site: &Site,
+    ) -> Option<Response> {
+        if OPEN_PATHS.contains(&request.uri().path()) {
+            return None;
+        }
+        if self.tls.is_some() && !is_encrypted {
+            return Some((StatusCode::UPGRADE_REQUIRED, "this path needs HTTPS\n").into_response());
+        }
+        if !self.is_private {
+            return None;
+        }
+        if !matches!(self.permission, Permission::Token(_)) {
+            let reason = "this broker has an authorizer, so this path needs admin.token.file\n";
+            return Some((StatusCode::FORBIDDEN, reason).into_response());
+        }
+        let refusal = self.permission.check(request.headers()).err()?;
+        let challenge = format!("Bearer realm=\"{}\"", site.cluster_id);
+        Some(([(header::WWW_AUTHENTICATE, challenge)], *refusal).into_response())
+    }
+
+    /// A free port on loopback, without TLS.
+    #[cfg(test)]
+    pub(crate) fn on_loopback(permission: Permission) -> Arc<Self> {
+        Arc::new(Self {
+            socket: StdListener::bind("127.0.0.1:0").expect("there is a free port"),
+            tls: None,
+            permission,
+            is_private: false,
+        })
+    }
+}

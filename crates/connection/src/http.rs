@@ -1,0 +1,102 @@
+//! Sends one HTTP/1.1 request on its own connection, with or without TLS.
+//!
+//! **Invariant:** the time and the length of a response have limits. Redirects are not followed,
+//! so a secret goes only to the server that the caller named.
+
+use std::{io, pin::pin, sync::Arc, time::Duration};
+
+use bytes::Bytes;
+use http::{Response, request::Builder};
+use http_body_util::{BodyExt, Full, Limited};
+use hyper_util::rt::TokioIo;
+use odradek_security::tls::client::ClientConfig;
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    time::timeout,
+};
+
+use crate::{address::Address, dial::dial, error::ConnectError, security::encrypt};
+
+/// The time limit for connecting.
+const DIAL_TIME_MAX: Duration = Duration::from_secs(3);
+
+/// The longest body of a response. A list of a million partitions fits.
+const BODY_BYTES_MAX: usize = 64 << 20;
+
+/// An HTTP server.
+#[derive(Debug, Clone)]
+pub struct Server {
+    /// Where it listens.
+    pub address: Address,
+    /// For HTTPS: the TLS settings, and the host name that the certificate must have.
+    pub tls: Option<(Arc<ClientConfig>, String)>,
+}
+
+/// Why there is no response.
+#[derive(Debug, thiserror::Error)]
+pub enum HttpError {
+    /// The server cannot be reached.
+    #[error(transparent)]
+    Connect(#[from] ConnectError),
+    /// The TLS handshake failed.
+    #[error("the TLS handshake failed: {0}")]
+    Tls(io::Error),
+    /// The path or a header has characters that HTTP does not allow.
+    #[error("write the request: {0}")]
+    Request(http::Error),
+    /// The connection broke, or the response is malformed or too long.
+    #[error("read the response: {0}")]
+    Response(Box<dyn std::error::Error + Send + Sync>),
+    /// The response did not come in time.
+    #[error("no answer in time")]
+    Late,
+}
+
+impl Server {
+    /// Sends a request, and returns the whole response, whatever its status. The caller sets the
+    /// header `Host`. `time_max` is the limit for everything together.
+    pub async fn send(
+        &self,
+        request: Builder,
+        body: Bytes,
+        time_max: Duration,
+    ) -> Result<Response<Bytes>, HttpError> {
+        let request = request.body(Full::new(body)).map_err(HttpError::Request)?;
+        let sending = async {
+            let stream = dial(&self.address, DIAL_TIME_MAX).await?;
+            let Some((config, host)) = &self.tls else {
+                return exchange(stream, request).await;
+            };
+            let stream = encrypt(Arc::clone(config), host, stream).await;
+            exchange(stream.map_err(HttpError::Tls)?, request).await
+        };
+        // On the heap, so that the futures of all callers stay small.
+        let sent = timeout(time_max, Box::pin(sending)).await;
+        sent.map_err(|_| HttpError::Late)?
+    }
+}
+
+impl From<hyper::Error> for HttpError {
+    fn from(error: hyper::Error) -> Self {
+        Self::Response(error.into())
+    }
+}
+
+async fn exchange(
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    request: http::Request<Full<Bytes>>,
+) -> Result<Response<Bytes>, HttpError> {
+    let (mut sender, connection) =
+        hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
+    let mut response = pin!(async {
+        let (head, body) = sender.send_request(request).await?.into_parts();
+        let body = Limited::new(body, BODY_BYTES_MAX).collect().await;
+        let body = body.map_err(HttpError::Response)?;
+        Ok(Response::from_parts(head, body.to_bytes()))
+    });
+    tokio::select! {
+        response = &mut response => response,
+        // An error of the connection reaches the response too, unless that is complete.
+        _ = connection => response.await,
+    }
+}
