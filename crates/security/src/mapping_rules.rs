@@ -47,6 +47,9 @@ pub enum RuleError {
         "the pattern \"{0}\" cannot be used: look-around and references back are not supported"
     )]
     Pattern(String),
+    /// The replacement names a group that the pattern does not have.
+    #[error("the pattern has no group named \"{0}\"")]
+    Group(String),
 }
 
 impl Default for MappingRules {
@@ -102,8 +105,18 @@ impl Rule {
         };
         let regex =
             |text: &str| Regex::new(text).map_err(|_| RuleError::Pattern(pattern.to_owned()));
+        let whole = regex(&format!("^(?:{pattern})$"))?;
+        // A mistyped name would give all clients the same principal.
+        for reference in replacement.split("${").skip(1) {
+            let name = reference
+                .split_once('}')
+                .map_or(reference, |(name, _)| name);
+            if !whole.capture_names().any(|known| known == Some(name)) {
+                return Err(RuleError::Group(name.to_owned()));
+            }
+        }
         let rule = Self::Mapped {
-            whole: regex(&format!("^(?:{pattern})$"))?,
+            whole,
             pattern: regex(pattern)?,
             replacement: replacement.to_owned(),
             case,
@@ -163,15 +176,18 @@ fn replace_all(subject: &str, pattern: &Regex, replacement: &str) -> String {
     replaced
 }
 
-/// Puts in what the groups matched, by Java's rules: `$1` is a group, as many digits as there are
-/// groups for; a `$` with the number of no group stands for itself, and so does whatever follows a
-/// backslash.
+/// Inserts the groups by Java's rules. `${name}` and `$1` are groups; the number has as many digits
+/// as make an existing group. Any other `$`, and a character after a backslash, stay as they are.
 fn expand(replacement: &str, groups: &Captures<'_>) -> String {
     let mut expanded = String::new();
     let mut characters = replacement.chars().peekable();
     while let Some(character) = characters.next() {
         match character {
             '\\' => expanded.extend(characters.next()),
+            '$' if characters.next_if_eq(&'{').is_some() => {
+                let name: String = characters.by_ref().take_while(|it| *it != '}').collect();
+                expanded.push_str(groups.name(&name).map_or("", |found| found.as_str()));
+            }
             '$' => {
                 let mut group = None;
                 while let Some(digit) = characters.peek().and_then(|next| next.to_digit(10)) {
@@ -246,6 +262,9 @@ mod tests {
     #[test]
     fn replacements_expand_as_in_java() {
         check("RULE:(a)(b)/$2$1/", "ab", Some("ba"));
+        check("RULE:(?<cn>a)b/${cn}!/", "ab", Some("a!"));
+        let mistyped = "RULE:(?<cn>a)b/${ou}/".parse::<MappingRules>();
+        assert!(matches!(mistyped, Err(RuleError::Group(_))));
         check("RULE:(a)(b)/$12/", "ab", Some("a2"));
         check("RULE:(a)(b)/$3/", "ab", Some("$3"));
         check(r"RULE:(a)(b)/\$1$/", "ab", Some("$1$"));

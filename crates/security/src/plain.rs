@@ -34,7 +34,7 @@ impl Login {
     /// Reads the message: `[who to act for] 0 user 0 password`.
     pub fn decode(message: &[u8]) -> Result<Self, PlainError> {
         let text = std::str::from_utf8(message).map_err(|_| PlainError::Malformed)?;
-        let parts: Vec<_> = text.split('\0').collect();
+        let parts: Vec<_> = text.splitn(4, '\0').collect();
         let [act_for, user, password] = parts[..] else {
             return Err(PlainError::Malformed);
         };

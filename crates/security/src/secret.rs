@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use ring::digest::{SHA256, digest};
 use subtle::ConstantTimeEq;
 
 /// A password or a key. `Debug` hides it; there is no `Display`.
@@ -14,9 +15,11 @@ impl Secret {
         &self.0
     }
 
-    /// Whether it is this text. The time that it takes tells nothing but the lengths.
+    /// Whether it is this text. It compares hashes, so its time does not tell whether the
+    /// beginning or the length of a guess is right.
     pub fn is(&self, text: &str) -> bool {
-        self.0.as_bytes().ct_eq(text.as_bytes()).into()
+        let [own, given] = [self.reveal(), text].map(|text| digest(&SHA256, text.as_bytes()));
+        own.as_ref().ct_eq(given.as_ref()).into()
     }
 }
 

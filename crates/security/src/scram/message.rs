@@ -4,6 +4,10 @@ use std::str;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 
+/// The longest first message of a client. The broker keeps several copies of it until the proof
+/// comes. Real ones have about 100 bytes.
+const CLIENT_FIRST_BYTES_MAX: usize = 4096;
+
 /// Why an exchange failed. The other side is told no more than this.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ScramError {
@@ -66,6 +70,9 @@ pub(super) struct ServerFirst<'a> {
 
 impl<'a> ClientFirst<'a> {
     pub(super) fn parse(message: &'a [u8]) -> Result<Self, ScramError> {
+        if CLIENT_FIRST_BYTES_MAX < message.len() {
+            return Err(ScramError::Malformed);
+        }
         let text = str::from_utf8(message).map_err(|_| ScramError::Malformed)?;
         let mut parts = text.splitn(3, ',');
         let (Some(binding), Some(act_for), Some(bare)) = (parts.next(), parts.next(), parts.next())

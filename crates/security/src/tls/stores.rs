@@ -37,7 +37,7 @@ pub enum Store {
 /// A certificate with the key that belongs to it.
 #[derive(Debug)]
 pub struct Identity {
-    /// The certificate first, then those who vouch for it.
+    /// The certificate first, then its issuers. Never empty.
     pub chain: Vec<CertificateDer<'static>>,
     /// Its private key.
     pub key: PrivateKeyDer<'static>,
@@ -255,6 +255,10 @@ impl Content {
         let (_, found) = store.private_key_chain().ok_or_else(|| StoreError::NoKey {
             path: self.path.clone(),
         })?;
+        if found.certs().is_empty() {
+            let path = self.path.clone();
+            return Err(StoreError::NoCertificate { path });
+        }
         let chain = found.certs().iter();
         let key = PrivatePkcs8KeyDer::from(found.key().as_der().to_vec());
         Ok(Identity {
