@@ -26,6 +26,7 @@
 //! - [`descriptors`]: limits of open files and connections.
 //! - [`newcomers`]: limits of connections that are not authenticated.
 //! - [`certificates`]: reads certificate files again when they change.
+//! - [`token_keys`]: keeps the public keys of an identity provider up to date.
 //! - [`error_chain`]: an error and its causes in one line.
 //! - [`config`]: `server.properties` and flags, checked and typed.
 //! - [`telemetry`]: metrics, log lines, health, the admin port.
@@ -64,4 +65,5 @@ pub mod start_error;
 mod tasks;
 pub mod telemetry;
 mod threads;
+mod token_keys;
 pub mod voters;

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::{authorizer::Authorizer, sasl::SaslSession, turns::Turns};
+use super::{authorizer::Authorizer, sasl_session::SaslSession, turns::Turns};
 use crate::{
     clock::Clock,
     config::Config,

@@ -83,7 +83,8 @@ mod reachability;
 #[allow(clippy::unwrap_used)]
 mod replication_tests;
 mod request;
-pub(crate) mod sasl;
+mod sasl;
+pub(crate) mod sasl_session;
 mod sync_group;
 mod throttle;
 mod topic_log;
@@ -183,6 +184,13 @@ pub(crate) fn start(
     let key = request.header.api_key;
     if let Some(sasl) = &connection.sasl {
         sasl.check(key)?;
+        if sasl.expects_bare_message() {
+            let ctx = context(services, connection, request);
+            return Ok(Box::pin(sasl::authenticate_bare(
+                ctx,
+                request.frame.clone(),
+            )));
+        }
     }
     let is_broker = connection.broker.get().is_some();
     let is_for_controllers = key.is_between_brokers() && key != ApiKey::PeerHello;

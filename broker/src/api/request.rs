@@ -85,6 +85,22 @@ impl Request {
         Ok(request)
     }
 
+    /// A SASL message without a header, as it follows SaslHandshake version 0.
+    pub(crate) fn bare_sasl(frame: Bytes) -> Self {
+        let header = RequestHeader {
+            api_key: ApiKey::SaslAuthenticate,
+            api_version: 0,
+            correlation_id: 0,
+            client_id: None,
+        };
+        Self {
+            header,
+            frame,
+            body_at: 0,
+            topic_ids: Vec::new(),
+        }
+    }
+
     /// The error for an API or a version that is not advertised.
     pub(super) fn version_not_served(&self) -> CloseConnection {
         let client_id = self.header.client_id.as_deref().unwrap_or_default();

@@ -1,219 +1,63 @@
-//! SaslHandshake and SaslAuthenticate: a client says how it wants to log in, and does.
+//! SaslHandshake and SaslAuthenticate: the login of a connection.
 //!
-//! Listeners with SASL serve nothing else before that, but ApiVersions. A login may be good for a
-//! limited time only; the client then logs in again on the same connection (KIP-368), by the same
-//! mechanism and as the same user.
+//! Before the login, a listener with SASL serves only these two and ApiVersions. A session may have
+//! a lifetime; the client then logs in again on the same connection (KIP-368), by the same
+//! mechanism and as the same user. [`odradek_security::exchange`] checks the credentials.
 //!
-//! **Invariant:** whoever fails learns that it failed, and never whether the user exists. Its
-//! connection ends behind the answer.
+//! **Invariant:** a connection is closed after its first failed login.
+//! **Invariant:** a client that is not authenticated gets only a few responses, so it cannot fill
+//! the buffers of its socket.
 
-use std::{
-    collections::BTreeMap,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use odradek_metadata::MetadataImage;
 use odradek_protocol::{
-    ApiKey, ErrorCode,
+    ErrorCode,
+    frame::EncodedFrame,
     messages::{
         sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse},
         sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse},
     },
 };
 use odradek_security::{
+    exchange::{Accounts, Exchange, LoginFailure, Step},
     mechanism::Mechanism,
-    plain::Login,
-    scram::{Credential, Hash, ScramError, server::Challenge},
+    oauth::{
+        self,
+        token::{Claims, TokenError},
+    },
+    scram::{Credential, Hash},
     secret::Secret,
 };
-use parking_lot::Mutex;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use super::{
-    CloseConnection,
-    context::{ConnectionInfo, Principal, RequestContext},
+    EncodedResponse, Outcome,
+    context::{Principal, RequestContext},
+    sasl_session::{SaslRules, SaslSession},
 };
-use crate::config::security::ListenerSasl;
 
-/// How clients of one listener log in.
-#[derive(Debug)]
-pub(crate) struct SaslRules {
-    mechanisms: Vec<Mechanism>,
-    plain_users: BTreeMap<String, Secret>,
-    session_max: Option<Duration>,
+/// The shortest session. A token within the clock skew has no time left, and 0 means "no end".
+const SESSION_MS_MIN: i64 = 1000;
+
+/// Why a login failed. The client gets the message.
+#[derive(Debug, thiserror::Error)]
+enum Failure {
+    #[error(transparent)]
+    Exchange(#[from] LoginFailure),
+    #[error("Cannot change principals or mechanisms during re-authentication")]
+    Changed,
 }
 
-/// The login of one connection.
-#[derive(Debug)]
-pub(crate) struct SaslSession {
-    rules: Arc<SaslRules>,
-    progress: Mutex<Progress>,
-    has_failed: AtomicBool,
+/// The users of a listener at one moment.
+struct Users<'a> {
+    rules: &'a SaslRules,
+    image: Arc<MetadataImage>,
+    now_ms: i64,
 }
 
-/// How far the login has come.
-#[derive(Debug, Default)]
-struct Progress {
-    exchange: Exchange,
-    /// By what the client has logged in, and how long that is good for.
-    login: Option<(Mechanism, Option<Instant>)>,
-}
-
-/// An exchange of messages under way.
-#[derive(Debug, Default)]
-enum Exchange {
-    #[default]
-    None,
-    Chosen(Mechanism),
-    Challenged(Hash, Challenge),
-}
-
-/// What the client is told, or that it has logged in.
-enum Step {
-    Challenge(Vec<u8>),
-    Done {
-        user: String,
-        mechanism: Mechanism,
-        last_message: Vec<u8>,
-    },
-}
-
-/// Why a login failed: the code and the sentence for the client, in Kafka's words.
-struct Failure(ErrorCode, String);
-
-impl SaslRules {
-    /// What the configuration says.
-    pub(crate) fn new(config: ListenerSasl) -> Self {
-        let ListenerSasl {
-            mechanisms,
-            plain_users,
-            session_max,
-        } = config;
-        Self {
-            mechanisms,
-            plain_users,
-            session_max,
-        }
-    }
-
-    /// Whether the password is right. An unknown user costs as much time as a known one.
-    fn knows(&self, login: &Login) -> bool {
-        let nobody = Secret::from("\0");
-        let expected = self.plain_users.get(&login.user);
-        let is_right = expected.unwrap_or(&nobody).is(login.password.reveal());
-        expected.is_some() && is_right
-    }
-}
-
-impl SaslSession {
-    /// Nobody has logged in yet.
-    pub(crate) fn new(rules: Arc<SaslRules>) -> Self {
-        Self {
-            rules,
-            progress: Mutex::default(),
-            has_failed: AtomicBool::new(false),
-        }
-    }
-
-    /// Whether a login has failed: then the connection has to end.
-    pub(crate) fn has_failed(&self) -> bool {
-        self.has_failed.load(Ordering::Relaxed)
-    }
-
-    /// Whether this request may be served now.
-    pub(super) fn check(&self, key: ApiKey) -> Result<(), CloseConnection> {
-        let progress = self.progress.lock();
-        let is_in_order = match (&progress.exchange, key) {
-            _ if self.has_failed() => false,
-            (Exchange::None, ApiKey::SaslHandshake | ApiKey::ApiVersions)
-            | (Exchange::Chosen(_) | Exchange::Challenged(..), ApiKey::SaslAuthenticate) => true,
-            (_, ApiKey::SaslHandshake | ApiKey::SaslAuthenticate) => false,
-            _ => match progress.login {
-                None => false,
-                Some((_, Some(end))) if end <= Instant::now() => {
-                    return Err(CloseConnection::LoginExpired);
-                }
-                Some(_) => true,
-            },
-        };
-        if is_in_order {
-            Ok(())
-        } else {
-            Err(CloseConnection::NotLoggedIn { key })
-        }
-    }
-
-    fn fail(&self) {
-        self.has_failed.store(true, Ordering::Relaxed);
-    }
-
-    /// Takes the next message of the exchange. `nonce` is new, and hard to guess.
-    fn advance(&self, message: &[u8], nonce: &str, image: &MetadataImage) -> Result<Step, Failure> {
-        let mut progress = self.progress.lock();
-        match std::mem::take(&mut progress.exchange) {
-            Exchange::None => {
-                let message = "SaslAuthenticate request received after successful authentication";
-                Err(Failure(ErrorCode::IllegalSaslState, message.to_owned()))
-            }
-            Exchange::Chosen(mechanism @ Mechanism::Plain) => {
-                let login = Login::decode(message).map_err(|error| failed(error.to_string()))?;
-                if !self.rules.knows(&login) {
-                    let message = "Authentication failed: Invalid username or password";
-                    return Err(failed(message.to_owned()));
-                }
-                Ok(Step::Done {
-                    user: login.user,
-                    mechanism,
-                    last_message: Vec::new(),
-                })
-            }
-            Exchange::Chosen(Mechanism::Scram(hash)) => {
-                let find = |user: &str| image.scram.credential(user, hash.number()).map(restored);
-                let decoy = |user: &str| Credential::decoy(hash, image.scram.decoy_key(), user);
-                let begun = Challenge::begin(hash, message, nonce, find, decoy);
-                let (challenge, answer) = begun.map_err(|error| scram_failed(hash, &error))?;
-                progress.exchange = Exchange::Challenged(hash, challenge);
-                Ok(Step::Challenge(answer))
-            }
-            Exchange::Challenged(hash, challenge) => {
-                let finished = challenge.finish(message);
-                let (user, last_message) = finished.map_err(|error| scram_failed(hash, &error))?;
-                Ok(Step::Done {
-                    user,
-                    mechanism: Mechanism::Scram(hash),
-                    last_message,
-                })
-            }
-        }
-    }
-
-    /// Notes who has logged in, and gives the time for which that is good.
-    fn log_in(
-        &self,
-        connection: &ConnectionInfo,
-        user: String,
-        mechanism: Mechanism,
-    ) -> Result<Option<Duration>, Failure> {
-        let mut progress = self.progress.lock();
-        let principal = Principal::user(user);
-        let is_same = progress.login.is_none_or(|(before, _)| before == mechanism)
-            && *connection.principal.get_or_init(|| principal.clone()) == principal;
-        if !is_same {
-            let message = "Cannot change principals or mechanisms during re-authentication";
-            return Err(failed(message.to_owned()));
-        }
-        let session = self.rules.session_max;
-        progress.login = Some((mechanism, session.map(|session| Instant::now() + session)));
-        Ok(session)
-    }
-}
-
-/// Takes note of the mechanism that the client wants to use.
+/// Begins an exchange with the mechanism that the client names.
 pub(super) async fn handshake(
     ctx: &RequestContext,
     request: SaslHandshakeRequest,
@@ -224,19 +68,15 @@ pub(super) async fn handshake(
             ..Default::default()
         };
     };
-    let mechanisms = &session.rules.mechanisms;
-    let chosen = mechanisms
-        .iter()
-        .find(|known| known.name() == request.mechanism);
+    let mechanisms = &session.rules.config.mechanisms;
+    let chosen = mechanisms.iter().find(|it| it.name() == request.mechanism);
     let error_code = if let Some(mechanism) = chosen {
-        session.progress.lock().exchange = Exchange::Chosen(*mechanism);
+        session.begin(*mechanism, ctx.api_version == 0);
         ErrorCode::None
     } else {
         session.fail();
-        report(
-            ctx,
-            &format!("the mechanism {:.50?} is not enabled", request.mechanism),
-        );
+        let name = format!("{:.50}", request.mechanism);
+        report(ctx, &format!("the mechanism {name:?} is not enabled"));
         ErrorCode::UnsupportedSaslMechanism
     };
     SaslHandshakeResponse {
@@ -250,89 +90,131 @@ pub(super) async fn authenticate(
     ctx: &RequestContext,
     request: SaslAuthenticateRequest,
 ) -> SaslAuthenticateResponse {
-    let Some(session) = &ctx.connection.sasl else {
-        return SaslAuthenticateResponse {
-            error_code: ErrorCode::IllegalSaslState,
-            error_message: Some(
-                "SaslAuthenticate request received on a connection without SASL".into(),
-            ),
-            ..Default::default()
-        };
+    let refused = |error_code, message: String| SaslAuthenticateResponse {
+        error_code,
+        error_message: Some(message),
+        ..Default::default()
     };
-    let nonce = format!(
-        "{}{}",
-        ctx.services.random.uuid().simple(),
-        ctx.services.random.uuid().simple()
-    );
-    let image = ctx.services.metadata.image();
-    let advanced = session.advance(&request.auth_bytes, &nonce, &image);
-    let outcome = match advanced {
-        Ok(Step::Challenge(message)) => Ok((message, None)),
-        Ok(Step::Done {
-            user,
-            mechanism,
-            last_message,
-        }) => {
-            let logged_in = session.log_in(&ctx.connection, user, mechanism);
-            logged_in.map(|good_for| (last_message, good_for))
-        }
-        Err(failure) => Err(failure),
+    let session = ctx.connection.sasl.as_ref();
+    let Some((session, exchange)) = session.and_then(|it| Some((it, it.take_exchange()?))) else {
+        let message = "SaslAuthenticate request received after successful authentication";
+        return refused(ErrorCode::IllegalSaslState, message.to_owned());
     };
-    match outcome {
-        Ok((message, good_for)) => SaslAuthenticateResponse {
-            auth_bytes: message.into(),
-            session_lifetime_ms: good_for.map_or(0, |time| time.as_millis() as i64),
+    let is_reported = exchange.refused_token().is_some();
+    match advance(ctx, session, exchange, &request.auth_bytes).await {
+        Ok((reply, lifetime)) => SaslAuthenticateResponse {
+            auth_bytes: reply.into(),
+            session_lifetime_ms: lifetime.map_or(0, |time| time.as_millis() as i64),
             ..Default::default()
         },
-        Err(Failure(error_code, message)) => {
+        Err(failure) => {
             session.fail();
-            report(ctx, &message);
-            sleep(ctx.services.config.network.failed_login_delay).await;
-            SaslAuthenticateResponse {
-                error_code,
-                error_message: Some(message),
-                auth_bytes: Bytes::new(),
-                ..Default::default()
+            if !is_reported {
+                report(ctx, &failure.to_string());
             }
+            sleep(ctx.services.config.network.failed_login_delay).await;
+            refused(ErrorCode::SaslAuthenticationFailed, failure.to_string())
+        }
+    }
+}
+
+/// The same for a message without Kafka's headers. A failure has no response, only a closed
+/// connection.
+pub(super) async fn authenticate_bare(ctx: RequestContext, auth_bytes: Bytes) -> Outcome {
+    let response = authenticate(&ctx, SaslAuthenticateRequest { auth_bytes }).await;
+    let length = (response.auth_bytes.len() as u32).to_be_bytes();
+    let frame = EncodedFrame {
+        bytes: [&length[..], &response.auth_bytes].concat(),
+        ..Default::default()
+    };
+    let ranges = Vec::new();
+    Ok((!response.error_code.is_error()).then_some(EncodedResponse { frame, ranges }))
+}
+
+/// Returns the broker's message, and the lifetime of the session if it begins now and has one.
+async fn advance(
+    ctx: &RequestContext,
+    session: &SaslSession,
+    exchange: Exchange,
+    message: &[u8],
+) -> Result<(Vec<u8>, Option<Duration>), Failure> {
+    let (services, rules, mechanism) = (&ctx.services, &*session.rules, exchange.mechanism());
+    if let (Mechanism::OAuthBearer, Some(keys)) = (mechanism, &rules.token_keys)
+        && let Some(login) = oauth::Login::decode(message)
+    {
+        keys.wait_for_key_of(login.token.reveal()).await;
+    }
+    let (image, now_ms) = (services.metadata.image(), services.clock.now_ms());
+    let nonce = services.random.uuid().simple().to_string();
+    let users = Users {
+        rules,
+        image,
+        now_ms,
+    };
+    let (step, reply) = exchange.advance(message, &nonce, &users)?;
+    match step {
+        Step::Continue(exchange) => {
+            // Reported now, because many clients leave without a last message.
+            if let Some(error) = exchange.refused_token() {
+                report(ctx, &error.to_string());
+            }
+            session.continue_with(exchange);
+            Ok((reply, None))
+        }
+        Step::Done {
+            user,
+            expires_at_ms,
+        } => {
+            let token_ms = expires_at_ms.map(|end| (end - now_ms).max(SESSION_MS_MIN));
+            let of_token = token_ms.map(|ms| Duration::from_millis(ms.cast_unsigned()));
+            let of_listener = rules.config.session_max.get(&mechanism).copied();
+            let lifetime = of_token.into_iter().chain(of_listener).min();
+            let principal = Principal::user(user);
+            let first = ctx.connection.principal.get_or_init(|| principal.clone());
+            if *first != principal || session.mechanism().is_some_and(|it| it != mechanism) {
+                return Err(Failure::Changed);
+            }
+            session.log_in(mechanism, lifetime);
+            Ok((reply, lifetime))
         }
     }
 }
 
 fn report(ctx: &RequestContext, reason: &str) {
-    let connection = &ctx.connection;
-    ctx.services
-        .metrics
-        .authentication_failed(&connection.listener);
-    if let Some(left_out) = ctx.services.failed_logins.permit() {
+    let (services, connection) = (&ctx.services, &ctx.connection);
+    services.metrics.authentication_failed(&connection.listener);
+    if let Some(left_out) = services.failed_logins.permit() {
         tracing::warn!(
             peer = %connection.peer,
             listener = %connection.listener,
-            client_id = ctx.client_id,
+            client_id = ctx.client_id.as_ref().map(|id| format!("{id:.255}")),
             "a client could not log in: {reason}{left_out}"
         );
     }
 }
 
-fn failed(message: String) -> Failure {
-    Failure(ErrorCode::SaslAuthenticationFailed, message)
-}
-
-fn scram_failed(hash: Hash, error: &ScramError) -> Failure {
-    match error {
-        ScramError::ForSomebodyElse | ScramError::DelegationToken => failed(error.to_string()),
-        _ => failed(format!(
-            "Authentication failed during authentication due to invalid credentials with SASL \
-             mechanism {}",
-            Mechanism::Scram(hash)
-        )),
+impl Accounts for Users<'_> {
+    fn password(&self, user: &str) -> Option<&Secret> {
+        self.rules.config.plain_users.get(user)
     }
-}
 
-fn restored(stored: &odradek_metadata::ScramCredential) -> Credential {
-    Credential {
-        salt: stored.salt.to_vec(),
-        stored_key: stored.stored_key.to_vec(),
-        server_key: stored.server_key.to_vec(),
-        iterations: stored.iterations,
+    fn credential(&self, hash: Hash, user: &str) -> Option<Credential> {
+        let stored = self.image.scram.credential(user, hash.number())?;
+        Some(Credential {
+            salt: stored.salt.to_vec(),
+            stored_key: stored.stored_key.to_vec(),
+            server_key: stored.server_key.to_vec(),
+            iterations: stored.iterations,
+        })
+    }
+
+    fn decoy_key(&self) -> &[u8] {
+        self.image.scram.decoy_key()
+    }
+
+    fn verify(&self, token: &str) -> Result<Claims, TokenError> {
+        let keys = self.rules.token_keys.as_ref();
+        keys.ok_or(TokenError::UnknownKey)?
+            .verify(token, self.now_ms)
     }
 }

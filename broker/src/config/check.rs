@@ -88,16 +88,16 @@ impl Checked {
 
     /// A setting of a single listener. `rest` is what follows the prefix: its name, a dot, the key.
     fn of_listener(&mut self, rest: &str, entry: &Entry, place: String) {
-        let Some((listener, key)) = rest
+        let Some((listener, key, general)) = rest
             .split_once('.')
-            .filter(|(_, key)| security::is_for_one_listener(key))
+            .and_then(|(listener, key)| Some((listener, key, security::general_key(key)?)))
         else {
             let what = "no effect. For a single listener there are only keys of TLS and SASL.";
             let what = what.to_owned();
             self.warnings.push(Warning { place, what });
             return;
         };
-        if let Some(known) = Key::find(key)
+        if let Some(known) = Key::find(general)
             && let Err(expected) = known.kind.check(&entry.value)
         {
             self.problems.push(Problem {

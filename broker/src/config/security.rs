@@ -2,7 +2,8 @@
 //! behind `listener.name.NAME.`, for one.
 //!
 //! Only what the keys say is checked here. The files that they name are read when the ports are
-//! bound, and again when they change.
+//! bound, and again when they change. Only the trusted certificates for an identity provider are
+//! read here.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -10,18 +11,33 @@ use std::{
     time::Duration,
 };
 
-use odradek_connection::security::Login;
+use odradek_connection::{
+    login::{self, Login},
+    oauth::Endpoint,
+};
 use odradek_security::{
     jaas::JaasConfig,
     mapping_rules::MappingRules,
     mechanism::Mechanism,
+    oauth::token::TokenRules,
     secret::Secret,
     tls::{self, KeyProblem, TlsSettings, server::ClientAuth},
 };
 
 use super::{
     listeners::Listener, problem::Problem, security_protocol::SecurityProtocol, settings::Settings,
+    table::split_list,
 };
+
+const JAAS: &str = "sasl.jaas.config";
+const HANDLER: &str = "sasl.server.callback.handler.class";
+const SESSION_MAX: &str = "connections.max.reauth.ms";
+const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
+const CLOCK_SKEW: &str = "sasl.oauthbearer.clock.skew.seconds";
+const ISSUER: &str = "sasl.oauthbearer.expected.issuer";
+const JWKS_REFRESH: &str = "sasl.oauthbearer.jwks.endpoint.refresh.ms";
+const JWKS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
+const SUBJECT_CLAIM: &str = "sasl.oauthbearer.sub.claim.name";
 
 /// The name of the admin port in `listener.name.NAME.` and in metrics.
 pub const ADMIN_LISTENER: &str = "ADMIN";
@@ -78,10 +94,23 @@ pub struct Peer {
 pub struct ListenerSasl {
     /// `sasl.enabled.mechanisms`.
     pub mechanisms: Vec<Mechanism>,
-    /// Who may log in by PLAIN, with the passwords.
+    /// The users of PLAIN, with their passwords.
     pub plain_users: BTreeMap<String, Secret>,
-    /// `connections.max.reauth.ms`: how long a login is good for; `None` for ever.
-    pub session_max: Option<Duration>,
+    /// `None` unless OAUTHBEARER is enabled.
+    pub oauth: Option<ListenerOAuth>,
+    /// `connections.max.reauth.ms`: the lifetime of a session, for the mechanisms that have one.
+    pub session_max: BTreeMap<Mechanism, Duration>,
+}
+
+/// How a listener checks tokens (KIP-768).
+#[derive(Debug, Clone)]
+pub struct ListenerOAuth {
+    /// `sasl.oauthbearer.jwks.endpoint.url`.
+    pub keys: Endpoint,
+    /// `sasl.oauthbearer.jwks.endpoint.refresh.ms`.
+    pub refresh: Duration,
+    /// The claims that a token needs.
+    pub rules: TokenRules,
 }
 
 impl Authorization {
@@ -100,23 +129,38 @@ impl Authorization {
     }
 }
 
-/// Whether a key may stand behind `listener.name.NAME.`
-pub(super) fn is_for_one_listener(key: &str) -> bool {
-    let others = [
-        "connections.max.reauth.ms",
+/// The general key for what stands behind `listener.name.NAME.`: without the mechanism in front, if
+/// there is one. `None` if the key cannot be set for one listener.
+pub(super) fn general_key(key: &str) -> Option<&str> {
+    let of_listener = [
         "sasl.enabled.mechanisms",
         "ssl.client.auth",
         "ssl.keystore.type",
         "ssl.principal.mapping.rules",
         "ssl.truststore.type",
     ];
-    tls::KEYS.contains(&key) || others.contains(&key) || jaas_mechanism(key).is_some()
+    if tls::KEYS.contains(&key) || of_listener.contains(&key) {
+        return Some(key);
+    }
+    let of_mechanism = [
+        HANDLER,
+        SESSION_MAX,
+        AUDIENCE,
+        CLOCK_SKEW,
+        ISSUER,
+        JWKS_REFRESH,
+        JWKS_URL,
+        SUBJECT_CLAIM,
+    ];
+    let mut mechanisms = Mechanism::ALL.into_iter();
+    let general = mechanisms.find_map(|it| key.strip_prefix(&prefixed(it, "")));
+    let general = general.unwrap_or(key);
+    (of_mechanism.contains(&general) || login::KEYS.contains(&general)).then_some(general)
 }
 
-/// The mechanism whose `sasl.jaas.config` this is, in small letters as it is written there.
-fn jaas_mechanism(key: &str) -> Option<Mechanism> {
-    let name = key.strip_suffix(".sasl.jaas.config")?;
-    name.to_ascii_uppercase().parse().ok()
+/// A key for one mechanism, such as `plain.sasl.jaas.config`.
+fn prefixed(mechanism: Mechanism, key: &str) -> String {
+    format!("{}.{key}", mechanism.name().to_lowercase())
 }
 
 /// What a listener demands; `None` exactly when a problem was added.
@@ -195,6 +239,24 @@ impl<'a> KeysOfListener<'a> {
         })
     }
 
+    /// The value for one mechanism of this listener, else for the listener, else the general one.
+    fn value_for(&self, mechanism: Mechanism, key: &str) -> Option<&'a str> {
+        let value = self
+            .own(&prefixed(mechanism, key))
+            .or_else(|| self.value(key));
+        value.filter(|text| !text.is_empty())
+    }
+
+    /// The same for a number that has a default and is not negative.
+    fn number_for(&self, mechanism: Mechanism, key: &str) -> u64 {
+        let number = self
+            .value_for(mechanism, key)
+            .and_then(|it| it.parse::<i64>().ok());
+        number
+            .expect("the table's range was checked")
+            .unsigned_abs()
+    }
+
     fn problem(&self, key: &str, what: &str, remedy: &str) -> Problem {
         let what = format!("for the listener {}: {what}", self.name);
         if self.own(key).is_none() && self.settings.find(key).is_some() {
@@ -260,24 +322,69 @@ impl<'a> KeysOfListener<'a> {
         } else {
             Some(BTreeMap::new())
         };
-        let session_ms = self
-            .value("connections.max.reauth.ms")
-            .unwrap_or("0")
-            .parse();
-        if problems.len() > before {
-            return None;
+        let has_oauth = mechanisms.contains(&Mechanism::OAuthBearer);
+        let oauth = has_oauth.then(|| self.oauth(problems)).flatten();
+        let mut session_max = BTreeMap::new();
+        for &mechanism in &mechanisms {
+            problems.extend(self.handler_problem(mechanism));
+            if let ms @ 1.. = self.number_for(mechanism, SESSION_MAX) {
+                session_max.insert(mechanism, Duration::from_millis(ms));
+            }
         }
-        Some(ListenerSasl {
+        (problems.len() == before).then_some(ListenerSasl {
             mechanisms,
             plain_users: plain_users?,
-            session_max: session_ms
-                .ok()
-                .filter(|ms| 0 < *ms)
-                .map(Duration::from_millis),
+            oauth,
+            session_max,
         })
     }
 
-    /// The name and the password with which this broker logs in to others.
+    /// A Java class of the user's own may refuse logins that the built-in check accepts.
+    fn handler_problem(&self, mechanism: Mechanism) -> Option<Problem> {
+        let key = prefixed(mechanism, HANDLER);
+        let class = self
+            .own(&key)
+            .filter(|it| !it.starts_with("org.apache.kafka."))?;
+        let what = format!("the Java class {class} cannot run here");
+        Some(self.problem(&key, &what, "remove the line to use the built-in check"))
+    }
+
+    fn oauth(&self, problems: &mut Vec<Problem>) -> Option<ListenerOAuth> {
+        const MECHANISM: Mechanism = Mechanism::OAuthBearer;
+        let mut add = |key: &str, what: &str| {
+            problems.push(self.problem(key, what, "see \"Tokens\" in docs/security.md"));
+        };
+        // Without issuer and audience, a token for any other service of the provider would do.
+        let [url, issuer, audiences, claim] =
+            [JWKS_URL, ISSUER, AUDIENCE, SUBJECT_CLAIM].map(|key| {
+                let value = self.value_for(MECHANISM, key);
+                if value.is_none() {
+                    add(key, "OAUTHBEARER needs this key");
+                }
+                value
+            });
+        let jaas = self
+            .value_for(MECHANISM, JAAS)
+            .map(str::parse::<JaasConfig>);
+        let jaas = jaas
+            .transpose()
+            .map_err(|error| add(&prefixed(MECHANISM, JAAS), &error.to_string()));
+        let keys = Endpoint::new(url?, jaas.ok()?.as_ref());
+        Some(ListenerOAuth {
+            keys: keys
+                .map_err(|error| add(JWKS_URL, &error.to_string()))
+                .ok()?,
+            refresh: Duration::from_millis(self.number_for(MECHANISM, JWKS_REFRESH)),
+            rules: TokenRules {
+                issuer: issuer?.to_owned(),
+                audiences: split_list(audiences?).map(str::to_owned).collect(),
+                subject_claim: claim?.to_owned(),
+                clock_skew_ms: self.number_for(MECHANISM, CLOCK_SKEW).cast_signed() * 1000,
+            },
+        })
+    }
+
+    /// How this broker logs in to other brokers.
     fn login(
         &self,
         mechanism_key: &'static str,
@@ -292,26 +399,12 @@ impl<'a> KeysOfListener<'a> {
                 return None;
             }
         };
-        let key = format!("{}.sasl.jaas.config", mechanism.name().to_lowercase());
-        let config = self.own(&key).map(str::parse::<JaasConfig>);
-        let login = match config {
-            Some(Ok(config)) if config.is_for(mechanism) => config
-                .option("username")
-                .zip(config.option("password"))
-                .map(|(user, password)| Login {
-                    mechanism,
-                    user: user.reveal().to_owned(),
-                    password: password.clone(),
-                }),
-            _ => None,
-        };
-        if login.is_none() {
-            let what = "nothing says with which name and password this broker logs in to others";
-            let remedy = "write username=\"NAME\" password=\"PASSWORD\" there, with a login module \
-                          for the mechanism";
-            problems.push(self.problem(&key, what, remedy));
-        }
-        login.map(Arc::new)
+        let login = Login::read(mechanism, |key| self.value_for(mechanism, key));
+        let login = login.map_err(|error| {
+            let remedy = "see \"Between brokers\" in docs/security.md";
+            problems.push(self.problem(&prefixed(mechanism, error.key), &error.what, remedy));
+        });
+        login.ok().map(Arc::new)
     }
 
     fn plain_users(&self, problems: &mut Vec<Problem>) -> Option<BTreeMap<String, Secret>> {

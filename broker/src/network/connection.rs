@@ -171,7 +171,10 @@ impl Connection {
             let Some(frame) = self.reader.take_frame(&self.network.resources)? else {
                 return Ok(());
             };
-            let request = Request::parse(&frame.bytes)?;
+            let request = match &self.info.sasl {
+                Some(sasl) if sasl.expects_bare_message() => Request::bare_sasl(frame.bytes),
+                _ => Request::parse(&frame.bytes)?,
+            };
             self.network
                 .services
                 .metrics

@@ -1,6 +1,5 @@
-//! What a listener demands before the first request: encryption, and who the client is as far as
-//! its certificate tells. Whoever has to log in does that with requests, see
-//! [`api::sasl`](crate::api::sasl).
+//! Admits a client to a listener: the TLS handshake, and the principal of its certificate. A SASL
+//! login comes later, with requests: see `api/sasl.rs`.
 //!
 //! Certificates are read again when their files change, see [`certificates`](crate::certificates).
 
@@ -19,7 +18,7 @@ use super::transport::Transport;
 use crate::{
     api::{
         context::Principal,
-        sasl::{SaslRules, SaslSession},
+        sasl_session::{SaslRules, SaslSession},
     },
     certificates::Renewed,
     config::security::{ListenerSecurity, ListenerTls},
@@ -127,6 +126,17 @@ impl Gate {
             place: sasl.is_some().then_some(place),
             sasl,
         })
+    }
+
+    /// Keeps the keys for OAUTHBEARER up to date, until the broker stops.
+    pub(crate) async fn follow_token_keys(
+        self: Arc<Self>,
+        disk: Arc<DiskPool>,
+        stopping: CancellationToken,
+    ) {
+        if let Some(keys) = self.sasl.as_ref().and_then(|sasl| sasl.token_keys.as_ref()) {
+            stopping.run_until_cancelled(keys.follow(&disk)).await;
+        }
     }
 
     /// Reads the certificates again whenever they change, until the broker stops.

@@ -128,6 +128,11 @@ impl Listener {
             Arc::clone(&limits.metrics),
             network.stopping.clone(),
         ));
+        let (disk, stopping) = (
+            Arc::clone(&network.resources.disk),
+            network.stopping.clone(),
+        );
+        tasks.spawn(Arc::clone(&self.gate).follow_token_keys(disk, stopping));
         loop {
             let accepted = tokio::select! {
                 biased; // First of all, stop.

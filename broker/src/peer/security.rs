@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use odradek_connection::security::{Login, Security};
+use odradek_connection::{login::Login, security::Security};
 use odradek_protocol::messages::peer_hello::{PROBE, REPLICATION, TRANSACTIONS};
 use odradek_security::tls::{TlsError, TlsSettings, client::ClientConfig};
 use tokio_util::sync::CancellationToken;

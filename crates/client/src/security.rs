@@ -2,9 +2,11 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use odradek_connection::security::{Login, Security};
+use odradek_connection::{
+    login::{self, Login},
+    security::Security,
+};
 use odradek_security::{
-    jaas::JaasConfig,
     mechanism::Mechanism,
     tls::{self, TlsSettings},
 };
@@ -13,6 +15,17 @@ use crate::properties::Properties;
 
 /// Keys that mean something to Java's libraries alone.
 const OF_JAVA: &[&str] = &[
+    "sasl.kerberos.service.name",
+    "sasl.login.connect.timeout.ms",
+    "sasl.login.read.timeout.ms",
+    "sasl.login.refresh.buffer.seconds",
+    "sasl.login.refresh.min.period.seconds",
+    "sasl.login.refresh.window.factor",
+    "sasl.login.refresh.window.jitter",
+    "sasl.login.retry.backoff.max.ms",
+    "sasl.login.retry.backoff.ms",
+    "sasl.oauthbearer.scope.claim.name",
+    "sasl.oauthbearer.sub.claim.name",
     "security.providers",
     "ssl.keymanager.algorithm",
     "ssl.keystore.type",
@@ -39,15 +52,14 @@ pub(crate) fn take(properties: &mut Properties) -> Security {
         properties.take_text(key, "");
     }
     let mut values = BTreeMap::new();
-    for key in tls::KEYS {
+    for key in tls::KEYS.iter().chain(login::KEYS) {
         if properties.has(key) {
             values.insert(*key, properties.take_text(key, ""));
         }
     }
     let mechanism = properties.take_text("sasl.mechanism", "GSSAPI");
-    let jaas = properties.take_text("sasl.jaas.config", "");
     let tls = uses_tls.then(|| encryption(&values, properties)).flatten();
-    let login = uses_sasl.then(|| match login(&mechanism, &jaas) {
+    let login = uses_sasl.then(|| match read_login(&mechanism, &values) {
         Ok(login) => Some(Arc::new(login)),
         Err(problem) => {
             properties.add_problem(problem);
@@ -85,30 +97,12 @@ fn encryption(
     None
 }
 
-fn login(mechanism: &str, jaas: &str) -> Result<Login, String> {
+fn read_login(mechanism: &str, values: &BTreeMap<&'static str, String>) -> Result<Login, String> {
     let mechanism: Mechanism = mechanism
         .parse()
         .map_err(|error| format!("sasl.mechanism: {error}"))?;
-    if jaas.is_empty() {
-        return Err("sasl.jaas.config: it is needed to log in".to_owned());
-    }
-    let config: JaasConfig = jaas
-        .parse()
-        .map_err(|error| format!("sasl.jaas.config: {error}"))?;
-    if !config.is_for(mechanism) {
-        return Err(format!(
-            "sasl.jaas.config: its login module is not for {mechanism}"
-        ));
-    }
-    let option = |key: &str| {
-        let missing = || format!("sasl.jaas.config: it has no {key}");
-        config.option(key).ok_or_else(missing)
-    };
-    Ok(Login {
-        mechanism,
-        user: option("username")?.reveal().to_owned(),
-        password: option("password")?.clone(),
-    })
+    Login::read(mechanism, |key| values.get(key).map(String::as_str))
+        .map_err(|error| error.to_string())
 }
 
 #[cfg(test)]
@@ -137,7 +131,8 @@ mod tests {
         ];
         let security = read(&keys).unwrap();
         assert!(security.tls.is_none());
-        assert_eq!(security.login.as_ref().unwrap().user, "al");
+        let login = security.login.as_deref();
+        assert!(matches!(login, Some(Login::Scram { user, .. }) if user == "al"));
         assert!(!format!("{security:?}").contains("hunter2"));
         // Without the protocol, the keys change nothing.
         assert_eq!(read(&keys[1..]).unwrap(), Security::default());

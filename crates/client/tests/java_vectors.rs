@@ -119,7 +119,7 @@ fn keys_lead_where_java_leads_them() {
         let key = bytes(fields[1]);
         assert_eq!(
             murmur2::murmur2(&key) as i32,
-            fields[2].parse().unwrap(),
+            fields[2].parse::<i32>().unwrap(),
             "{line}"
         );
         let chosen = counts

@@ -34,12 +34,12 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::{
     address::Address,
-    dial::dial,
+    dial::{dial, encrypt},
     error::{CallError, ConnectError, Lost},
     frames::FrameReader,
     in_flight::{InFlight, Waiter},
     network::Network,
-    security::{Security, encrypt, log_in},
+    security::{Security, log_in},
     versions::{Expected, ServedVersions, negotiate},
 };
 

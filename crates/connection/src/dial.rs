@@ -1,11 +1,12 @@
-//! Resolves a host name, and connects to it.
+//! Resolves a host name, connects to it, and does the TLS handshake.
 
-use std::{io, net::SocketAddr, time::Duration};
+use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use tokio::{
     net::{TcpStream, lookup_host},
     time::{Instant, timeout_at},
 };
+use tokio_rustls::{TlsConnector, client::TlsStream, rustls::pki_types::ServerName};
 
 use crate::{address::Address, error::ConnectError};
 
@@ -56,4 +57,14 @@ pub(crate) async fn dial(address: &Address, timeout: Duration) -> Result<TcpStre
         let message = "the name has no address";
         resolve_error(io::Error::new(io::ErrorKind::NotFound, message))
     }))
+}
+
+/// Does the TLS handshake. The server's certificate must be for `host`.
+pub(crate) async fn encrypt(
+    config: Arc<tokio_rustls::rustls::ClientConfig>,
+    host: &str,
+    stream: TcpStream,
+) -> io::Result<TlsStream<TcpStream>> {
+    let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
+    TlsConnector::from(config).connect(name, stream).await
 }

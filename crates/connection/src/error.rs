@@ -84,6 +84,16 @@ pub enum LoginError {
         /// What the broker speaks.
         offered: String,
     },
+    /// The client has no token for OAUTHBEARER.
+    #[error("get a token from {url}: {reason}")]
+    NoToken {
+        /// `sasl.oauthbearer.token.endpoint.url`.
+        url: String,
+        /// What failed.
+        reason: String,
+        /// Whether the identity provider is only unavailable.
+        retriable: bool,
+    },
     /// The broker refuses this side.
     #[error("{0}")]
     Refused(String),
@@ -113,7 +123,14 @@ impl ConnectError {
     pub const fn retriable(&self) -> bool {
         match self {
             Self::Tls { .. } => false,
-            Self::Login { source, .. } => matches!(source, LoginError::Lost(_)),
+            Self::Login { source, .. } => matches!(
+                source,
+                LoginError::Lost(_)
+                    | LoginError::NoToken {
+                        retriable: true,
+                        ..
+                    }
+            ),
             _ => true,
         }
     }

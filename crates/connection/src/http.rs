@@ -15,7 +15,11 @@ use tokio::{
     time::timeout,
 };
 
-use crate::{address::Address, dial::dial, error::ConnectError, security::encrypt};
+use crate::{
+    address::Address,
+    dial::{dial, encrypt},
+    error::ConnectError,
+};
 
 /// The time limit for connecting.
 const DIAL_TIME_MAX: Duration = Duration::from_secs(3);

@@ -4,7 +4,7 @@
 //! - [`address`]: a host and a port
 //! - [`network`]: the machine's network, or a simulated one
 //! - `dial`: from a name to a socket, resolved anew each time
-//! - [`security`]: encryption and login
+//! - [`security`]: encryption and login; [`login`]: the `sasl.*` keys; [`oauth`]: tokens
 //! - `frames`: whole frames out of a stream of bytes
 //! - [`versions`]: the handshake, and which version of an API both sides speak
 //! - [`connection`]: requests in flight on one socket, each with its answer
@@ -22,7 +22,9 @@ pub mod address;
 pub mod connection;
 pub mod error;
 pub mod http;
+pub mod login;
 pub mod network;
+pub mod oauth;
 pub mod security;
 pub mod versions;
 

@@ -11,18 +11,17 @@ use odradek_protocol::{
     messages::{sasl_authenticate::SaslAuthenticateRequest, sasl_handshake::SaslHandshakeRequest},
     request::Request,
 };
-use odradek_security::{mechanism::Mechanism, plain, scram::client::Introduction, secret::Secret};
+use odradek_security::{plain, scram::client::Introduction};
 use tokio::{
     io::{AsyncRead, AsyncWrite, AsyncWriteExt},
-    net::TcpStream,
     time::Instant,
 };
-use tokio_rustls::{TlsConnector, client::TlsStream, rustls::pki_types::ServerName};
 use uuid::Uuid;
 
 use crate::{
     error::{LoginError, Lost},
     frames::FrameReader,
+    login::Login,
     versions::ServedVersions,
 };
 
@@ -38,17 +37,6 @@ pub struct Security {
     pub login: Option<Arc<Login>>,
 }
 
-/// How this side proves who it is.
-#[derive(Debug, PartialEq, Eq)]
-pub struct Login {
-    /// In which way.
-    pub mechanism: Mechanism,
-    /// Who it is.
-    pub user: String,
-    /// What proves it.
-    pub password: Secret,
-}
-
 impl fmt::Debug for Security {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
@@ -61,28 +49,14 @@ impl fmt::Debug for Security {
 }
 
 impl PartialEq for Security {
-    /// Encryption is the same if it is the very same object.
+    /// Only clones are equal: TLS settings and token sources cannot be compared.
     fn eq(&self, other: &Self) -> bool {
-        let is_same_tls = match (&self.tls, &other.tls) {
-            (Some(one), Some(other)) => Arc::ptr_eq(one, other),
-            (None, None) => true,
-            _ => false,
-        };
-        is_same_tls && self.login == other.login
+        self.tls.as_ref().map(Arc::as_ptr) == other.tls.as_ref().map(Arc::as_ptr)
+            && self.login.as_ref().map(Arc::as_ptr) == other.login.as_ref().map(Arc::as_ptr)
     }
 }
 
 impl Eq for Security {}
-
-/// Does the TLS handshake. The server's certificate must be for `host`.
-pub(crate) async fn encrypt(
-    config: Arc<tokio_rustls::rustls::ClientConfig>,
-    host: &str,
-    stream: TcpStream,
-) -> io::Result<TlsStream<TcpStream>> {
-    let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
-    TlsConnector::from(config).connect(name, stream).await
-}
 
 /// Logs in. Gives the moment from which on the connection should not be used, if there is one.
 pub(crate) async fn log_in<S>(
@@ -101,27 +75,43 @@ where
         correlation_id: 0,
     };
     let handshake = SaslHandshakeRequest {
-        mechanism: login.mechanism.to_string(),
+        mechanism: login.mechanism().to_string(),
     };
     let offered = caller.call(&handshake).await?;
+    if offered.error_code == ErrorCode::IllegalSaslState {
+        let reason = "this listener has no SASL: check security.protocol";
+        return Err(LoginError::Refused(reason.to_owned()));
+    }
     if offered.error_code.is_error() {
         return Err(LoginError::Mechanism {
-            mechanism: login.mechanism,
+            mechanism: login.mechanism(),
             offered: offered.mechanisms.join(", "),
         });
     }
-    let lifetime = match login.mechanism {
-        Mechanism::Plain => {
-            let message = plain::Login {
-                user: login.user.clone(),
-                password: login.password.clone(),
-            };
-            caller.exchange(message.encode()).await?.1
+    let lifetime = match login {
+        Login::Plain { user, password } => {
+            let (user, password) = (user.clone(), password.clone());
+            let message = plain::Login { user, password }.encode();
+            caller.exchange(message).await?.1
         }
-        Mechanism::Scram(hash) => {
+        Login::Token(source) => {
+            let (refusal, lifetime) = caller.exchange(source.message().await?).await?;
+            if !refusal.is_empty() {
+                source.forget();
+                let refusal = String::from_utf8_lossy(&refusal);
+                return Err(LoginError::Refused(format!(
+                    "the token is refused: {refusal}"
+                )));
+            }
+            lifetime
+        }
+        Login::Scram {
+            hash,
+            user,
+            password,
+        } => {
             let nonce = Uuid::new_v4().simple().to_string();
-            let password = login.password.clone();
-            let (introduction, first) = Introduction::new(hash, &login.user, password, nonce);
+            let (introduction, first) = Introduction::new(*hash, user, password.clone(), nonce);
             let (answer, _) = caller.exchange(first).await?;
             let (proven, proof) = introduction.prove(&answer)?;
             let (answer, lifetime) = caller.exchange(proof).await?;

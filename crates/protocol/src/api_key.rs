@@ -105,7 +105,7 @@ api_keys! {
     /// The groups a broker coordinates.
     ListGroups = 16, versions 0..=5, flexible 3..;
     /// How a client wants to log in.
-    SaslHandshake = 17, versions 1..=1;
+    SaslHandshake = 17, versions 0..=1;
     /// Which APIs and versions the broker serves.
     ApiVersions = 18, versions 0..=5, flexible 3..;
     /// Creates topics.

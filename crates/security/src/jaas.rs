@@ -22,6 +22,7 @@ pub struct JaasConfig {
 enum Module {
     Plain,
     Scram,
+    OAuthBearer,
 }
 
 /// Why the text cannot be used.
@@ -31,7 +32,7 @@ pub enum JaasError {
     #[error("{0}: write CLASS required KEY=\"VALUE\" … ; with the semicolon at the end")]
     Malformed(&'static str),
     /// The class stands for a mechanism that is not spoken here.
-    #[error("the login module {0} is not supported: PlainLoginModule and ScramLoginModule are")]
+    #[error("the login module {0} is not supported: use Kafka's for PLAIN, SCRAM or OAUTHBEARER")]
     UnknownModule(String),
 }
 
@@ -42,6 +43,7 @@ impl JaasConfig {
             == match mechanism {
                 Mechanism::Plain => Module::Plain,
                 Mechanism::Scram(_) => Module::Scram,
+                Mechanism::OAuthBearer => Module::OAuthBearer,
             }
     }
 
@@ -51,6 +53,13 @@ impl JaasConfig {
         options
             .find(|(key, _)| key == wanted)
             .map(|(_, value)| value)
+    }
+
+    /// The SASL extensions that a client sends with its token: the options `extension_NAME`
+    /// (KIP-342).
+    pub fn extensions(&self) -> impl Iterator<Item = (&str, &str)> {
+        let options = self.options.iter();
+        options.filter_map(|(key, value)| Some((key.strip_prefix("extension_")?, value.reveal())))
     }
 
     /// The users that a broker lets in by PLAIN: those of the options `user_NAME`.
@@ -71,6 +80,7 @@ impl FromStr for JaasConfig {
         let module = match class.rsplit('.').next() {
             Some("PlainLoginModule") => Module::Plain,
             Some("ScramLoginModule") => Module::Scram,
+            Some("OAuthBearerLoginModule") => Module::OAuthBearer,
             _ => return Err(JaasError::UnknownModule(class)),
         };
         let flag = tokens.next()?.unwrap_or_default().to_ascii_lowercase();

@@ -1,4 +1,4 @@
-//! The SASL mechanisms that are spoken here.
+//! The supported SASL mechanisms.
 
 use std::{fmt, str::FromStr};
 
@@ -9,16 +9,19 @@ use crate::scram::Hash;
 pub enum Mechanism {
     /// Name and password as they are (RFC 4616).
     Plain,
-    /// A proof that the client knows the password, which itself stays at home (RFC 5802).
+    /// A proof that the client knows the password, without sending it (RFC 5802).
     Scram(Hash),
+    /// A token that an identity provider has signed (RFC 7628, KIP-768).
+    OAuthBearer,
 }
 
 impl Mechanism {
     /// All of them.
-    pub const ALL: [Self; 3] = [
+    pub const ALL: [Self; 4] = [
         Self::Plain,
         Self::Scram(Hash::Sha256),
         Self::Scram(Hash::Sha512),
+        Self::OAuthBearer,
     ];
 
     /// The registered name.
@@ -27,6 +30,7 @@ impl Mechanism {
             Self::Plain => "PLAIN",
             Self::Scram(Hash::Sha256) => "SCRAM-SHA-256",
             Self::Scram(Hash::Sha512) => "SCRAM-SHA-512",
+            Self::OAuthBearer => "OAUTHBEARER",
         }
     }
 }
@@ -37,9 +41,9 @@ impl fmt::Display for Mechanism {
     }
 }
 
-/// No mechanism that is spoken here has that name.
+/// No supported mechanism has that name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0} is not supported: PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512 are")]
+#[error("{0} is not supported: use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER")]
 pub struct UnknownMechanism(String);
 
 impl FromStr for Mechanism {

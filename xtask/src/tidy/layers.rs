@@ -26,7 +26,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "metadata",
             "peer voters",
             "telemetry",
-            "certificates",
+            "certificates token_keys",
             "disk start_error",
             "config",
             "machine",

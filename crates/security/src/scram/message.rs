@@ -165,7 +165,8 @@ pub(super) fn escaped_name(name: &str) -> String {
     name.replace('=', "=3D").replace(',', "=2C")
 }
 
-fn plain_name(escaped: &str) -> Result<String, ScramError> {
+/// The opposite of [`escaped_name`].
+pub(crate) fn plain_name(escaped: &str) -> Result<String, ScramError> {
     let name = escaped.replace("=2C", ",").replace("=3D", "=");
     // Every equal sign has to be the beginning of one of the two.
     let escapes = escaped.matches("=2C").count() + escaped.matches("=3D").count();

@@ -9,7 +9,7 @@
 //! one.
 
 pub mod client;
-mod message;
+pub(crate) mod message;
 pub mod server;
 
 use std::{fmt, num::NonZeroU32};

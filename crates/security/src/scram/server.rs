@@ -56,6 +56,12 @@ impl Challenge {
         Ok((challenge, answer.into_bytes()))
     }
 
+    /// Looks up the user again. If the credential was changed or deleted after the first message,
+    /// no proof is right any more.
+    pub fn recheck(&mut self, find: impl FnOnce(&str) -> Option<Credential>) {
+        self.is_real &= find(&self.user).as_ref() == Some(&self.credential);
+    }
+
     /// Checks the proof in the client's last message. Gives the user's name, and the proof that
     /// this side knows the password as well.
     pub fn finish(self, message: &[u8]) -> Result<(String, Vec<u8>), ScramError> {

@@ -24,11 +24,7 @@ use odradek_client::{
         topics::NewTopic,
     },
 };
-use odradek_connection::{
-    Connection, ConnectionOptions,
-    security::{Login, Security},
-};
-use odradek_security::mechanism::Mechanism;
+use odradek_connection::{Connection, ConnectionOptions, login::Login, security::Security};
 
 /// A super user sends these probes first. They create the group and the transactional id.
 const PREPARATION: [&str; 5] = [
@@ -79,8 +75,7 @@ async fn prepare(address: Address) -> anyhow::Result<Admin> {
 }
 
 async fn log_in(address: &Address) -> anyhow::Result<Connection> {
-    let login = Login {
-        mechanism: Mechanism::Plain,
+    let login = Login::Plain {
         user: "alice".to_owned(),
         password: "a".into(),
     };

@@ -1,6 +1,6 @@
 //! Keys of TLS and SASL. Behind `listener.name.NAME.` most of them count for one listener.
 
-use super::{COUNT, DURATION_MS, key};
+use super::{COUNT, DURATION_MS, PERIOD_MS, key};
 use crate::config::table::{Key, Kind};
 
 /// The keys, in the order in which a listener is protected.
@@ -109,9 +109,10 @@ pub(super) const KEYS: &[Key] = &[
         "sasl.enabled.mechanisms",
         Kind::List,
         Some("GSSAPI"),
-        "How clients can log in on listeners with SASL: `PLAIN`, `SCRAM-SHA-256`, `SCRAM-SHA-512`. \
-         The default is Kafka's and has to be changed: Kerberos is not supported. The users of \
-         PLAIN stand in `listener.name.NAME.plain.sasl.jaas.config`, those of SCRAM in the \
+        "How clients can log in on listeners with SASL: `PLAIN`, `SCRAM-SHA-256`, `SCRAM-SHA-512`, \
+         `OAUTHBEARER`. The default is Kafka's and has to be changed: Kerberos is not supported. \
+         The users of PLAIN are in `listener.name.NAME.plain.sasl.jaas.config`, those of SCRAM \
+         in the \
          metadata.",
     ),
     key(
@@ -126,6 +127,68 @@ pub(super) const KEYS: &[Key] = &[
         Kind::Text,
         Some("GSSAPI"),
         "The same for the listener of the controllers.",
+    ),
+    key(
+        "sasl.oauthbearer.jwks.endpoint.url",
+        Kind::Text,
+        None,
+        "For OAUTHBEARER: the `https:`, `http:` or `file:` URL of the public keys that sign \
+         tokens.",
+    ),
+    key(
+        "sasl.oauthbearer.jwks.endpoint.refresh.ms",
+        PERIOD_MS,
+        Some("3600000"),
+        "How often these keys are fetched, in milliseconds. A token with an unknown key causes \
+         an earlier fetch, at most one in 2 seconds. A file is read every 2 seconds.",
+    ),
+    key(
+        "sasl.oauthbearer.expected.issuer",
+        Kind::Text,
+        None,
+        "The claim `iss` that tokens must have. OAUTHBEARER needs this key.",
+    ),
+    key(
+        "sasl.oauthbearer.expected.audience",
+        Kind::List,
+        Some(""),
+        "The claim `aud` of a token must have one of these values. OAUTHBEARER needs this key.",
+    ),
+    key(
+        "sasl.oauthbearer.sub.claim.name",
+        Kind::Text,
+        Some("sub"),
+        "The claim of a token that has the name of the user.",
+    ),
+    key(
+        "sasl.oauthbearer.clock.skew.seconds",
+        COUNT,
+        Some("30"),
+        "How far the clocks of the broker and the identity provider may differ, in seconds.",
+    ),
+    key(
+        "sasl.oauthbearer.token.endpoint.url",
+        Kind::Text,
+        None,
+        "Where this broker gets its own token, if brokers log in to each other by OAUTHBEARER.",
+    ),
+    key(
+        "sasl.oauthbearer.client.credentials.client.id",
+        Kind::Text,
+        None,
+        "The client id of this broker at that token endpoint.",
+    ),
+    key(
+        "sasl.oauthbearer.client.credentials.client.secret",
+        Kind::Password,
+        None,
+        "The client secret of this broker at that token endpoint.",
+    ),
+    key(
+        "sasl.oauthbearer.scope",
+        Kind::Text,
+        None,
+        "The scope that this broker asks for at that token endpoint.",
     ),
     key(
         "connections.max.reauth.ms",

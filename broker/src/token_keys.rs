@@ -1,0 +1,121 @@
+//! Keeps the public keys of an identity provider up to date, for one listener (KIP-768).
+//!
+//! A login with an unknown key waits for the next fetch, so the provider can rotate its keys
+//! without failed logins. The broker starts even if the provider is down.
+//!
+//! **Invariant:** no token is valid before the first fetch succeeds. After a failed fetch the
+//! earlier keys stay in use.
+//! **Invariant:** clients cause at most one fetch in [`FETCH_PAUSE`].
+
+use std::{fs, sync::Arc, time::Duration};
+
+use odradek_connection::oauth::FetchError;
+use odradek_security::oauth::{
+    keys::{KeySet, KeySetError},
+    token::{self, Claims, TokenError},
+};
+use tokio::{
+    sync::{Notify, watch},
+    time::{sleep, timeout},
+};
+
+use crate::{
+    config::security::ListenerOAuth,
+    disk::{DiskPool, pool::JobLost},
+};
+
+/// The shortest time between two fetches. A file is always read this often.
+const FETCH_PAUSE: Duration = Duration::from_secs(2);
+
+/// The longest time from a failed fetch to the next one.
+const RETRY_PAUSE: Duration = Duration::from_secs(10);
+
+/// The longest time that a login waits for a fetch. Java's clients wait 10 seconds for a login.
+const WAIT_MAX: Duration = Duration::from_secs(8);
+
+/// See the module's documentation.
+#[derive(Debug)]
+pub(crate) struct TokenKeys {
+    config: ListenerOAuth,
+    /// Marked as changed after every fetch, also after a failed one.
+    keys: watch::Sender<Arc<KeySet>>,
+    /// Asks for an early fetch.
+    wanted: Notify,
+}
+
+/// Why there are no new keys.
+#[derive(Debug, thiserror::Error)]
+enum NoKeys {
+    #[error(transparent)]
+    Fetch(#[from] FetchError),
+    #[error(transparent)]
+    Disk(#[from] JobLost),
+    #[error(transparent)]
+    Document(#[from] KeySetError),
+}
+
+impl TokenKeys {
+    /// Has no keys until [`follow`](Self::follow) runs.
+    pub(crate) fn new(config: ListenerOAuth) -> Self {
+        Self {
+            config,
+            keys: watch::Sender::default(),
+            wanted: Notify::new(),
+        }
+    }
+
+    /// Checks a token with the present keys. `now_ms` is in milliseconds since 1970.
+    pub(crate) fn verify(&self, token: &str, now_ms: i64) -> Result<Claims, TokenError> {
+        let keys = Arc::clone(&self.keys.borrow());
+        self.config.rules.verify(token, &keys, now_ms)
+    }
+
+    /// Waits for the next fetch if the key of this token is unknown. Cancellation safe.
+    pub(crate) async fn wait_for_key_of(&self, token: &str) {
+        let mut keys = self.keys.subscribe();
+        if token::has_unknown_key(token, &keys.borrow_and_update()) {
+            self.wanted.notify_one();
+            // Without new keys the token is refused.
+            let _ = timeout(WAIT_MAX, keys.changed()).await;
+        }
+    }
+
+    /// Fetches the keys again and again, until it is cancelled.
+    pub(crate) async fn follow(&self, disk: &DiskPool) {
+        let (url, mut has_failed) = (&self.config.keys, false);
+        loop {
+            let fetched = self.fetch(disk).await;
+            match &fetched {
+                Ok(_) if has_failed => tracing::info!(%url, "fetched the keys for tokens again"),
+                Err(error) if !has_failed => {
+                    tracing::warn!(%url, "cannot fetch the keys for tokens: {error}");
+                }
+                _ => {}
+            }
+            has_failed = fetched.is_err();
+            self.keys.send_modify(|keys| {
+                if let Ok(fetched) = fetched {
+                    *keys = Arc::new(fetched);
+                }
+            });
+            let interval = match url.file() {
+                Some(_) => FETCH_PAUSE,
+                None if has_failed => RETRY_PAUSE.min(self.config.refresh),
+                None => self.config.refresh,
+            };
+            sleep(FETCH_PAUSE).await;
+            let _ = timeout(interval.saturating_sub(FETCH_PAUSE), self.wanted.notified()).await;
+        }
+    }
+
+    async fn fetch(&self, disk: &DiskPool) -> Result<KeySet, NoKeys> {
+        let document = match self.config.keys.file().map(ToOwned::to_owned) {
+            Some(path) => {
+                let read = disk.run(move || fs::read(path)).await?;
+                read.map_err(FetchError::File)?.into()
+            }
+            None => self.config.keys.get().await?,
+        };
+        Ok(KeySet::parse(&document)?)
+    }
+}
