@@ -454,7 +454,7 @@ fn set_descriptor_limit_of(broker: &Broker, descriptors: u64) {
 }
 
 /// User and system time of a process, in seconds.
-fn cpu_seconds(pid: u32) -> f64 {
+pub(crate) fn cpu_seconds(pid: u32) -> f64 {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
     let (_, fields) = stat.rsplit_once(')').unwrap();
     let ticks = |at: usize| {

@@ -4,6 +4,8 @@
 mod acl_traps;
 mod acls;
 mod admin_port;
+mod floods;
+mod oauth;
 mod sasl;
 mod tls;
 
@@ -37,7 +39,14 @@ fn admin(keys: &Keys<'_>) -> Admin {
     Admin::new(ClientConfig::from_properties(properties(keys)).unwrap())
 }
 
-/// Why a client with these keys is not let in.
+/// The error of a client that is refused for good, and so does not retry.
+async fn refusal(keys: &Keys<'_>) -> String {
+    let error = admin(keys).list_topics().await.unwrap_err();
+    assert!(!matches!(error, Error::TimedOut { .. }), "{error}");
+    error.to_string()
+}
+
+/// The error of a client whose connections are closed, after a short time of retries.
 async fn refused(keys: &Keys<'_>) -> String {
     let properties = properties(keys).with("default.api.timeout.ms", SHORT);
     let admin = Admin::new(ClientConfig::from_properties(properties).unwrap());

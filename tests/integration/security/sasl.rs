@@ -1,30 +1,34 @@
 //! Logins: by name and password, or by proof.
 
-use std::{io::Read as _, net::TcpStream, time::Duration};
+use std::{
+    io::{Read as _, Write as _},
+    net::TcpStream,
+};
 
 use odradek_client::{ScramHash, admin::users::ScramAlteration};
 use odradek_protocol::{
     ErrorCode,
     messages::{
         api_versions::{ApiVersionsRequest, ApiVersionsResponse},
-        metadata::MetadataRequest,
+        metadata::{MetadataRequest, MetadataResponse},
         sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse},
         sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse},
     },
 };
+use odradek_security::scram::client::Introduction;
 use odradek_tests::{
     broker::{Broker, Setup},
-    port,
+    port, wait,
 };
 
-use super::{Keys, admin, keys, refused};
-use crate::wire::Wire;
+use super::{Keys, admin, keys, refusal, refused};
+use crate::{cli::said, wire::Wire};
 
 const USERS: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required \
                      user_alice=\"wonderland\" user_bob=\"builder\";";
 
 /// A broker whose second listener wants a login.
-fn broker(port: u16, settings: &[(&str, &str)]) -> Broker {
+pub(super) fn broker(port: u16, settings: &[(&str, &str)]) -> Broker {
     let setup = Setup::default()
         .listener("SASL_PLAINTEXT", port)
         .set(
@@ -39,7 +43,7 @@ fn broker(port: u16, settings: &[(&str, &str)]) -> Broker {
         .start()
 }
 
-fn login(port: u16, mechanism: &str, user: &str, password: &str) -> Keys<'static> {
+pub(super) fn login(port: u16, mechanism: &str, user: &str, password: &str) -> Keys<'static> {
     let module = match mechanism {
         "PLAIN" => "plain.PlainLoginModule",
         _ => "scram.ScramLoginModule",
@@ -86,7 +90,7 @@ async fn users_log_in_by_every_mechanism_and_nobody_else_does() {
             .await
             .unwrap();
         for (user, password) in [("alice", "wrong"), ("nobody", password)] {
-            let reason = refused(&login(port, mechanism, user, password)).await;
+            let reason = refusal(&login(port, mechanism, user, password)).await;
             assert!(
                 reason.contains("Authentication failed"),
                 "{mechanism} {user}: {reason}"
@@ -116,17 +120,17 @@ async fn users_log_in_by_every_mechanism_and_nobody_else_does() {
     }
 }
 
-fn connect(port: u16) -> Wire {
+pub(super) fn connect(port: u16) -> Wire {
     Wire::over(TcpStream::connect(("127.0.0.1", port)).unwrap())
 }
 
-fn choose(wire: &mut Wire, mechanism: &str) -> SaslHandshakeResponse {
+pub(super) fn choose(wire: &mut Wire, mechanism: &str) -> SaslHandshakeResponse {
     let mechanism = mechanism.to_owned();
     wire.call(1, &SaslHandshakeRequest { mechanism })
 }
 
-fn say(wire: &mut Wire, message: &'static [u8]) -> SaslAuthenticateResponse {
-    let auth_bytes = message.into();
+pub(super) fn say(wire: &mut Wire, message: &[u8]) -> SaslAuthenticateResponse {
+    let auth_bytes = message.to_vec().into();
     wire.call(2, &SaslAuthenticateRequest { auth_bytes })
 }
 
@@ -186,7 +190,9 @@ fn what_is_out_of_order_ends_the_connection() {
 
     let mut long = connect(port);
     let length = 600_000_u32.to_be_bytes();
-    std::io::Write::write_all(&mut long.stream, &[&length[..], &[0, 36, 0, 2]].concat()).unwrap();
+    long.stream
+        .write_all(&[&length[..], &[0, 36, 0, 2]].concat())
+        .unwrap();
     assert_eq!(
         long.stream.read(&mut [0; 1]).unwrap_or(0),
         0,
@@ -195,42 +201,126 @@ fn what_is_out_of_order_ends_the_connection() {
 }
 
 #[test]
-fn a_login_ends_and_is_repeated_as_the_same_user() {
+fn a_session_ends_unless_the_same_user_logs_in_again_in_the_same_way() {
     let port = port::unused();
-    let _broker = broker(port, &[("connections.max.reauth.ms", "1500")]);
+    let of_plain = "listener.name.sasl_plaintext.plain.connections.max.reauth.ms";
+    let broker = broker(
+        port,
+        &[("connections.max.reauth.ms", "600000"), (of_plain, "300")],
+    );
+    set_password(&broker, "alice", "a");
+    set_password(&broker, "bob", "b");
+
+    let mut short = connect(port);
+    choose(&mut short, "PLAIN");
+    assert_eq!(
+        say(&mut short, b"\0alice\0wonderland").session_lifetime_ms,
+        300
+    );
+    wait::until("the session ends", || {
+        (!is_served(&mut short)).then_some(())
+    });
+
+    let mut wire = connect(port);
+    for _ in 0..2 {
+        let proof = prove(&mut wire, "alice", "a");
+        assert_eq!(say(&mut wire, &proof).session_lifetime_ms, 600_000);
+        assert!(is_served(&mut wire));
+    }
+    let proof = prove(&mut wire, "bob", "b");
+    assert!(failure(wire, &proof).contains("Cannot change"));
+
     let mut wire = connect(port);
     choose(&mut wire, "PLAIN");
-    let answer = say(&mut wire, b"\0alice\0wonderland");
-    assert_eq!(
-        (answer.error_code, answer.session_lifetime_ms),
-        (ErrorCode::None, 1500)
-    );
-    let ask = |wire: &mut Wire| -> odradek_protocol::messages::metadata::MetadataResponse {
-        wire.call(1, &MetadataRequest::default())
-    };
-    ask(&mut wire);
-    choose(&mut wire, "PLAIN");
-    assert_eq!(
-        say(&mut wire, b"\0alice\0wonderland").error_code,
-        ErrorCode::None
-    );
-    ask(&mut wire);
-    // As long as the login is good for, and not for something that may come later.
-    std::thread::sleep(Duration::from_millis(1600));
-    wire.send(1, &MetadataRequest::default());
-    assert!(wire.is_closed(), "the login is over");
+    say(&mut wire, b"\0alice\0wonderland");
+    let proof = prove(&mut wire, "alice", "a");
+    assert!(failure(wire, &proof).contains("Cannot change"));
+}
 
-    let mut other = connect(port);
-    choose(&mut other, "PLAIN");
-    assert_eq!(
-        say(&mut other, b"\0alice\0wonderland").error_code,
-        ErrorCode::None
+#[test]
+fn a_proof_counts_only_in_its_own_exchange_and_for_the_present_password() {
+    let port = port::unused();
+    let broker = broker(port, &[]);
+    set_password(&broker, "alice", "a");
+    set_password(&broker, "bob", "b");
+    let [mut alice, mut bob, mut replay, mut nobody] = [port; 4].map(connect);
+    let proof = prove(&mut alice, "alice", "a");
+    prove(&mut bob, "bob", "b");
+    prove(&mut replay, "alice", "a");
+    let guess = prove(&mut nobody, "nobody", "a");
+    let message = failure(nobody, &guess);
+    assert_eq!(failure(bob, &proof), message);
+    assert_eq!(failure(replay, &proof), message);
+    set_password(&broker, "alice", "new");
+    assert_eq!(failure(alice, &proof), message);
+
+    let mut long = connect(port);
+    choose(&mut long, "SCRAM-SHA-256");
+    let first = format!("n,,n=alice,r={}", "r".repeat(500_000));
+    assert_eq!(failure(long, first.as_bytes()), message);
+}
+
+#[test]
+fn a_client_cannot_talk_without_end_or_log_in_twice() {
+    let port = port::unused();
+    let _broker = broker(port, &[]);
+    let mut endless = connect(port);
+    let answers = (0..100).take_while(|_| {
+        endless.send(0, &ApiVersionsRequest::default());
+        endless.receive_frame().is_ok()
+    });
+    assert_eq!(answers.count(), 8);
+
+    let mut twice = connect(port);
+    choose(&mut twice, "PLAIN");
+    say(&mut twice, b"\0alice\0wonderland");
+    let answer = say(&mut twice, b"\0bob\0builder");
+    assert_eq!(answer.error_code, ErrorCode::IllegalSaslState);
+}
+
+#[test]
+fn after_handshake_version_0_the_messages_have_no_headers() {
+    let port = port::unused();
+    let _broker = broker(port, &[]);
+    let send = |message: &[u8]| {
+        let (mut wire, mechanism) = (connect(port), "PLAIN".to_owned());
+        let _: SaslHandshakeResponse = wire.call(0, &SaslHandshakeRequest { mechanism });
+        let length = (message.len() as u32).to_be_bytes();
+        wire.stream.write_all(&[&length, message].concat()).unwrap();
+        wire
+    };
+    let mut alice = send(b"\0alice\0wonderland");
+    assert!(alice.receive_frame().unwrap().is_empty());
+    assert!(is_served(&mut alice));
+    assert!(send(b"\0alice\0wrong").is_closed());
+}
+
+pub(super) fn is_served(wire: &mut Wire) -> bool {
+    let sent = wire.try_send(1, &MetadataRequest::default());
+    sent.is_ok() && wire.try_receive::<MetadataResponse>(1).is_ok()
+}
+
+/// Sends a message that must end the connection, and returns the broker's reason.
+pub(super) fn failure(mut wire: Wire, message: &[u8]) -> String {
+    let answer = say(&mut wire, message);
+    assert_eq!(answer.error_code, ErrorCode::SaslAuthenticationFailed);
+    assert!(wire.is_closed());
+    answer.error_message.unwrap()
+}
+
+pub(super) fn set_password(broker: &Broker, user: &str, password: &str) {
+    let command = format!(
+        "configs --alter --entity-type users --entity-name {user} \
+         --add-config SCRAM-SHA-256=[password={password}]"
     );
-    choose(&mut other, "PLAIN");
-    let answer = say(&mut other, b"\0bob\0builder");
-    assert_eq!(
-        answer.error_code,
-        ErrorCode::SaslAuthenticationFailed,
-        "nobody changes its name"
-    );
+    let (code, _, error) = said(broker, &command, "");
+    assert_eq!(code, 0, "{error}");
+}
+
+/// Begins a SCRAM exchange, and returns the client's last message.
+fn prove(wire: &mut Wire, user: &str, password: &str) -> Vec<u8> {
+    choose(wire, "SCRAM-SHA-256");
+    let nonce = "always-the-same".to_owned();
+    let (client, first) = Introduction::new(ScramHash::Sha256, user, password.into(), nonce);
+    client.prove(&say(wire, &first).auth_bytes).unwrap().1
 }

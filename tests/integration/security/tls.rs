@@ -1,21 +1,16 @@
 //! Listeners with TLS: what is encrypted arrives, and who has no good certificate stays out.
 
-use std::{
-    io::{Read, Write as _},
-    net::TcpStream,
-    time::Duration,
-};
-
+use odradek_client::ErrorCode;
 use odradek_tests::{
     broker::{Broker, Setup},
     certificates::Authority,
     http, port, wait,
 };
 
-use super::{admin, create, keys, read, refused, write};
+use super::{Keys, admin, create, keys, read, refusal, refused, write};
 
 /// A broker with a TLS listener on that port, beside the open one.
-fn broker(authority: &Authority, port: u16, settings: &[(&str, &str)]) -> Broker {
+pub(super) fn broker(authority: &Authority, port: u16, settings: &[(&str, &str)]) -> Broker {
     let setup = Setup::default()
         .listener("SSL", port)
         .set("ssl.keystore.location", &authority.issue("broker"))
@@ -24,6 +19,17 @@ fn broker(authority: &Authority, port: u16, settings: &[(&str, &str)]) -> Broker
     settings
         .fold(setup, |setup, (key, value)| setup.set(key, value))
         .start()
+}
+
+/// A client without a certificate.
+pub(super) fn trusting(authority: &Authority, port: u16) -> Keys<'static> {
+    keys(
+        port,
+        &[
+            ("security.protocol", "SSL"),
+            ("ssl.truststore.location", &authority.trusted()),
+        ],
+    )
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -86,19 +92,12 @@ async fn without_a_good_certificate_nobody_gets_in() {
         refused(&client(keystore)).await;
     }
     // Nor does somebody who trusts others.
-    let other = keys(
-        port,
-        &[
-            ("security.protocol", "SSL"),
-            ("ssl.truststore.location", &stranger.trusted()),
-        ],
-    );
-    let reason = refused(&other).await;
+    let other = trusting(&stranger, port);
+    let reason = refusal(&other).await;
     assert!(reason.contains("invalid peer certificate"), "{reason}");
-    assert!(
-        broker.printed().contains("refused a client"),
-        "the log says so"
-    );
+    wait::until("the log says so", || {
+        broker.printed().find("refused a client")
+    });
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -128,52 +127,57 @@ async fn a_new_certificate_is_used_without_a_restart_and_rubbish_never() {
             .contains("the old certificate stays in use")
             .then_some(())
     });
-    let client = keys(
-        port,
-        &[
-            ("security.protocol", "SSL"),
-            ("ssl.truststore.location", &authority.trusted()),
-        ],
-    );
+    let client = trusting(&authority, port);
     admin(&client).list_topics().await.unwrap();
 }
 
-#[test]
-fn handshakes_that_never_end_keep_nobody_out() {
-    const UNFINISHED: usize = 1500;
+#[tokio::test(flavor = "multi_thread")]
+async fn the_principal_comes_from_the_certificate_and_the_mapping_rules() {
     let (authority, port) = (Authority::new(), port::unused());
-    let broker = broker(&authority, port, &[]);
-    let before = broker.resident_bytes();
-    let mut open: Vec<_> = (0..UNFINISHED)
-        .map(|_| {
-            let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
-            // The beginning of a first message that announces more.
-            let _ = stream.write_all(&[0x16, 3, 1, 2, 0, 1]);
-            stream
-        })
-        .collect();
-    let runtime = tokio::runtime::Runtime::new().unwrap();
-    runtime.block_on(async {
-        let client = keys(
-            port,
-            &[
-                ("security.protocol", "SSL"),
-                ("ssl.truststore.location", &authority.trusted()),
-            ],
-        );
-        admin(&client).list_topics().await.unwrap();
-    });
-    let first = &mut open[0];
-    first
-        .set_read_timeout(Some(Duration::from_secs(10)))
+    let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let settings = [
+        ("ssl.client.auth", "requested"),
+        (
+            "ssl.principal.mapping.rules",
+            "RULE:^CN=app-(?<name>.*)$/${name}/L",
+        ),
+        ("authorizer.class.name", authorizer),
+        ("super.users", "User:alice"),
+    ];
+    let broker = broker(&authority, port, &settings);
+    let client = |name: Option<&str>| {
+        let mut client = trusting(&authority, port);
+        client.extend(name.map(|name| ("ssl.keystore.location", authority.issue(name))));
+        client
+    };
+    for name in [None, Some("app-bob")] {
+        let error = create(&admin(&client(name)), "t").await.unwrap_err();
+        assert_eq!(error.code(), Some(ErrorCode::TopicAuthorizationFailed));
+    }
+    create(&admin(&client(Some("app-Alice"))), "t")
+        .await
         .unwrap();
-    let ended = first.read(&mut [0; 64]);
-    assert!(!matches!(ended, Err(error) if error.kind() == std::io::ErrorKind::WouldBlock));
-    let grown = broker.resident_bytes().saturating_sub(before);
-    assert!(
-        grown < 100 << 20,
-        "{grown} bytes for {UNFINISHED} handshakes"
-    );
+    refused(&client(Some("alice"))).await;
+    wait::until("the log names the principal", || {
+        broker.printed().find("User:ANONYMOUS")
+    });
+}
+
+/// A broker that restarts closes connections in the middle of their handshakes.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_tries_again_after_a_broken_handshake() {
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let authority = Authority::new();
+    let admin = admin(&trusting(&authority, listener.local_addr().unwrap().port()));
+    let close_three = async {
+        for _ in 0..3 {
+            drop(listener.accept().await.unwrap());
+        }
+    };
+    tokio::select! {
+        () = close_three => {}
+        listed = admin.list_topics() => panic!("the client gave up: {listed:?}"),
+    }
 }
 
 /// A client that does not know of TLS gets a closed connection and no answer that it could take for
@@ -183,12 +187,6 @@ async fn plain_text_and_tls_do_not_mix() {
     let (authority, port) = (Authority::new(), port::unused());
     let broker = broker(&authority, port, &[]);
     refused(&keys(port, &[])).await;
-    let tls = keys(
-        broker.port(),
-        &[
-            ("security.protocol", "SSL"),
-            ("ssl.truststore.location", &authority.trusted()),
-        ],
-    );
+    let tls = trusting(&authority, broker.port());
     refused(&tls).await;
 }

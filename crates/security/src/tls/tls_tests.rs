@@ -138,7 +138,10 @@ fn certificates_that_are_not_good_are_refused_on_both_sides() {
     let ca = authority.ca();
     let good = authority.pem("localhost", NOW);
     let trusting = settings(&[("ssl.truststore.location", &ca)]);
+    let own = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
+    let self_signed = format!("{}{}", own.signing_key.serialize_pem(), own.cert.pem());
     let bad = [
+        ("UnknownIssuer", stranger.write("self-signed", self_signed)),
         ("expired", authority.pem("localhost.expired", (2000, 2001))),
         (
             "not valid yet",
