@@ -45,6 +45,8 @@ pub(crate) struct Kafka {
     peer: Peer,
     port: u16,
     properties: PathBuf,
+    /// For Java: the URLs that the settings name. Kafka opens no others.
+    allowed_urls: String,
 }
 
 impl Odradek {
@@ -105,7 +107,12 @@ impl Kafka {
         if !directory.join("meta.properties").is_file() {
             peer.format(&properties)?;
         }
+        let urls = settings
+            .iter()
+            .filter_map(|it| Some(it.split_once(".endpoint.url=")?.1));
+        let urls = urls.collect::<Vec<_>>().join(",");
         Ok(Self {
+            allowed_urls: format!("-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={urls}"),
             peer,
             port,
             properties,
@@ -113,7 +120,8 @@ impl Kafka {
     }
 
     pub(crate) fn command(&self) -> Command {
-        let mut command = self.peer.java(BROKER_HEAP, "kafka.Kafka");
+        let flags = [BROKER_HEAP, &[self.allowed_urls.as_str()]].concat();
+        let mut command = self.peer.java(&flags, "kafka.Kafka");
         command.arg(&self.properties);
         command
     }
@@ -171,6 +179,21 @@ impl Broker {
         }
         Ok((running, begin.elapsed()))
     }
+}
+
+/// The settings for more listeners beside PLAINTEXT on `port`. Each has the name of its protocol,
+/// and they take the ports from `port + 2` on.
+pub(crate) fn more_listeners(port: u16, protocols: &[&str], is_kafka: bool) -> [String; 2] {
+    let controller = is_kafka.then_some(("CONTROLLER", port + 1));
+    let more = protocols.iter().copied().zip(port + 2..);
+    let all = [("PLAINTEXT", port)]
+        .into_iter()
+        .chain(controller)
+        .chain(more);
+    let all: Vec<_> = all
+        .map(|(name, port)| format!("{name}://127.0.0.1:{port}"))
+        .collect();
+    ["listeners", "advertised.listeners"].map(|key| format!("{key}={}", all.join(",")))
 }
 
 /// Whether a broker lists itself in Metadata: what every client asks before its first record.

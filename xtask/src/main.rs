@@ -37,6 +37,7 @@ mod broker;
 mod chaos;
 mod cluster;
 mod compat;
+mod credentials;
 mod demo;
 mod dialogue;
 mod docs;

@@ -9,6 +9,8 @@ from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 from aiokafka.admin import AIOKafkaAdminClient, NewTopic
 from aiokafka.errors import for_code
 
+from security import security
+
 # The timestamp of the first record that `records` makes, in ms: young enough to be kept.
 START_MS = int(time.time() - 3600) * 1000
 
@@ -55,7 +57,7 @@ class Run:
         self.bootstrap = bootstrap
         self.prefix = prefix
         self.stack = AsyncExitStack()
-        self.admin = AIOKafkaAdminClient(bootstrap_servers=bootstrap)
+        self.admin = AIOKafkaAdminClient(bootstrap_servers=bootstrap, **security())
 
     async def __aenter__(self):
         await self.admin.start()
@@ -85,7 +87,7 @@ class Run:
         return not described["error_code"] and len(described["partitions"]) == count
 
     async def producer(self, **options):
-        producer = AIOKafkaProducer(bootstrap_servers=self.bootstrap, **options)
+        producer = AIOKafkaProducer(bootstrap_servers=self.bootstrap, **security(), **options)
         self.stack.push_async_callback(producer.stop)
         await producer.start()
         return producer
@@ -108,7 +110,7 @@ class Run:
         await producer.stop()
 
     async def consumer(self, **options):
-        consumer = AIOKafkaConsumer(bootstrap_servers=self.bootstrap, **options)
+        consumer = AIOKafkaConsumer(bootstrap_servers=self.bootstrap, **security(), **options)
         self.stack.push_async_callback(consumer.stop)
         await consumer.start()
         return consumer

@@ -11,6 +11,8 @@ topic=$2
 group=$2
 case=$3
 folder=$(mktemp -d)
+connection=(--bootstrap-server "$bootstrap" ${COMPAT_JAVA_CONFIG:+--command-config "$COMPAT_JAVA_CONFIG"})
+allowed_urls=-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=${COMPAT_TOKEN_URL:-}
 
 cleanup() {
   jobs -p | xargs -r kill -9 || true
@@ -29,9 +31,9 @@ says() { grep -qF -- "$2" <<<"$1" || fail "'$2' is not in: $(tail -n 3 <<<"$1" |
 tool() {
   local class=$1
   shift
-  java -Xmx256M -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Xshare:auto \
+  java -Xmx256M -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Xshare:auto "$allowed_urls" \
     -Dlog4j2.configurationFile=log4j2.properties -cp "$KAFKA_JARS/*" "$class" \
-    --bootstrap-server "$bootstrap" "$@"
+    "${connection[@]}" "$@"
 }
 topics() { tool org.apache.kafka.tools.TopicCommand "$@"; }
 groups() { tool org.apache.kafka.tools.consumer.group.ConsumerGroupCommand "$@" 2>&1; }
@@ -275,7 +277,7 @@ case $case in
     ;;
   describe-cluster)
     cluster() { java -cp "$KAFKA_JARS/*" -Dlog4j2.configurationFile=log4j2.properties \
-      org.apache.kafka.tools.ClusterTool "$@" --bootstrap-server "$bootstrap"; }
+      "$allowed_urls" org.apache.kafka.tools.ClusterTool "$@" "${connection[@]}"; }
     says "$(cluster cluster-id)" "Cluster ID: "
     says "$(cluster list-endpoints)" "${bootstrap%:*}"
     create 1

@@ -41,10 +41,19 @@ FIRST_TIMESTAMP = int(time.time() * 1000) - 60_000
 # What all cases use.
 
 
+def connection():
+    """The broker's address, with TLS and SASL as the variables of ../README.md describe them."""
+    with open(os.environ.get("COMPAT_LIBRDKAFKA_CONFIG", os.devnull)) as file:
+        settings = dict(line.strip().split("=", 1) for line in file)
+    if settings.get("sasl.mechanism") == "OAUTHBEARER":
+        settings["oauth_cb"] = lambda _: (os.environ["COMPAT_TOKEN"], time.time() + 3600)
+    return {"bootstrap.servers": BOOTSTRAP, **settings}
+
+
 @functools.cache
 def admin():
     """One for all calls: calls that are under way end with their client."""
-    return AdminClient({"bootstrap.servers": BOOTSTRAP})
+    return AdminClient(connection())
 
 
 def result(futures):
@@ -74,7 +83,7 @@ def partition_count():
 def produce(records, **settings):
     """Sends (partition, value, options), the last optional, and waits for the acknowledgements."""
     failures = []
-    producer = Producer({"bootstrap.servers": BOOTSTRAP, "linger.ms": 5, **settings})
+    producer = Producer({**connection(), "linger.ms": 5, **settings})
     for partition, value, *options in records:
         producer.produce(
             TOPIC,
@@ -96,7 +105,7 @@ def numbers(count, partitions=1):
 def consumer(**settings):
     return Consumer(
         {
-            "bootstrap.servers": BOOTSTRAP,
+            **connection(),
             "group.id": GROUP,
             "enable.auto.commit": False,
             "auto.offset.reset": "earliest",

@@ -34,7 +34,7 @@ func (r *Run) close() {
 
 // client makes a client that is closed when the case is over.
 func (r *Run) client(opts ...kgo.Opt) *kgo.Client {
-	client := must(kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(strings.Split(r.bootstrap, ",")...)}, opts...)...))
+	client := must(kgo.NewClient(append(connection(r.bootstrap), opts...)...))
 	r.cleanup = append(r.cleanup, client.Close)
 	return client
 }

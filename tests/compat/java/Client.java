@@ -1,3 +1,6 @@
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
@@ -23,6 +26,7 @@ final class Client {
     static final long DEADLINE = System.nanoTime() + Duration.ofSeconds(60).toNanos();
     static final Duration SHORT = Duration.ofMillis(50);
 
+    static final Map<String, Object> connection = new HashMap<>();
     static String bootstrap;
     static String topic;
     static String group;
@@ -44,11 +48,27 @@ final class Client {
         }
     }
 
-    public static void main(String[] arguments) {
+    /** Adds TLS and SASL to the connection, as the variables of ../README.md describe them. */
+    private static void readSecurity() throws IOException {
+        String file = System.getenv("COMPAT_JAVA_CONFIG");
+        if (file == null) {
+            return;
+        }
+        String tokenUrl = System.getenv("COMPAT_TOKEN_URL");
+        System.setProperty("org.apache.kafka.sasl.oauthbearer.allowed.urls", tokenUrl);
+        for (String line : Files.readAllLines(Path.of(file))) {
+            String[] setting = line.split("=", 2);
+            connection.put(setting[0], setting[1]);
+        }
+    }
+
+    public static void main(String[] arguments) throws IOException {
         bootstrap = arguments[0];
         topic = arguments[1];
         group = arguments[1];
-        admin = Admin.create(Map.of("bootstrap.servers", bootstrap));
+        connection.put("bootstrap.servers", bootstrap);
+        readSecurity();
+        admin = Admin.create(connection);
         int code = 0;
         try {
             find(arguments[2]).run();
@@ -152,7 +172,7 @@ final class Client {
 
     static KafkaProducer<byte[], byte[]> producer(Map<String, ?> settings) {
         Map<String, Object> all = new HashMap<>(settings);
-        all.put("bootstrap.servers", bootstrap);
+        all.putAll(connection);
         all.put("linger.ms", 5);
         all.put("request.timeout.ms", 10_000);
         all.put("delivery.timeout.ms", 30_000);
@@ -161,7 +181,7 @@ final class Client {
 
     static KafkaConsumer<byte[], byte[]> consumer(Map<String, ?> settings) {
         Map<String, Object> all = new HashMap<>();
-        all.put("bootstrap.servers", bootstrap);
+        all.putAll(connection);
         all.put("group.id", group);
         all.put("enable.auto.commit", false);
         all.put("auto.offset.reset", "earliest");

@@ -12,5 +12,11 @@
       <artifactId>kafka-clients</artifactId>
       <version>4.3.1</version>
     </dependency>
+    <!-- OAUTHBEARER needs it, and kafka-clients does not bring it. -->
+    <dependency>
+      <groupId>com.fasterxml.jackson.core</groupId>
+      <artifactId>jackson-databind</artifactId>
+      <version>2.21.2</version>
+    </dependency>
   </dependencies>
 </project>

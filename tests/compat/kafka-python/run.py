@@ -7,6 +7,8 @@ from dataclasses import dataclass
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, OffsetSpec, TopicPartition
 from kafka.errors import KafkaError
 
+from security import security
+
 # The timestamp of the first record that `records` makes, in ms: young enough to be kept.
 START_MS = int(time.time() - 3600) * 1000
 
@@ -49,7 +51,7 @@ class Run:
         self.bootstrap = bootstrap
         self.prefix = prefix
         self.stack = ExitStack()
-        self.admin = KafkaAdminClient(bootstrap_servers=bootstrap)
+        self.admin = KafkaAdminClient(bootstrap_servers=bootstrap, **security())
         self.stack.callback(self.admin.close)
 
     def __enter__(self):
@@ -84,7 +86,7 @@ class Run:
         return {partition.partition: end.offset for partition, end in listed.items()}
 
     def producer(self, **options):
-        producer = KafkaProducer(bootstrap_servers=self.bootstrap, **options)
+        producer = KafkaProducer(bootstrap_servers=self.bootstrap, **security(), **options)
         self.stack.callback(producer.close)
         return producer
 
@@ -107,7 +109,7 @@ class Run:
         producer.close()
 
     def consumer(self, **options):
-        consumer = KafkaConsumer(bootstrap_servers=self.bootstrap, **options)
+        consumer = KafkaConsumer(bootstrap_servers=self.bootstrap, **security(), **options)
         self.stack.callback(consumer.close)
         return consumer
 

@@ -3,6 +3,7 @@
 'use strict'
 
 const assert = require('node:assert')
+const { readFileSync } = require('node:fs')
 const { setTimeout: sleep } = require('node:timers/promises')
 const { Kafka, Partitioners, logLevel } = require('kafkajs')
 
@@ -27,12 +28,31 @@ function records(partitions, from, to) {
   return made
 }
 
+// TLS and SASL, as the variables of ../README.md describe them.
+function security() {
+  const { env } = process
+  const options = {}
+  if (env.COMPAT_PROTOCOL?.endsWith('SSL')) {
+    const keystore = readFileSync(env.COMPAT_KEYSTORE)
+    options.ssl = { ca: readFileSync(env.COMPAT_CA), key: keystore, cert: keystore }
+  }
+  if (env.COMPAT_MECHANISM) {
+    options.sasl = {
+      mechanism: env.COMPAT_MECHANISM.toLowerCase(),
+      username: env.COMPAT_USER,
+      password: env.COMPAT_PASSWORD,
+      oauthBearerProvider: async () => ({ value: env.COMPAT_TOKEN }),
+    }
+  }
+  return options
+}
+
 // One run of one case against one broker. Closes what it opened.
 class Run {
   constructor(bootstrap, prefix) {
     this.bootstrap = bootstrap
     this.prefix = prefix
-    this.kafka = new Kafka({ brokers: bootstrap.split(','), logLevel: logLevel.NOTHING })
+    this.kafka = new Kafka({ brokers: bootstrap.split(','), logLevel: logLevel.NOTHING, ...security() })
     this.open = []
     this.groups = 0
   }

@@ -4,6 +4,7 @@
 #   usage: client.sh BOOTSTRAP PREFIX CASE       exit 0: passed, 77: kcat cannot do it
 set -eEuo pipefail
 
+if [ -n "${COMPAT_LIBRDKAFKA_CONFIG:-}" ]; then export KCAT_CONFIG=$COMPAT_LIBRDKAFKA_CONFIG; fi
 bootstrap=$1
 case=$3
 topic=$2

@@ -34,6 +34,7 @@ func config() *sarama.Config {
 	config.Producer.Return.Successes = true
 	config.Producer.Partitioner = sarama.NewManualPartitioner
 	config.Consumer.Return.Errors = true
+	secure(config)
 	return config
 }
 

@@ -31,6 +31,9 @@ pub(super) struct Manifest {
     pub(super) name: String,
     /// The pinned version.
     pub(super) version: String,
+    /// `SSL` if the client has TLS, and its SASL mechanisms.
+    #[serde(default)]
+    pub(super) security: Vec<String>,
     /// Programs that must be on the PATH, or `kafka-tools`.
     #[serde(default)]
     needs: Vec<String>,

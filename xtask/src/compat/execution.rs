@@ -46,6 +46,8 @@ pub(super) struct Place<'a> {
     pub(super) logs: &'a Path,
     /// Cases at a time.
     pub(super) jobs: usize,
+    /// More environment variables for the program.
+    pub(super) environment: &'a [(&'a str, String)],
 }
 
 /// Runs the cases and returns their outcomes in the same order.
@@ -80,6 +82,7 @@ fn run(program: &Program, place: &Place<'_>, case: &Case) -> anyhow::Result<Outc
     let log = |ending: &str| place.logs.join(case.name).with_extension(ending);
     let mut command = program.command();
     command
+        .envs(place.environment.iter().cloned())
         .arg(place.bootstrap)
         .arg(format!("{}-{}", place.client, case.name))
         .arg(case.name)

@@ -8,6 +8,7 @@
 //! - [`nemesis`]: kills one broker after the other meanwhile, where that is wished.
 //! - [`mixed`]: three different clients in one group.
 //! - [`script`]: commands typed with Kafka's tools and with ours.
+//! - [`security`]: the cases over TLS and SASL.
 //! - [`report`]: the table, and docs/compatibility.md.
 //!
 //! It does not try twice: a case that passes only sometimes is a failure that was found late.
@@ -19,6 +20,7 @@ mod mixed;
 mod nemesis;
 mod report;
 mod script;
+mod security;
 
 use std::{
     collections::BTreeMap,
@@ -88,6 +90,8 @@ enum Part {
     Mixed,
     /// The command line: both sets of tools on both brokers.
     Cli,
+    /// Every client over TLS and SASL, with each mechanism that it has. Runs only if it is named.
+    Security,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -150,6 +154,9 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let begin = Instant::now();
     let wants = |part| complete || arguments.part.unwrap_or(Part::Clients) == part;
     let run = Run::prepare(arguments)?;
+    if arguments.part == Some(Part::Security) {
+        return security::run(&run, arguments);
+    }
     let clients = wants(Part::Clients).then(|| run.clients(arguments));
     let mixed = wants(Part::Mixed).then(|| run.mixed());
     // Without Apache Kafka there is nothing to compare with.
@@ -287,6 +294,7 @@ impl Run {
                     bootstrap,
                     logs: &logs,
                     jobs: self.jobs,
+                    environment: &[],
                 };
                 execution::run_all(&program, &place, cases)
             })?;
@@ -353,7 +361,7 @@ impl Run {
         let port = free_ports(self.port, 2)?;
         let data = self.folder.join(format!("data-{port}"));
         remove(&data)?;
-        let broker = self.broker(subject, port, &data)?;
+        let broker = self.broker(subject, port, &data, &[])?;
         let log = logs.join("broker.log");
         let _ = fs::remove_file(&log);
         let (running, _) = broker.start(&log)?;
@@ -364,15 +372,21 @@ impl Run {
         Ok(outcome)
     }
 
-    fn broker(&self, subject: Subject, port: u16, data: &Path) -> anyhow::Result<Broker> {
+    fn broker(
+        &self,
+        subject: Subject,
+        port: u16,
+        data: &Path,
+        settings: &[&str],
+    ) -> anyhow::Result<Broker> {
         Ok(match subject {
             Subject::Odradek => {
                 let program = self.odradek.as_deref().context("Odradek was built")?;
-                Broker::Odradek(Odradek::new(program, port, data, &[]))
+                Broker::Odradek(Odradek::new(program, port, data, settings))
             }
             Subject::Kafka => {
                 let peer = self.peer.clone().context("Kafka was fetched")?;
-                Broker::Kafka(Kafka::new(peer, port, data, &[])?)
+                Broker::Kafka(Kafka::new(peer, port, data, settings)?)
             }
         })
     }

@@ -187,6 +187,15 @@ impl Client {
 fn config(bootstrap: &str) -> ClientConfig {
     let mut config = ClientConfig::new();
     config.set("bootstrap.servers", bootstrap);
+    // TLS and SASL, see tests/compat/README.md.
+    let file = std::env::var_os("COMPAT_LIBRDKAFKA_CONFIG").map(std::fs::read_to_string);
+    let file = file
+        .transpose()
+        .expect("xtask has written the file")
+        .unwrap_or_default();
+    for (key, value) in file.lines().filter_map(|line| line.split_once('=')) {
+        config.set(key, value);
+    }
     config
 }
 

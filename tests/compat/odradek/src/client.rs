@@ -177,7 +177,17 @@ impl Client {
 }
 
 fn properties(bootstrap: &str, settings: Settings<'_>) -> Properties {
-    let properties = Properties::default().with("bootstrap.servers", bootstrap);
+    // TLS and SASL, see tests/compat/README.md.
+    let file = std::env::var_os("COMPAT_JAVA_CONFIG").map(std::fs::read_to_string);
+    let file = file
+        .transpose()
+        .expect("xtask has written the file")
+        .unwrap_or_default();
+    let security: Properties = file
+        .lines()
+        .filter_map(|line| line.split_once('='))
+        .collect();
+    let properties = security.with("bootstrap.servers", bootstrap);
     with(properties, settings)
 }
 
