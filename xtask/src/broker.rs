@@ -135,7 +135,8 @@ impl Broker {
         }
     }
 
-    fn port(&self) -> u16 {
+    /// The port of the listener PLAINTEXT.
+    pub(crate) fn port(&self) -> u16 {
         match self {
             Self::Odradek(odradek) => odradek.port,
             Self::Kafka(kafka) => kafka.port,

@@ -43,6 +43,9 @@ struct Arguments {
     /// The broker, as host:port; several with commas between them.
     #[arg(long)]
     broker: String,
+    /// For the commands `own-…`: use TLS, and trust the authority in this file.
+    #[arg(long)]
+    truststore: Option<String>,
     #[command(subcommand)]
     command: Command,
 }
@@ -59,6 +62,8 @@ enum Command {
     OwnProduce(produce::Arguments),
     /// As `consume`, with this project's own client.
     OwnConsume(consume::Arguments),
+    /// Opens and closes connections as fast as possible, with this project's own client.
+    OwnConnect,
     /// Measures the time to acknowledgement at a fixed rate.
     Latency(latency::Arguments),
     /// Waits for a broker to acknowledge one record.
@@ -91,13 +96,19 @@ fn main() -> ExitCode {
 }
 
 fn run(arguments: Arguments) -> anyhow::Result<serde_json::Value> {
-    let Arguments { broker, command } = arguments;
+    let Arguments {
+        broker,
+        truststore,
+        command,
+    } = arguments;
+    let cluster = own::cluster(&broker, truststore);
     match command {
         Command::Topics(arguments) => topics::run(&broker, &arguments),
         Command::Produce(arguments) => produce::run(&broker, &arguments),
         Command::Consume(arguments) => consume::run(&broker, &arguments),
-        Command::OwnProduce(arguments) => own::produce(&broker, &arguments),
-        Command::OwnConsume(arguments) => own::consume(&broker, &arguments),
+        Command::OwnProduce(arguments) => own::produce(cluster, &arguments),
+        Command::OwnConsume(arguments) => own::consume(cluster, &arguments),
+        Command::OwnConnect => own::connect(cluster),
         Command::Latency(arguments) => latency::run(&broker, &arguments),
         Command::FirstAck(arguments) => first_ack::run(&broker, &arguments),
         Command::Steady(arguments) => steady::run(&broker, &arguments),

@@ -9,32 +9,73 @@ use std::{
 use anyhow::ensure;
 use bytes::Bytes;
 use odradek_client::{
-    Consumer, Producer, Properties, TopicPartition,
+    ClientConfig, Consumer, Producer, Properties, TopicPartition,
     consumer::config::ConsumerConfig,
     producer::{config::ProducerConfig, delivery::Delivery, record::ProducerRecord},
 };
-use serde_json::Value;
+use odradek_connection::{Connection, ConnectionOptions};
+use serde_json::{Value, json};
+use tokio::task::JoinSet;
 
 use crate::{client, consume, produce};
 
 /// Records whose outcome nobody has looked at yet: more than `buffer.memory` holds.
 const DELIVERIES_MAX: usize = 500_000;
 
-pub(crate) fn produce(broker: &str, arguments: &produce::Arguments) -> anyhow::Result<Value> {
+/// How long `connect` runs, and how many connections it opens at a time.
+const CONNECT_TIME: Duration = Duration::from_secs(5);
+const CONNECT_TASKS: usize = 8;
+
+/// The keys that reach the brokers: with TLS if there is a truststore.
+pub(crate) fn cluster(brokers: &str, truststore: Option<String>) -> Properties {
+    let cluster = Properties::default().with("bootstrap.servers", brokers);
+    match truststore {
+        Some(file) => cluster
+            .with("security.protocol", "SSL")
+            .with("ssl.truststore.location", file),
+        None => cluster,
+    }
+}
+
+/// Counts connections that get an answer to ApiVersions.
+pub(crate) fn connect(cluster: Properties) -> anyhow::Result<Value> {
+    let config = ClientConfig::from_properties(cluster)?;
+    let options = ConnectionOptions {
+        security: config.security,
+        ..ConnectionOptions::default()
+    };
+    let (runtime, mut tasks) = (tokio::runtime::Runtime::new()?, JoinSet::new());
+    let begin = Instant::now();
+    for address in config.bootstrap_servers.iter().cycle().take(CONNECT_TASKS) {
+        let (address, options) = (address.clone(), options.clone());
+        let task = async move {
+            let mut count = 0_u64;
+            while begin.elapsed() < CONNECT_TIME {
+                Connection::open(&address, &options).await?;
+                count += 1;
+            }
+            anyhow::Ok(count)
+        };
+        tasks.spawn_on(task, runtime.handle());
+    }
+    let count: anyhow::Result<u64> = runtime.block_on(tasks.join_all()).into_iter().sum();
+    Ok(json!({"connections": count?, "seconds": begin.elapsed().as_secs_f64()}))
+}
+
+pub(crate) fn produce(
+    cluster: Properties,
+    arguments: &produce::Arguments,
+) -> anyhow::Result<Value> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()?;
-    runtime.block_on(produce_all(broker, arguments))
+    runtime.block_on(produce_all(cluster, arguments))
 }
 
-async fn produce_all(broker: &str, arguments: &produce::Arguments) -> anyhow::Result<Value> {
-    let mut properties: Properties = [
-        ("bootstrap.servers", broker.to_owned()),
-        ("linger.ms", arguments.linger_ms.to_string()),
-        ("buffer.memory", client::BUFFER_BYTES.to_string()),
-    ]
-    .into_iter()
-    .collect();
+async fn produce_all(cluster: Properties, arguments: &produce::Arguments) -> anyhow::Result<Value> {
+    let mut properties = cluster
+        .with("linger.ms", arguments.linger_ms.to_string())
+        .with("buffer.memory", client::BUFFER_BYTES.to_string());
     if let Some(bytes) = arguments.batch_bytes {
         properties = properties.with("batch.size", bytes.to_string());
     }
@@ -78,20 +119,18 @@ async fn send(
     Ok(())
 }
 
-pub(crate) fn consume(broker: &str, arguments: &consume::Arguments) -> anyhow::Result<Value> {
+pub(crate) fn consume(
+    cluster: Properties,
+    arguments: &consume::Arguments,
+) -> anyhow::Result<Value> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()?;
-    runtime.block_on(consume_all(broker, arguments))
+    runtime.block_on(consume_all(cluster, arguments))
 }
 
-async fn consume_all(broker: &str, arguments: &consume::Arguments) -> anyhow::Result<Value> {
-    let properties: Properties = [
-        ("bootstrap.servers", broker),
-        ("auto.offset.reset", "earliest"),
-    ]
-    .into_iter()
-    .collect();
+async fn consume_all(cluster: Properties, arguments: &consume::Arguments) -> anyhow::Result<Value> {
+    let properties = cluster.with("auto.offset.reset", "earliest");
     let mut consumer = Consumer::new(ConsumerConfig::from_properties(properties)?);
     let partitions =
         (0..arguments.partitions).map(|it| TopicPartition::new(arguments.topic.as_str(), it));

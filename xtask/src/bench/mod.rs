@@ -7,6 +7,7 @@
 //! - [`failover`]: how long writes wait when a broker of three fails.
 //! - [`replication`]: what it costs to have three copies of each record.
 //! - [`size`]: what thousands of partitions cost.
+//! - [`tls`]: records and handshakes over TLS.
 //! - [`report`]: the figures as JSON and as tables.
 //!
 //! Traps that cost us, and how they are avoided: a virtual machine pays for memory that its host
@@ -22,6 +23,7 @@ mod replication;
 mod report;
 mod rows;
 mod size;
+mod tls;
 
 use std::path::{Path, PathBuf};
 
@@ -32,7 +34,7 @@ use self::{
     rows::Row,
 };
 use crate::{
-    broker::{Broker, Kafka, Odradek},
+    broker::{Broker, Kafka, Odradek, more_listeners},
     other_commit::{Build, OtherCommit},
     peer::Peer,
     workspace,
@@ -59,7 +61,10 @@ pub(crate) struct Arguments {
     /// Write the table into docs/benchmarks.md and the figures into docs/benchmarks.json.
     #[arg(long)]
     save: bool,
-    /// The first of four ports, below 32768.
+    /// Megabytes in each run of the row `tls`.
+    #[arg(long, default_value_t = 1000)]
+    tls_mb: u64,
+    /// The first of six ports, below 32768.
     #[arg(long, default_value_t = 19492)]
     port: u16,
 }
@@ -111,6 +116,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     for row in own {
         match row {
             Row::Clients => clients::run(&bench, runs, &mut figures)?,
+            Row::Tls => tls::run(&bench, runs, arguments.tls_mb * 1_000_000, &mut figures)?,
             Row::List => list::run(&bench, runs, &mut figures)?,
             _ => rows::run_own(&bench, row, runs, &mut figures)?,
         }
@@ -148,22 +154,34 @@ impl Bench {
 
     /// New brokers with empty folders, in the order in which they are measured.
     fn brokers(&self) -> anyhow::Result<Vec<Broker>> {
-        let folder = self.empty_folder("odradek")?;
-        let odradek = Odradek::new(&self.odradek, self.port, &folder, &[]);
-        let mut brokers = vec![Broker::Odradek(odradek)];
+        self.brokers_with(&[], &[])
+    }
+
+    /// The same with more listeners (see [`more_listeners`]) and more settings.
+    fn brokers_with(&self, protocols: &[&str], more: &[String]) -> anyhow::Result<Vec<Broker>> {
+        fn all<'a>(listeners: &'a [String], more: &'a [String]) -> Vec<&'a str> {
+            listeners.iter().chain(more).map(String::as_str).collect()
+        }
+        let ours = |program: &Path, port, name| {
+            let (folder, listeners) = (
+                self.empty_folder(name)?,
+                more_listeners(port, protocols, false),
+            );
+            let odradek = Odradek::new(program, port, &folder, &all(&listeners, more));
+            anyhow::Ok(Broker::Odradek(odradek.named(name)))
+        };
+        let mut brokers = vec![ours(&self.odradek, self.port, "odradek")?];
+        let port = self.port + 2 + protocols.len() as u16;
         if let Some(peer) = &self.peer {
-            let folder = self.empty_folder("kafka")?;
-            brokers.push(Broker::Kafka(Kafka::new(
-                peer.clone(),
-                self.port + 2,
-                &folder,
-                &[],
-            )?));
+            let (folder, listeners) = (
+                self.empty_folder("kafka")?,
+                more_listeners(port, protocols, true),
+            );
+            let kafka = Kafka::new(peer.clone(), port, &folder, &all(&listeners, more))?;
+            brokers.push(Broker::Kafka(kafka));
         }
         if let Some(other) = &self.other_commit {
-            let folder = self.empty_folder(OTHER_COMMIT)?;
-            let odradek = Odradek::new(&other.broker, self.port + 2, &folder, &[]);
-            brokers.push(Broker::Odradek(odradek.named(OTHER_COMMIT)));
+            brokers.push(ours(&other.broker, port, OTHER_COMMIT)?);
         }
         Ok(brokers)
     }

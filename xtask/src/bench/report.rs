@@ -47,8 +47,9 @@ pub(super) enum Table {
 pub(super) const OTHERS: &str = "other cores busy";
 /// The subject in Apache Kafka's place when two commits are compared.
 pub(super) const OTHER_COMMIT: &str = "other-commit";
-/// The figure of which more is better; of all others less is.
+/// The figures of which more is better; of all others less is.
 const THROUGHPUT: &str = "MB/s";
+pub(super) const CONNECTION_RATE: &str = "connections/s";
 
 impl Table {
     /// The ids and the names of the subjects.
@@ -173,8 +174,8 @@ impl Figure {
         let (is_less, is_more) = (is_below(ours, others), is_below(others, ours));
         match self.name {
             OTHERS => "",
-            THROUGHPUT if is_more => "better",
-            THROUGHPUT if is_less => "worse",
+            THROUGHPUT | CONNECTION_RATE if is_more => "better",
+            THROUGHPUT | CONNECTION_RATE if is_less => "worse",
             _ if is_less => "better",
             _ if is_more => "worse",
             _ => "",

@@ -46,6 +46,8 @@ pub(super) enum Row {
     Clients,
     /// The tool that lists topics, from exec to its end.
     List,
+    /// Produce and consume over TLS, and connections with full handshakes.
+    Tls,
 }
 
 impl Row {
@@ -59,6 +61,7 @@ impl Row {
         Self::Restart,
         Self::Clients,
         Self::List,
+        Self::Tls,
     ];
 
     /// Whether it is measured on brokers that run through several rows.
@@ -68,9 +71,9 @@ impl Row {
 }
 
 /// A broker that runs through several rows.
-struct Subject {
-    broker: Broker,
-    running: Running,
+pub(super) struct Subject {
+    pub(super) broker: Broker,
+    pub(super) running: Running,
 }
 
 /// Rows on two running brokers, in alternation.
@@ -292,20 +295,20 @@ fn measure_restart(bench: &Bench, broker: &Broker, figures: &mut Figures) -> any
 }
 
 /// What a broker and everybody else spent while a client ran.
-struct Cost {
+pub(super) struct Cost {
     cpu: crate::process::Cpu,
     busy: f64,
 }
 
 impl Cost {
-    fn begin(running: &Running) -> anyhow::Result<Self> {
+    pub(super) fn begin(running: &Running) -> anyhow::Result<Self> {
         Ok(Self {
             cpu: running.cpu()?,
             busy: machine_busy_seconds()?,
         })
     }
 
-    fn end(
+    pub(super) fn end(
         self,
         row: &'static str,
         subject: &Subject,

@@ -63,7 +63,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "odradek-security",
         ],
     ),
-    ("odradek-load", &["odradek-client"]),
+    ("odradek-load", &["odradek-client", "odradek-connection"]),
     ("xtask", &[]),
 ];
 
