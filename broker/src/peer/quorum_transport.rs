@@ -3,14 +3,19 @@
 //! There is one connection for each voter and lane. It is opened when it is needed, and again after
 //! it breaks. All of this runs on the quorum's own runtime, so load from clients cannot delay a
 //! heartbeat.
+//!
+//! **Invariant:** a connection attempt outlives the message that began it. A TLS handshake and a
+//! login may take longer than the time limit of a vote.
 
-use std::{collections::HashMap, io, time::Duration};
+use std::{collections::HashMap, io, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use odradek_connection::Address;
 use odradek_protocol::messages::peer_hello;
 use odradek_quorum::{Lane, PeerRequest, PeerResponse, ReplicaKey, Transport, TransportError};
 use parking_lot::Mutex;
+use tokio::sync::watch;
+use tokio_util::task::AbortOnDropHandle;
 
 use super::{
     dial::{DialError, Dialler, PeerConnection},
@@ -25,9 +30,28 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 pub(crate) struct QuorumTransport {
     dialler: Dialler,
-    connections: Mutex<HashMap<(ReplicaKey, Lane), PeerConnection>>,
+    connections: Mutex<HashMap<(ReplicaKey, Lane), Attempt>>,
     /// Limits the log lines about voters that refuse this one.
-    complaints: LogLimiter,
+    complaints: Arc<LogLimiter>,
+}
+
+/// The last attempt to connect to one voter for one lane.
+#[derive(Debug)]
+struct Attempt {
+    /// `None` while the task connects.
+    outcome: watch::Receiver<Option<Result<PeerConnection, Arc<DialError>>>>,
+    _task: AbortOnDropHandle<()>,
+}
+
+impl Attempt {
+    /// Whether the attempt is still running, or its connection is open.
+    fn is_usable(&self) -> bool {
+        match &*self.outcome.borrow() {
+            None => true,
+            Some(Ok(peer)) => peer.connection.lost().is_none(),
+            Some(Err(_)) => false,
+        }
+    }
 }
 
 impl QuorumTransport {
@@ -36,37 +60,63 @@ impl QuorumTransport {
         Self {
             dialler,
             connections: Mutex::default(),
-            complaints: LogLimiter::default(),
+            complaints: Arc::default(),
         }
     }
 
+    /// Waits for the connection to a voter. Cancellation safe: the attempt goes on.
     async fn connection(
         &self,
         to: ReplicaKey,
         address: &Bytes,
         lane: Lane,
     ) -> Result<PeerConnection, io::Error> {
-        let known = self.connections.lock().get(&(to, lane)).cloned();
-        if let Some(known) = known.filter(|known| known.connection.lost().is_none()) {
-            return Ok(known);
-        }
+        let mut outcome = {
+            let mut connections = self.connections.lock();
+            if !connections.get(&(to, lane)).is_some_and(Attempt::is_usable) {
+                connections.insert((to, lane), self.connect(address)?);
+            }
+            connections[&(to, lane)].outcome.clone()
+        };
+        let outcome = outcome.wait_for(Option::is_some).await;
+        let outcome = outcome.ok().and_then(|outcome| outcome.clone());
+        outcome
+            .ok_or(io::ErrorKind::Interrupted)?
+            .map_err(io::Error::other)
+    }
+
+    fn connect(&self, address: &Bytes) -> io::Result<Attempt> {
         let address: Address = std::str::from_utf8(address)
             .ok()
             .and_then(|address| address.parse().ok())
             .ok_or(io::ErrorKind::InvalidInput)?;
-        let dialler = &self.dialler;
-        let dialled = dialler
-            .dial(None, &address, peer_hello::QUORUM, REQUEST_TIMEOUT)
-            .await;
-        if let Err(error @ DialError::Refused { .. }) = &dialled
-            && let Some(left_out) = self.complaints.permit()
-        {
-            tracing::warn!("{error}{left_out}");
-        }
-        let new = dialled.map_err(io::Error::other)?;
-        let mut connections = self.connections.lock();
-        connections.insert((to, lane), new.clone());
-        Ok(new)
+        let (dialler, complaints) = (self.dialler.clone(), Arc::clone(&self.complaints));
+        let (sender, outcome) = watch::channel(None);
+        let task = tokio::spawn(async move {
+            let dialled = dialler
+                .dial(None, &address, peer_hello::QUORUM, REQUEST_TIMEOUT)
+                .await;
+            if let Err(error) = &dialled
+                && is_refusal(error)
+                && let Some(left_out) = complaints.permit()
+            {
+                tracing::warn!("{error}{left_out}");
+            }
+            sender.send_replace(Some(dialled.map_err(Arc::new)));
+        });
+        Ok(Attempt {
+            outcome,
+            _task: AbortOnDropHandle::new(task),
+        })
+    }
+}
+
+/// Whether an operator must act: the cluster id, a certificate or a password is wrong.
+fn is_refusal(error: &DialError) -> bool {
+    match error {
+        DialError::Refused { .. } => true,
+        DialError::Connect(error) => !error.retriable(),
+        DialError::Introduce(_) => false,
     }
 }
 
