@@ -36,7 +36,7 @@ alerts:
   labels: {}
 
 resources:
-  requests: {cpu: 20m, memory: 32Mi}
+  requests: {cpu: 100m, memory: 32Mi}
   limits: {memory: 128Mi}
 
 nodeSelector: {}
