@@ -2,7 +2,7 @@
 //!
 //! **Invariant:** a file that cannot be used changes nothing: the old certificates stay in use.
 
-use std::{fmt, fs, os::unix::fs::MetadataExt as _, path::Path, sync::Arc, time::Duration};
+use std::{fmt, fs, os::unix::fs::MetadataExt as _, path::PathBuf, sync::Arc, time::Duration};
 
 use arc_swap::ArcSwap;
 use odradek_security::tls::{TlsError, TlsSettings};
@@ -108,7 +108,7 @@ impl<T: Send + Sync + 'static> Renewed<T> {
     }
 }
 
-fn state_of(path: &Path) -> FileState {
+fn state_of(path: PathBuf) -> FileState {
     let file = fs::metadata(path).ok()?;
     Some((file.ino(), file.ctime(), file.ctime_nsec(), file.len()))
 }

@@ -385,6 +385,7 @@ async fn the_keys_described_are_kafkas_with_kafkas_types() {
             "allow.everyone.if.no.acl.found",
             "broker.drained",
             "broker.leaving",
+            "controller.listener.plaintext",
             "follower.replication.throttled.rate",
             "leader.replication.throttled.rate",
             "log.recovery.flush.bytes",

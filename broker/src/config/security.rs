@@ -69,6 +69,8 @@ pub struct ListenerTls {
     pub client_auth: ClientAuth,
     /// `ssl.principal.mapping.rules`.
     pub mapping_rules: MappingRules,
+    /// `controller.listener.plaintext`: whether clients without TLS are served too.
+    pub accepts_plaintext: bool,
 }
 
 /// How this broker shows others who it is.
@@ -214,11 +216,19 @@ pub(super) fn resolve_peers(
         }
     };
     let brokers = (&*brokers.name, brokers.protocol);
-    Peers {
+    let mut peers = Peers {
         brokers: peer(brokers, "sasl.mechanism.inter.broker.protocol"),
         controllers: peer(controllers, "sasl.mechanism.controller.protocol"),
+    };
+    if settings.text(CONTROLLER_PLAINTEXT) == Some("use") {
+        peers.controllers.tls = None;
     }
+    peers
 }
+
+/// The metadata has one address for each voter. So the controller listener cannot move to TLS by
+/// way of a second port, as other listeners do.
+const CONTROLLER_PLAINTEXT: &str = "controller.listener.plaintext";
 
 /// The keys as they count for one listener.
 struct KeysOfListener<'a> {
@@ -299,7 +309,15 @@ impl<'a> KeysOfListener<'a> {
             settings: settings?,
             client_auth: client_auth.expect("the table has the same words"),
             mapping_rules: rules.ok()?,
+            accepts_plaintext: self.accepts_plaintext(),
         })
+    }
+
+    fn accepts_plaintext(&self) -> bool {
+        let mut controllers = self.settings.list("controller.listener.names");
+        let plaintext = self.settings.text(CONTROLLER_PLAINTEXT);
+        matches!(plaintext, Some("accept" | "use"))
+            && controllers.any(|name| name.eq_ignore_ascii_case(self.name))
     }
 
     fn sasl(&self, problems: &mut Vec<Problem>) -> Option<ListenerSasl> {

@@ -39,6 +39,7 @@ pub(crate) struct Gate {
 struct ListenerCertificates {
     own: Arc<Renewed<ServerTls>>,
     mapping_rules: MappingRules,
+    accepts_plaintext: bool,
 }
 
 /// A client that was let in.
@@ -101,7 +102,7 @@ impl Gate {
             .sasl
             .as_ref()
             .map(|rules| SaslSession::new(Arc::clone(rules)));
-        let Some(tls) = &self.tls else {
+        let Some(tls) = self.tls_for(&socket, peer, newcomers).await? else {
             return Ok(Admitted {
                 transport: Transport::plain(socket),
                 principal: None,
@@ -139,6 +140,28 @@ impl Gate {
         }
     }
 
+    /// The TLS settings for this client; `None` if it is served without encryption.
+    async fn tls_for(
+        &self,
+        socket: &TcpStream,
+        peer: IpAddr,
+        newcomers: &Arc<Newcomers>,
+    ) -> Result<Option<&ListenerCertificates>, NotAdmitted> {
+        /// The first byte of a TLS connection (RFC 8446, section 5.1). A Kafka request that begins
+        /// with this byte would be longer than 350 MiB.
+        const HANDSHAKE: u8 = 22;
+        let tls = self.tls.as_ref();
+        if !tls.is_some_and(|tls| tls.accepts_plaintext) {
+            return Ok(tls);
+        }
+        let (place, mut first) = (newcomers.enter(peer), [0]);
+        tokio::select! {
+            peeked = socket.peek(&mut first) => peeked.map_err(NotAdmitted::Handshake)?,
+            () = place.lost() => return Err(NotAdmitted::Late),
+        };
+        Ok(tls.filter(|_| first == [HANDSHAKE]))
+    }
+
     /// Reads the certificates again whenever they change, until the broker stops.
     pub(crate) async fn follow_files(
         self: Arc<Self>,
@@ -166,11 +189,13 @@ impl ListenerCertificates {
             settings,
             client_auth,
             mapping_rules,
+            accepts_plaintext,
         } = config;
         let own = Renewed::open(settings, move |settings| settings.server(client_auth))?;
         Ok(Self {
             own: Arc::new(own),
             mapping_rules,
+            accepts_plaintext,
         })
     }
 

@@ -13,11 +13,13 @@
 //! - [`racks`]: consumers that read from the nearest replica.
 //! - [`voters`]: controllers that come and go.
 //! - [`followers`]: brokers beside the controllers, which do not vote.
+//! - [`encryption`]: a running cluster moves to TLS between brokers.
 //! - [`overload`]: clients that want more than there is.
 
 mod balance;
 mod coordination;
 mod degraded;
+mod encryption;
 mod followers;
 mod membership;
 mod moves;

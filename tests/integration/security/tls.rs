@@ -190,3 +190,24 @@ async fn plain_text_and_tls_do_not_mix() {
     let tls = trusting(&authority, broker.port());
     refused(&tls).await;
 }
+
+#[test]
+fn a_keystore_may_be_a_folder_whose_files_are_renewed_one_after_the_other() {
+    let authority = Authority::new();
+    let renew = |year| {
+        let both = std::fs::read_to_string(authority.issue_until("both", year)).unwrap();
+        let (key, chain) = both.split_at(both.find("-----BEGIN CERTIFICATE").unwrap());
+        authority.write("tls.key", key.trim());
+        authority.write("tls.crt", chain)
+    };
+    let folder = renew(2100).replace("/tls.crt", "");
+    let setup = Setup::default().listener("SSL", port::unused());
+    let broker = setup.set("ssl.keystore.location", &folder).start();
+    renew(2090);
+    wait::until("the new certificate is read", || {
+        let (_, metrics) = http::get(broker.admin_port(), "/metrics").unwrap();
+        metrics
+            .contains("{listener=\"SSL\"} 3786912000")
+            .then_some(())
+    });
+}

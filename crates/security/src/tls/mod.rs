@@ -8,7 +8,7 @@ pub mod client;
 pub mod server;
 pub mod stores;
 
-use std::path::Path;
+use std::path::PathBuf;
 
 use rustls::{
     SupportedCipherSuite, SupportedProtocolVersion,
@@ -132,9 +132,9 @@ impl TlsSettings {
     }
 
     /// The files that are read: when one changes, what was made of them is out of date.
-    pub fn files(&self) -> impl Iterator<Item = &Path> {
+    pub fn files(&self) -> impl Iterator<Item = PathBuf> {
         let stores = [&self.keystore, &self.truststore].into_iter().flatten();
-        stores.filter_map(Store::path)
+        stores.flat_map(Store::files)
     }
 
     fn provider(&self) -> CryptoProvider {

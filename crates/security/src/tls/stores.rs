@@ -25,7 +25,7 @@ const JKS_MAGIC: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];
 pub enum Store {
     /// In a file.
     File {
-        /// The file.
+        /// The file, or a folder with `tls.key` and `tls.crt`.
         path: PathBuf,
         /// Opens a PKCS#12 file.
         password: Option<Secret>,
@@ -107,11 +107,15 @@ struct Content {
 }
 
 impl Store {
-    /// The file, if there is one.
-    pub fn path(&self) -> Option<&Path> {
+    /// The files of this store. A folder stands for the two files of a Kubernetes Secret of the
+    /// type `kubernetes.io/tls`. Blocks.
+    pub fn files(&self) -> Vec<PathBuf> {
         match self {
-            Self::File { path, .. } => Some(path),
-            Self::Text(_) => None,
+            Self::File { path, .. } if path.is_dir() => {
+                vec![path.join("tls.key"), path.join("tls.crt")]
+            }
+            Self::File { path, .. } => vec![path.clone()],
+            Self::Text(_) => Vec::new(),
         }
     }
 
@@ -151,16 +155,8 @@ impl Store {
             }
         };
         let name = path.display().to_string();
-        let bytes = fs::metadata(path).and_then(|metadata| {
-            if FILE_BYTES_MAX < metadata.len() {
-                return Err(io::Error::other("the file is too long for a store"));
-            }
-            fs::read(path)
-        });
-        let bytes = bytes.map_err(|source| StoreError::Read {
-            path: name.clone(),
-            source,
-        })?;
+        let files: Result<Vec<_>, _> = self.files().iter().map(|file| read_file(file)).collect();
+        let bytes = files?.join(&b'\n');
         if bytes.starts_with(&JKS_MAGIC) {
             return Err(StoreError::Jks { path: name });
         }
@@ -170,6 +166,19 @@ impl Store {
             password,
         })
     }
+}
+
+fn read_file(path: &Path) -> Result<Vec<u8>, StoreError> {
+    let bytes = fs::metadata(path).and_then(|metadata| {
+        if FILE_BYTES_MAX < metadata.len() {
+            return Err(io::Error::other("the file is too long for a store"));
+        }
+        fs::read(path)
+    });
+    bytes.map_err(|source| StoreError::Read {
+        path: path.display().to_string(),
+        source,
+    })
 }
 
 impl Content {

@@ -9,9 +9,10 @@ pub(super) const KEYS: &[Key] = &[
         "ssl.keystore.location",
         Kind::Text,
         None,
-        "The file with the broker's certificate, those who vouch for it, and the private key: PEM \
-         or PKCS#12, whatever its name. It is read again when it changes; new connections then get \
-         the new certificate.",
+        "The file with the broker's certificate chain and private key: PEM or PKCS#12, whatever \
+         its name. It may also be a folder with `tls.crt` and `tls.key`, such as a mounted \
+         Kubernetes Secret. Changed files are read again, and new connections get the new \
+         certificate.",
     ),
     key(
         "ssl.keystore.password",
@@ -189,6 +190,15 @@ pub(super) const KEYS: &[Key] = &[
         Kind::Text,
         None,
         "The scope that this broker asks for at that token endpoint.",
+    ),
+    key(
+        "controller.listener.plaintext",
+        Kind::Choice(&["refuse", "accept", "use"]),
+        Some("refuse"),
+        "Moves a running cluster to a controller listener with TLS, or back. With `accept` the \
+         listener also serves connections without TLS. With `use` it does so too, and this node \
+         connects to the controllers without TLS. docs/security.md has the steps. Kafka has no \
+         such key.",
     ),
     key(
         "connections.max.reauth.ms",

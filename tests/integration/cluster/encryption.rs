@@ -1,0 +1,73 @@
+//! The steps of docs/security.md that move a running cluster to TLS between brokers.
+
+use std::time::Duration;
+
+use odradek_client::{Address, Admin, ClientConfig};
+use odradek_tests::{broker::Broker, certificates::Authority, port, wait};
+
+use super::{
+    Cluster, address,
+    records::{Load, check_all_are_there},
+};
+
+const PLAINTEXT: &str = "controller.listener.plaintext";
+
+/// Restarts one broker after the other. `change` gets each broker with its controller port.
+async fn roll(cluster: &mut Cluster, load: &Load, change: impl Fn(&mut Broker, u16)) {
+    for (node, controller_port, _) in cluster.plan.voters.clone() {
+        let broker = cluster.broker_mut(node);
+        broker.stop();
+        change(broker, controller_port);
+        broker.start_again();
+        cluster
+            .wait_for("kept", |partition| partition.isr.len() == 3)
+            .await;
+        load.wait_for_more(5);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn three_rolls_move_a_cluster_to_tls_while_a_client_writes() {
+    let (mut cluster, authority) = (Cluster::start(), Authority::new());
+    let keystore = authority.issue("broker");
+    cluster.create_topic("kept").await;
+    let load = Load::start(cluster.producer(), "kept");
+    roll(&mut cluster, &load, |broker, controller_port| {
+        let [clients, brokers, controllers] =
+            [broker.port(), port::unused(), controller_port].map(address);
+        let listeners =
+            format!("PLAINTEXT://{clients},REPLICATION://{brokers},CONTROLLER://{controllers}");
+        broker.set("listeners", &listeners);
+        broker.set(
+            "listener.security.protocol.map",
+            "PLAINTEXT:PLAINTEXT,REPLICATION:SSL,CONTROLLER:SSL",
+        );
+        broker.set("ssl.keystore.location", &keystore);
+        broker.set("ssl.truststore.location", &authority.trusted());
+        broker.set("ssl.client.auth", "required");
+        broker.set(PLAINTEXT, "use");
+    })
+    .await;
+    roll(&mut cluster, &load, |broker, _| {
+        broker.set("inter.broker.listener.name", "REPLICATION");
+        broker.set(PLAINTEXT, "accept");
+    })
+    .await;
+    roll(&mut cluster, &load, |broker, _| {
+        broker.set(PLAINTEXT, "refuse");
+    })
+    .await;
+    let (acknowledged, _) = load.end().await;
+    check_all_are_there(cluster.broker(1), "kept", acknowledged);
+
+    let (node, controller_port, _) = cluster.plan.voters[0];
+    let without_tls = Admin::new(ClientConfig {
+        api_timeout: Duration::from_secs(1),
+        ..ClientConfig::new(vec![Address::new("127.0.0.1", controller_port)])
+    });
+    without_tls.describe_cluster().await.unwrap_err();
+    wait::until("the controller listener refuses plaintext", || {
+        let log = cluster.broker(node).printed();
+        log.contains("the TLS handshake failed").then_some(())
+    });
+}
