@@ -48,6 +48,54 @@ spec:
               `topicDefaults` when they start: after a change the operator restarts them, one at a time, while
               clients go on.
             properties:
+              authorization:
+                default:
+                  enabled: false
+                description: Whether ACLs decide what a client may do. A change restarts the brokers, one at a time.
+                properties:
+                  enabled:
+                    description: If true, a client may do only what an ACL allows.
+                    type: boolean
+                  superUsers:
+                    description: Principals that may do everything, such as `User:admin`.
+                    items:
+                      maxLength: 256
+                      pattern: ^User:[^;]+$
+                      type: string
+                    maxItems: 32
+                    type: array
+                required:
+                - enabled
+                type: object
+              certificates:
+                default:
+                  validity: 8760h
+                description: The certificates that the operator issues. Their renewal restarts no broker.
+                properties:
+                  renewAfter:
+                    description: The age at which a certificate is renewed. The default is half of `validity`.
+                    maxLength: 6
+                    pattern: ^[1-9][0-9]*[hm]$
+                    type: string
+                  renewAuthorityAt:
+                    description: |-
+                      When this time has come, the operator replaces a certificate authority that is older.
+                      Clients that trust only the old authority continue to work.
+                    format: date-time
+                    maxLength: 40
+                    type: string
+                  validity:
+                    default: 8760h
+                    description: How long a certificate is valid, in hours (`720h`) or minutes (`30m`).
+                    maxLength: 6
+                    pattern: ^[1-9][0-9]*[hm]$
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - message: certificates.validity must be between 10m and 43800h
+                  rule: duration('10m') <= duration(self.validity) && duration(self.validity) <= duration('43800h')
+                - message: 'certificates.renewAfter must be at least 5m shorter than certificates.validity: Kubernetes needs time to update the files in the pods'
+                  rule: '!has(self.renewAfter) || duration(self.renewAfter) + duration(''5m'') <= duration(self.validity)'
               config:
                 additionalProperties:
                   maxLength: 1024
@@ -61,6 +109,8 @@ spec:
                 x-kubernetes-validations:
                 - message: 'config must not set who a broker is, where it listens or where its data lies (node.id, process.roles, broker.rack, listeners, controller.quorum.*, admin.*, log.dirs and their relatives): the operator does'
                   rule: '![''node.id'', ''broker.id'', ''process.roles'', ''broker.rack'', ''listeners'', ''advertised.listeners'', ''listener.security.protocol.map'', ''inter.broker.listener.name'', ''security.inter.broker.protocol'', ''controller.listener.names'', ''controller.quorum.voters'', ''controller.quorum.bootstrap.servers'', ''admin.listener'', ''admin.token.file'', ''admin.bootstrap'', ''log.dirs'', ''log.dir''].exists(key, key in self)'
+                - message: 'config must not set authorizer.class.name, super.users, controller.listener.plaintext or admin.ssl.enable: use authorization and interBrokerTls'
+                  rule: '![''authorizer.class.name'', ''super.users'', ''controller.listener.plaintext'', ''admin.ssl.enable''].exists(key, key in self)'
                 - message: 'config must not set num.partitions, default.replication.factor or min.insync.replicas: use topicDefaults'
                   rule: '![''num.partitions'', ''default.replication.factor'', ''min.insync.replicas''].exists(key, key in self)'
               deletionPolicy:
@@ -80,6 +130,130 @@ spec:
                 maxLength: 512
                 minLength: 1
                 type: string
+              interBrokerTls:
+                description: |-
+                  Whether the brokers and the operator use mutual TLS among themselves. The default is true
+                  for a new cluster and for one with `listeners` or `authorization`; other clusters stay as
+                  they are. A change restarts each broker three times.
+                type: boolean
+              listeners:
+                description: |-
+                  The ports for clients. The default is `[{name: plaintext, port: 9092}]`: inside Kubernetes,
+                  without encryption or authentication. A change restarts the brokers, one at a time.
+                items:
+                  description: A port of the brokers for clients.
+                  properties:
+                    advertisedHost:
+                      description: |-
+                        The host name or IP address at which clients reach a broker. `{broker}` stands for the
+                        broker's id. For `nodePort` it may lead to any nodes. The default is the address of the
+                        broker's load balancer, or the host name of its pod.
+                      maxLength: 253
+                      pattern: ^([-a-z0-9.]|\{broker\})+$
+                      type: string
+                    authentication:
+                      default: none
+                      description: |-
+                        How clients prove who they are: with the password (`scram`) or the certificate (`tls`) of a
+                        KafkaUser. With `none` every client is `User:ANONYMOUS`.
+                      enum:
+                      - none
+                      - scram
+                      - tls
+                      type: string
+                    bootstrapHost:
+                      description: |-
+                        The host that clients name in `bootstrap.servers`, if you have given the bootstrap Service a
+                        name. The operator adds it to the brokers' certificate.
+                      maxLength: 253
+                      pattern: ^[-a-z0-9.]+$
+                      type: string
+                    certificateSecret:
+                      description: |-
+                        A Secret of the type `kubernetes.io/tls` with the certificate that the brokers show. Without
+                        it the operator issues the certificate. Brokers use a renewed Secret without a restart.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                    name:
+                      description: The name of the listener. It is part of the names of its Services.
+                      maxLength: 11
+                      pattern: ^[a-z][a-z0-9]*$
+                      type: string
+                    nodePort:
+                      description: |-
+                        The node port for `bootstrap.servers`. Broker 0 gets the next port, broker 1 the port after
+                        that, and so on.
+                      format: int32
+                      maximum: 65436.0
+                      minimum: 1.0
+                      type: integer
+                    port:
+                      description: The port of the brokers and of the Services.
+                      format: int32
+                      maximum: 65535.0
+                      minimum: 1024.0
+                      type: integer
+                    serviceAnnotations:
+                      additionalProperties:
+                        maxLength: 1024
+                        x-kubernetes-int-or-string: true
+                      description: |-
+                        Annotations of the listener's Services. In a value, `{broker}` stands for the broker's id,
+                        or for the word `bootstrap`.
+                      maxProperties: 32
+                      type: object
+                    sourceRanges:
+                      description: The networks, such as `10.0.0.0/8`, from which the load balancers accept clients.
+                      items:
+                        maxLength: 64
+                        type: string
+                      maxItems: 32
+                      type: array
+                    tls:
+                      default: false
+                      description: Whether connections are encrypted.
+                      type: boolean
+                    type:
+                      default: internal
+                      description: |-
+                        Where the clients are. `nodePort` and `loadBalancer` serve clients outside Kubernetes, with
+                        one Service for each broker and one for `bootstrap.servers`.
+                      enum:
+                      - internal
+                      - nodePort
+                      - loadBalancer
+                      type: string
+                  required:
+                  - name
+                  - port
+                  type: object
+                  x-kubernetes-validations:
+                  - message: 'name must not be admin, controller, metrics or replication: the operator uses these names'
+                    rule: '!(self.name in [''admin'', ''controller'', ''metrics'', ''replication''])'
+                  - message: 'port must not be 9091, 9093 or 9644: the operator uses these ports'
+                    rule: '!(self.port in [9091, 9093, 9644])'
+                  - message: 'tls must be true for authentication: tls and for certificateSecret'
+                    rule: self.tls || self.authentication != 'tls' && !has(self.certificateSecret)
+                  - message: the type nodePort needs nodePort and advertisedHost
+                    rule: self.type != 'nodePort' || has(self.nodePort) && has(self.advertisedHost)
+                  - message: nodePort needs the type nodePort
+                    rule: self.type == 'nodePort' || !has(self.nodePort)
+                  - message: 'advertisedHost must contain {broker}: each broker needs an address of its own'
+                    rule: self.type == 'nodePort' || !has(self.advertisedHost) || self.advertisedHost.contains('{broker}')
+                  - message: sourceRanges needs the type loadBalancer
+                    rule: self.type == 'loadBalancer' || !has(self.sourceRanges)
+                  - message: serviceAnnotations needs the type nodePort or loadBalancer
+                    rule: self.type != 'internal' || !has(self.serviceAnnotations)
+                maxItems: 8
+                minItems: 1
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
+                x-kubernetes-validations:
+                - message: each listener needs a port of its own
+                  rule: self.all(one, self.exists_one(other, other.port == one.port))
               networkPolicy:
                 default: false
                 description: |-
@@ -89,8 +263,8 @@ spec:
               paused:
                 default: false
                 description: |-
-                  Makes the operator leave this cluster and its topics alone, but for `deletionPolicy`.
-                  Brokers go on running.
+                  Makes the operator leave this cluster, its topics and its users alone. It still applies
+                  `deletionPolicy` and renews the brokers' certificate. Brokers go on running.
                 type: boolean
               pod:
                 description: Where the brokers' pods may run.
@@ -327,14 +501,21 @@ spec:
             x-kubernetes-validations:
             - message: 'topicDefaults.replicationFactor must not be above replicas: each replica needs a broker'
               rule: '!has(self.topicDefaults) || !has(self.topicDefaults.replicationFactor) || self.topicDefaults.replicationFactor <= self.replicas'
+            - message: 'interBrokerTls must not be false together with listeners or authorization: without TLS, brokers use the default listener and are anonymous'
+              rule: '!has(self.interBrokerTls) || self.interBrokerTls || !has(self.listeners) && !self.authorization.enabled'
             - message: 'zones cannot be changed: the brokers'' volumes are where they are. Make a new cluster'
               rule: has(self.zones) == has(oldSelf.zones) && (!has(self.zones) || self.zones == oldSelf.zones)
           status:
             description: What a cluster is.
             properties:
               bootstrapServers:
-                description: What clients inside Kubernetes set as `bootstrap.servers`.
+                description: The value of `bootstrap.servers` for the first listener.
                 maxLength: 512
+                type: string
+              certificateExpiresAt:
+                description: When the certificate that the operator has issued to the brokers expires.
+                format: date-time
+                maxLength: 40
                 type: string
               clusterId:
                 description: The cluster's id, as clients see it.
@@ -386,6 +567,10 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              interBrokerTls:
+                default: false
+                description: Whether all brokers require mutual TLS on their ports for other brokers.
+                type: boolean
               lastFailover:
                 description: The last time that a broker stopped without handing over its partitions.
                 properties:
@@ -407,6 +592,25 @@ spec:
                 - reason
                 - time
                 type: object
+              listeners:
+                description: The listeners whose addresses are known.
+                items:
+                  description: How clients reach a listener.
+                  properties:
+                    bootstrapServers:
+                      description: The value of `bootstrap.servers` for its clients.
+                      maxLength: 512
+                      type: string
+                    name:
+                      description: The name of the listener.
+                      maxLength: 11
+                      type: string
+                  required:
+                  - bootstrapServers
+                  - name
+                  type: object
+                maxItems: 8
+                type: array
               moves:
                 description: The progress of the partitions that move, while brokers are added or removed.
                 properties:

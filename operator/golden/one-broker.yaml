@@ -22,12 +22,25 @@ data:
   demo-broker-0.properties: |
     admin.bootstrap=true
     admin.listener=:9644
+    admin.ssl.enable=true
     admin.token.file=/etc/odradek-secrets/admin-token
-    advertised.listeners=PLAINTEXT://demo-broker-0.demo-brokers.streams.svc:9092,CONTROLLER://demo-broker-0.demo-brokers.streams.svc:9093
+    advertised.listeners=PLAINTEXT://demo-broker-0.demo-brokers.streams.svc:9092,REPLICATION://demo-broker-0.demo-brokers.streams.svc:9091,CONTROLLER://demo-broker-0.demo-brokers.streams.svc:9093
     auto.create.topics.enable=false
+    controller.listener.plaintext=refuse
     controller.quorum.bootstrap.servers=demo-brokers.streams.svc:9093
     default.replication.factor=1
-    listeners=PLAINTEXT://:9092,CONTROLLER://:9093
+    inter.broker.listener.name=REPLICATION
+    listener.name.admin.ssl.keystore.location=/etc/odradek-tls/replication
+    listener.name.controller.ssl.client.auth=required
+    listener.name.controller.ssl.keystore.location=/etc/odradek-tls/replication
+    listener.name.controller.ssl.principal.mapping.rules=RULE:^(CN=broker,O=odradek|CN=operator,O=odradek)$/$1/
+    listener.name.controller.ssl.truststore.location=/etc/odradek-tls/replication/ca.crt
+    listener.name.replication.ssl.client.auth=required
+    listener.name.replication.ssl.keystore.location=/etc/odradek-tls/replication
+    listener.name.replication.ssl.principal.mapping.rules=RULE:^(CN=broker,O=odradek|CN=operator,O=odradek)$/$1/
+    listener.name.replication.ssl.truststore.location=/etc/odradek-tls/replication/ca.crt
+    listener.security.protocol.map=PLAINTEXT:PLAINTEXT,REPLICATION:SSL,CONTROLLER:SSL
+    listeners=PLAINTEXT://:9092,REPLICATION://:9091,CONTROLLER://:9093
     log.dirs=/var/lib/odradek/data
     min.insync.replicas=1
     node.id=0
@@ -71,8 +84,10 @@ metadata:
 spec:
   clusterIP: None
   ports:
-  - name: kafka
+  - name: plaintext
     port: 9092
+  - name: replication
+    port: 9091
   - name: metrics
     port: 9644
   - name: controller
@@ -100,8 +115,10 @@ metadata:
     uid: 11111111-2222-3333-4444-555555555555
 spec:
   ports:
-  - name: kafka
+  - name: plaintext
     port: 9092
+  - name: replication
+    port: 9091
   selector:
     kafka.odradek.io/cluster: demo
 ---
@@ -162,7 +179,7 @@ spec:
   template:
     metadata:
       annotations:
-        kafka.odradek.io/startup: '{"chosen":{"image":"registry.example/odradek:0.1.0","replicationFactor":1},"specified":{"config":{},"image":null,"pod":{},"resources":{},"restartAt":null,"topicDefaults":{"minInSyncReplicas":null,"partitions":1,"replicationFactor":null}}}'
+        kafka.odradek.io/startup: '{"chosen":{"image":"registry.example/odradek:0.1.0","replicationFactor":1},"specified":{"config":{},"image":null,"network":{"addresses":{},"authorization":{"enabled":false},"listeners":[{"authentication":"none","name":"plaintext","port":9092,"tls":false,"type":"internal"}],"stage":"Required"},"pod":{},"resources":{},"restartAt":null,"topicDefaults":{"minInSyncReplicas":null,"partitions":1,"replicationFactor":null}}}'
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: demo
@@ -195,11 +212,13 @@ spec:
         name: broker
         ports:
         - containerPort: 9092
-          name: kafka
+          name: plain-9092
+        - containerPort: 9091
+          name: mtls-9091
+        - containerPort: 9093
+          name: mtls-9093
         - containerPort: 9644
           name: metrics
-        - containerPort: 9093
-          name: controller
         readinessProbe:
           failureThreshold: 3
           httpGet:
@@ -234,6 +253,9 @@ spec:
         - mountPath: /etc/odradek-secrets
           name: secrets
           readOnly: true
+        - mountPath: /etc/odradek-tls/replication
+          name: tls-replication
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 10001
@@ -260,6 +282,10 @@ spec:
         secret:
           defaultMode: 288
           secretName: demo-brokers
+      - name: tls-replication
+        secret:
+          defaultMode: 288
+          secretName: demo-brokers-certificate
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:

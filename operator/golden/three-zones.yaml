@@ -22,13 +22,33 @@ data:
   orders-broker-a-0.properties: |
     admin.bootstrap=true
     admin.listener=:9644
+    admin.ssl.enable=true
     admin.token.file=/etc/odradek-secrets/admin-token
-    advertised.listeners=PLAINTEXT://orders-broker-a-0.orders-brokers.streams.svc:9092,CONTROLLER://orders-broker-a-0.orders-brokers.streams.svc:9093
+    advertised.listeners=APPS://orders-broker-a-0.orders-brokers.streams.svc:9094,OUTSIDE://kafka-0.example.com:30101,REPLICATION://orders-broker-a-0.orders-brokers.streams.svc:9091,CONTROLLER://orders-broker-a-0.orders-brokers.streams.svc:9093
+    authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
     auto.create.topics.enable=false
     broker.rack=north
+    controller.listener.plaintext=refuse
     controller.quorum.bootstrap.servers=orders-brokers.streams.svc:9093
     default.replication.factor=3
-    listeners=PLAINTEXT://:9092,CONTROLLER://:9093
+    inter.broker.listener.name=REPLICATION
+    listener.name.admin.ssl.keystore.location=/etc/odradek-tls/replication
+    listener.name.apps.ssl.client.auth=required
+    listener.name.apps.ssl.keystore.location=/etc/odradek-tls/replication
+    listener.name.apps.ssl.principal.mapping.rules=DEFAULT
+    listener.name.apps.ssl.truststore.location=/etc/odradek-tls/replication/ca.crt
+    listener.name.controller.ssl.client.auth=required
+    listener.name.controller.ssl.keystore.location=/etc/odradek-tls/replication
+    listener.name.controller.ssl.principal.mapping.rules=RULE:^(CN=broker,O=odradek|CN=operator,O=odradek)$/$1/
+    listener.name.controller.ssl.truststore.location=/etc/odradek-tls/replication/ca.crt
+    listener.name.outside.sasl.enabled.mechanisms=SCRAM-SHA-512
+    listener.name.outside.ssl.keystore.location=/etc/odradek-tls/outside
+    listener.name.replication.ssl.client.auth=required
+    listener.name.replication.ssl.keystore.location=/etc/odradek-tls/replication
+    listener.name.replication.ssl.principal.mapping.rules=RULE:^(CN=broker,O=odradek|CN=operator,O=odradek)$/$1/
+    listener.name.replication.ssl.truststore.location=/etc/odradek-tls/replication/ca.crt
+    listener.security.protocol.map=APPS:SSL,OUTSIDE:SASL_SSL,REPLICATION:SSL,CONTROLLER:SSL
+    listeners=APPS://:9094,OUTSIDE://:9095,REPLICATION://:9091,CONTROLLER://:9093
     log.dirs=/var/lib/odradek/data
     log.retention.hours=72
     min.insync.replicas=2
@@ -37,16 +57,37 @@ data:
     num.partitions=6
     offsets.topic.replication.factor=3
     process.roles=broker,controller
+    super.users=User:CN=broker,O=odradek;User:CN=operator,O=odradek;User:admin
   orders-broker-a-1.properties: |
     admin.bootstrap=true
     admin.listener=:9644
+    admin.ssl.enable=true
     admin.token.file=/etc/odradek-secrets/admin-token
-    advertised.listeners=PLAINTEXT://orders-broker-a-1.orders-brokers.streams.svc:9092
+    advertised.listeners=APPS://orders-broker-a-1.orders-brokers.streams.svc:9094,OUTSIDE://kafka-3.example.com:30104,REPLICATION://orders-broker-a-1.orders-brokers.streams.svc:9091
+    authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
     auto.create.topics.enable=false
     broker.rack=north
+    controller.listener.plaintext=refuse
     controller.quorum.bootstrap.servers=orders-broker-a-0.orders-brokers.streams.svc:9093,orders-broker-b-0.orders-brokers.streams.svc:9093,orders-broker-c-0.orders-brokers.streams.svc:9093
     default.replication.factor=3
-    listeners=PLAINTEXT://:9092
+    inter.broker.listener.name=REPLICATION
+    listener.name.admin.ssl.keystore.location=/etc/odradek-tls/replication
+    listener.name.apps.ssl.client.auth=required
+    listener.name.apps.ssl.keystore.location=/etc/odradek-tls/replication
+    listener.name.apps.ssl.principal.mapping.rules=DEFAULT
+    listener.name.apps.ssl.truststore.location=/etc/odradek-tls/replication/ca.crt
+    listener.name.controller.ssl.client.auth=required
+    listener.name.controller.ssl.keystore.location=/etc/odradek-tls/replication
+    listener.name.controller.ssl.principal.mapping.rules=RULE:^(CN=broker,O=odradek|CN=operator,O=odradek)$/$1/
+    listener.name.controller.ssl.truststore.location=/etc/odradek-tls/replication/ca.crt
+    listener.name.outside.sasl.enabled.mechanisms=SCRAM-SHA-512
+    listener.name.outside.ssl.keystore.location=/etc/odradek-tls/outside
+    listener.name.replication.ssl.client.auth=required
+    listener.name.replication.ssl.keystore.location=/etc/odradek-tls/replication
+    listener.name.replication.ssl.principal.mapping.rules=RULE:^(CN=broker,O=odradek|CN=operator,O=odradek)$/$1/
+    listener.name.replication.ssl.truststore.location=/etc/odradek-tls/replication/ca.crt
+    listener.security.protocol.map=APPS:SSL,OUTSIDE:SASL_SSL,REPLICATION:SSL,CONTROLLER:SSL
+    listeners=APPS://:9094,OUTSIDE://:9095,REPLICATION://:9091
     log.dirs=/var/lib/odradek/data
     log.retention.hours=72
     min.insync.replicas=2
@@ -55,16 +96,37 @@ data:
     num.partitions=6
     offsets.topic.replication.factor=3
     process.roles=broker
+    super.users=User:CN=broker,O=odradek;User:CN=operator,O=odradek;User:admin
   orders-broker-b-0.properties: |
     admin.bootstrap=true
     admin.listener=:9644
+    admin.ssl.enable=true
     admin.token.file=/etc/odradek-secrets/admin-token
-    advertised.listeners=PLAINTEXT://orders-broker-b-0.orders-brokers.streams.svc:9092,CONTROLLER://orders-broker-b-0.orders-brokers.streams.svc:9093
+    advertised.listeners=APPS://orders-broker-b-0.orders-brokers.streams.svc:9094,OUTSIDE://kafka-1.example.com:30102,REPLICATION://orders-broker-b-0.orders-brokers.streams.svc:9091,CONTROLLER://orders-broker-b-0.orders-brokers.streams.svc:9093
+    authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
     auto.create.topics.enable=false
     broker.rack=south
+    controller.listener.plaintext=refuse
     controller.quorum.bootstrap.servers=orders-brokers.streams.svc:9093
     default.replication.factor=3
-    listeners=PLAINTEXT://:9092,CONTROLLER://:9093
+    inter.broker.listener.name=REPLICATION
+    listener.name.admin.ssl.keystore.location=/etc/odradek-tls/replication
+    listener.name.apps.ssl.client.auth=required
+    listener.name.apps.ssl.keystore.location=/etc/odradek-tls/replication
+    listener.name.apps.ssl.principal.mapping.rules=DEFAULT
+    listener.name.apps.ssl.truststore.location=/etc/odradek-tls/replication/ca.crt
+    listener.name.controller.ssl.client.auth=required
+    listener.name.controller.ssl.keystore.location=/etc/odradek-tls/replication
+    listener.name.controller.ssl.principal.mapping.rules=RULE:^(CN=broker,O=odradek|CN=operator,O=odradek)$/$1/
+    listener.name.controller.ssl.truststore.location=/etc/odradek-tls/replication/ca.crt
+    listener.name.outside.sasl.enabled.mechanisms=SCRAM-SHA-512
+    listener.name.outside.ssl.keystore.location=/etc/odradek-tls/outside
+    listener.name.replication.ssl.client.auth=required
+    listener.name.replication.ssl.keystore.location=/etc/odradek-tls/replication
+    listener.name.replication.ssl.principal.mapping.rules=RULE:^(CN=broker,O=odradek|CN=operator,O=odradek)$/$1/
+    listener.name.replication.ssl.truststore.location=/etc/odradek-tls/replication/ca.crt
+    listener.security.protocol.map=APPS:SSL,OUTSIDE:SASL_SSL,REPLICATION:SSL,CONTROLLER:SSL
+    listeners=APPS://:9094,OUTSIDE://:9095,REPLICATION://:9091,CONTROLLER://:9093
     log.dirs=/var/lib/odradek/data
     log.retention.hours=72
     min.insync.replicas=2
@@ -73,16 +135,37 @@ data:
     num.partitions=6
     offsets.topic.replication.factor=3
     process.roles=broker,controller
+    super.users=User:CN=broker,O=odradek;User:CN=operator,O=odradek;User:admin
   orders-broker-c-0.properties: |
     admin.bootstrap=true
     admin.listener=:9644
+    admin.ssl.enable=true
     admin.token.file=/etc/odradek-secrets/admin-token
-    advertised.listeners=PLAINTEXT://orders-broker-c-0.orders-brokers.streams.svc:9092,CONTROLLER://orders-broker-c-0.orders-brokers.streams.svc:9093
+    advertised.listeners=APPS://orders-broker-c-0.orders-brokers.streams.svc:9094,OUTSIDE://kafka-2.example.com:30103,REPLICATION://orders-broker-c-0.orders-brokers.streams.svc:9091,CONTROLLER://orders-broker-c-0.orders-brokers.streams.svc:9093
+    authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
     auto.create.topics.enable=false
     broker.rack=west
+    controller.listener.plaintext=refuse
     controller.quorum.bootstrap.servers=orders-brokers.streams.svc:9093
     default.replication.factor=3
-    listeners=PLAINTEXT://:9092,CONTROLLER://:9093
+    inter.broker.listener.name=REPLICATION
+    listener.name.admin.ssl.keystore.location=/etc/odradek-tls/replication
+    listener.name.apps.ssl.client.auth=required
+    listener.name.apps.ssl.keystore.location=/etc/odradek-tls/replication
+    listener.name.apps.ssl.principal.mapping.rules=DEFAULT
+    listener.name.apps.ssl.truststore.location=/etc/odradek-tls/replication/ca.crt
+    listener.name.controller.ssl.client.auth=required
+    listener.name.controller.ssl.keystore.location=/etc/odradek-tls/replication
+    listener.name.controller.ssl.principal.mapping.rules=RULE:^(CN=broker,O=odradek|CN=operator,O=odradek)$/$1/
+    listener.name.controller.ssl.truststore.location=/etc/odradek-tls/replication/ca.crt
+    listener.name.outside.sasl.enabled.mechanisms=SCRAM-SHA-512
+    listener.name.outside.ssl.keystore.location=/etc/odradek-tls/outside
+    listener.name.replication.ssl.client.auth=required
+    listener.name.replication.ssl.keystore.location=/etc/odradek-tls/replication
+    listener.name.replication.ssl.principal.mapping.rules=RULE:^(CN=broker,O=odradek|CN=operator,O=odradek)$/$1/
+    listener.name.replication.ssl.truststore.location=/etc/odradek-tls/replication/ca.crt
+    listener.security.protocol.map=APPS:SSL,OUTSIDE:SASL_SSL,REPLICATION:SSL,CONTROLLER:SSL
+    listeners=APPS://:9094,OUTSIDE://:9095,REPLICATION://:9091,CONTROLLER://:9093
     log.dirs=/var/lib/odradek/data
     log.retention.hours=72
     min.insync.replicas=2
@@ -91,6 +174,7 @@ data:
     num.partitions=6
     offsets.topic.replication.factor=3
     process.roles=broker,controller
+    super.users=User:CN=broker,O=odradek;User:CN=operator,O=odradek;User:admin
 kind: ConfigMap
 metadata:
   labels:
@@ -128,8 +212,12 @@ metadata:
 spec:
   clusterIP: None
   ports:
-  - name: kafka
-    port: 9092
+  - name: apps
+    port: 9094
+  - name: outside
+    port: 9095
+  - name: replication
+    port: 9091
   - name: metrics
     port: 9644
   - name: controller
@@ -157,10 +245,162 @@ metadata:
     uid: 11111111-2222-3333-4444-555555555555
 spec:
   ports:
-  - name: kafka
-    port: 9092
+  - name: apps
+    port: 9094
+  - name: outside
+    port: 9095
+  - name: replication
+    port: 9091
   selector:
     kafka.odradek.io/cluster: orders
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    kafka.odradek.io/annotations: ''
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: odradek-operator
+    app.kubernetes.io/name: odradek
+    kafka.odradek.io/cluster: orders
+  name: orders-kafka-outside
+  namespace: streams
+  ownerReferences:
+  - apiVersion: kafka.odradek.io/v1alpha1
+    controller: true
+    kind: KafkaCluster
+    name: orders
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ports:
+  - nodePort: 30100
+    port: 9095
+    targetPort: scram-tls-9095
+  selector:
+    kafka.odradek.io/cluster: orders
+  type: NodePort
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    kafka.odradek.io/annotations: ''
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: odradek-operator
+    app.kubernetes.io/name: odradek
+    kafka.odradek.io/cluster: orders
+  name: orders-kafka-outside-0
+  namespace: streams
+  ownerReferences:
+  - apiVersion: kafka.odradek.io/v1alpha1
+    controller: true
+    kind: KafkaCluster
+    name: orders
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ports:
+  - nodePort: 30101
+    port: 9095
+    targetPort: scram-tls-9095
+  publishNotReadyAddresses: true
+  selector:
+    kafka.odradek.io/cluster: orders
+    statefulset.kubernetes.io/pod-name: orders-broker-a-0
+  type: NodePort
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    kafka.odradek.io/annotations: ''
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: odradek-operator
+    app.kubernetes.io/name: odradek
+    kafka.odradek.io/cluster: orders
+  name: orders-kafka-outside-1
+  namespace: streams
+  ownerReferences:
+  - apiVersion: kafka.odradek.io/v1alpha1
+    controller: true
+    kind: KafkaCluster
+    name: orders
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ports:
+  - nodePort: 30102
+    port: 9095
+    targetPort: scram-tls-9095
+  publishNotReadyAddresses: true
+  selector:
+    kafka.odradek.io/cluster: orders
+    statefulset.kubernetes.io/pod-name: orders-broker-b-0
+  type: NodePort
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    kafka.odradek.io/annotations: ''
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: odradek-operator
+    app.kubernetes.io/name: odradek
+    kafka.odradek.io/cluster: orders
+  name: orders-kafka-outside-2
+  namespace: streams
+  ownerReferences:
+  - apiVersion: kafka.odradek.io/v1alpha1
+    controller: true
+    kind: KafkaCluster
+    name: orders
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ports:
+  - nodePort: 30103
+    port: 9095
+    targetPort: scram-tls-9095
+  publishNotReadyAddresses: true
+  selector:
+    kafka.odradek.io/cluster: orders
+    statefulset.kubernetes.io/pod-name: orders-broker-c-0
+  type: NodePort
+---
+apiVersion: v1
+kind: Service
+metadata:
+  annotations:
+    kafka.odradek.io/annotations: ''
+  labels:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: odradek-operator
+    app.kubernetes.io/name: odradek
+    kafka.odradek.io/cluster: orders
+  name: orders-kafka-outside-3
+  namespace: streams
+  ownerReferences:
+  - apiVersion: kafka.odradek.io/v1alpha1
+    controller: true
+    kind: KafkaCluster
+    name: orders
+    uid: 11111111-2222-3333-4444-555555555555
+spec:
+  ports:
+  - nodePort: 30104
+    port: 9095
+    targetPort: scram-tls-9095
+  publishNotReadyAddresses: true
+  selector:
+    kafka.odradek.io/cluster: orders
+    statefulset.kubernetes.io/pod-name: orders-broker-a-1
+  type: NodePort
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -206,7 +446,8 @@ metadata:
 spec:
   ingress:
   - ports:
-    - port: 9092
+    - port: 9094
+    - port: 9095
   - from:
     - podSelector:
         matchLabels:
@@ -256,7 +497,7 @@ spec:
   template:
     metadata:
       annotations:
-        kafka.odradek.io/startup: '{"chosen":{"image":"registry.example/odradek:0.1.0","replicationFactor":3},"specified":{"config":{"log.retention.hours":"72","num.io.threads":8},"image":"registry.example/odradek:0.2.0","pod":{"affinity":{"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":{"nodeSelectorTerms":[{"matchExpressions":[{"key":"disk","operator":"In","values":["nvme"]}]}]}}},"imagePullSecrets":["registry"],"nodeSelector":{"pool":"kafka"},"tolerations":[{"effect":"NoSchedule","key":"kafka","operator":"Exists"}]},"resources":{"limits":{"memory":"4Gi"},"requests":{"cpu":2,"memory":"4Gi"}},"restartAt":null,"topicDefaults":{"minInSyncReplicas":2,"partitions":6,"replicationFactor":3}}}'
+        kafka.odradek.io/startup: '{"chosen":{"image":"registry.example/odradek:0.1.0","replicationFactor":3},"specified":{"config":{"log.retention.hours":"72","num.io.threads":8},"image":"registry.example/odradek:0.2.0","network":{"addresses":{},"authorization":{"enabled":true,"superUsers":["User:admin"]},"listeners":[{"authentication":"tls","name":"apps","port":9094,"tls":true,"type":"internal"},{"advertisedHost":"kafka-{broker}.example.com","authentication":"scram","certificateSecret":"public","name":"outside","nodePort":30100,"port":9095,"tls":true,"type":"nodePort"}],"stage":"Required"},"pod":{"affinity":{"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":{"nodeSelectorTerms":[{"matchExpressions":[{"key":"disk","operator":"In","values":["nvme"]}]}]}}},"imagePullSecrets":["registry"],"nodeSelector":{"pool":"kafka"},"tolerations":[{"effect":"NoSchedule","key":"kafka","operator":"Exists"}]},"resources":{"limits":{"memory":"4Gi"},"requests":{"cpu":2,"memory":"4Gi"}},"restartAt":null,"topicDefaults":{"minInSyncReplicas":2,"partitions":6,"replicationFactor":3}}}'
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders
@@ -297,12 +538,16 @@ spec:
           timeoutSeconds: 3
         name: broker
         ports:
-        - containerPort: 9092
-          name: kafka
+        - containerPort: 9094
+          name: mtls-9094
+        - containerPort: 9095
+          name: scram-tls-9095
+        - containerPort: 9091
+          name: mtls-9091
+        - containerPort: 9093
+          name: mtls-9093
         - containerPort: 9644
           name: metrics
-        - containerPort: 9093
-          name: controller
         readinessProbe:
           failureThreshold: 3
           httpGet:
@@ -339,6 +584,12 @@ spec:
         - mountPath: /etc/odradek-secrets
           name: secrets
           readOnly: true
+        - mountPath: /etc/odradek-tls/replication
+          name: tls-replication
+          readOnly: true
+        - mountPath: /etc/odradek-tls/outside
+          name: tls-outside
+          readOnly: true
       enableServiceLinks: false
       imagePullSecrets:
       - name: registry
@@ -374,6 +625,14 @@ spec:
         secret:
           defaultMode: 288
           secretName: orders-brokers
+      - name: tls-replication
+        secret:
+          defaultMode: 288
+          secretName: orders-brokers-certificate
+      - name: tls-outside
+        secret:
+          defaultMode: 288
+          secretName: public
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -429,7 +688,7 @@ spec:
   template:
     metadata:
       annotations:
-        kafka.odradek.io/startup: '{"chosen":{"image":"registry.example/odradek:0.1.0","replicationFactor":3},"specified":{"config":{"log.retention.hours":"72","num.io.threads":8},"image":"registry.example/odradek:0.2.0","pod":{"affinity":{"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":{"nodeSelectorTerms":[{"matchExpressions":[{"key":"disk","operator":"In","values":["nvme"]}]}]}}},"imagePullSecrets":["registry"],"nodeSelector":{"pool":"kafka"},"tolerations":[{"effect":"NoSchedule","key":"kafka","operator":"Exists"}]},"resources":{"limits":{"memory":"4Gi"},"requests":{"cpu":2,"memory":"4Gi"}},"restartAt":null,"topicDefaults":{"minInSyncReplicas":2,"partitions":6,"replicationFactor":3}}}'
+        kafka.odradek.io/startup: '{"chosen":{"image":"registry.example/odradek:0.1.0","replicationFactor":3},"specified":{"config":{"log.retention.hours":"72","num.io.threads":8},"image":"registry.example/odradek:0.2.0","network":{"addresses":{},"authorization":{"enabled":true,"superUsers":["User:admin"]},"listeners":[{"authentication":"tls","name":"apps","port":9094,"tls":true,"type":"internal"},{"advertisedHost":"kafka-{broker}.example.com","authentication":"scram","certificateSecret":"public","name":"outside","nodePort":30100,"port":9095,"tls":true,"type":"nodePort"}],"stage":"Required"},"pod":{"affinity":{"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":{"nodeSelectorTerms":[{"matchExpressions":[{"key":"disk","operator":"In","values":["nvme"]}]}]}}},"imagePullSecrets":["registry"],"nodeSelector":{"pool":"kafka"},"tolerations":[{"effect":"NoSchedule","key":"kafka","operator":"Exists"}]},"resources":{"limits":{"memory":"4Gi"},"requests":{"cpu":2,"memory":"4Gi"}},"restartAt":null,"topicDefaults":{"minInSyncReplicas":2,"partitions":6,"replicationFactor":3}}}'
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders
@@ -470,12 +729,16 @@ spec:
           timeoutSeconds: 3
         name: broker
         ports:
-        - containerPort: 9092
-          name: kafka
+        - containerPort: 9094
+          name: mtls-9094
+        - containerPort: 9095
+          name: scram-tls-9095
+        - containerPort: 9091
+          name: mtls-9091
+        - containerPort: 9093
+          name: mtls-9093
         - containerPort: 9644
           name: metrics
-        - containerPort: 9093
-          name: controller
         readinessProbe:
           failureThreshold: 3
           httpGet:
@@ -512,6 +775,12 @@ spec:
         - mountPath: /etc/odradek-secrets
           name: secrets
           readOnly: true
+        - mountPath: /etc/odradek-tls/replication
+          name: tls-replication
+          readOnly: true
+        - mountPath: /etc/odradek-tls/outside
+          name: tls-outside
+          readOnly: true
       enableServiceLinks: false
       imagePullSecrets:
       - name: registry
@@ -547,6 +816,14 @@ spec:
         secret:
           defaultMode: 288
           secretName: orders-brokers
+      - name: tls-replication
+        secret:
+          defaultMode: 288
+          secretName: orders-brokers-certificate
+      - name: tls-outside
+        secret:
+          defaultMode: 288
+          secretName: public
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -602,7 +879,7 @@ spec:
   template:
     metadata:
       annotations:
-        kafka.odradek.io/startup: '{"chosen":{"image":"registry.example/odradek:0.1.0","replicationFactor":3},"specified":{"config":{"log.retention.hours":"72","num.io.threads":8},"image":"registry.example/odradek:0.2.0","pod":{"affinity":{"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":{"nodeSelectorTerms":[{"matchExpressions":[{"key":"disk","operator":"In","values":["nvme"]}]}]}}},"imagePullSecrets":["registry"],"nodeSelector":{"pool":"kafka"},"tolerations":[{"effect":"NoSchedule","key":"kafka","operator":"Exists"}]},"resources":{"limits":{"memory":"4Gi"},"requests":{"cpu":2,"memory":"4Gi"}},"restartAt":null,"topicDefaults":{"minInSyncReplicas":2,"partitions":6,"replicationFactor":3}}}'
+        kafka.odradek.io/startup: '{"chosen":{"image":"registry.example/odradek:0.1.0","replicationFactor":3},"specified":{"config":{"log.retention.hours":"72","num.io.threads":8},"image":"registry.example/odradek:0.2.0","network":{"addresses":{},"authorization":{"enabled":true,"superUsers":["User:admin"]},"listeners":[{"authentication":"tls","name":"apps","port":9094,"tls":true,"type":"internal"},{"advertisedHost":"kafka-{broker}.example.com","authentication":"scram","certificateSecret":"public","name":"outside","nodePort":30100,"port":9095,"tls":true,"type":"nodePort"}],"stage":"Required"},"pod":{"affinity":{"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":{"nodeSelectorTerms":[{"matchExpressions":[{"key":"disk","operator":"In","values":["nvme"]}]}]}}},"imagePullSecrets":["registry"],"nodeSelector":{"pool":"kafka"},"tolerations":[{"effect":"NoSchedule","key":"kafka","operator":"Exists"}]},"resources":{"limits":{"memory":"4Gi"},"requests":{"cpu":2,"memory":"4Gi"}},"restartAt":null,"topicDefaults":{"minInSyncReplicas":2,"partitions":6,"replicationFactor":3}}}'
       labels:
         app.kubernetes.io/component: broker
         app.kubernetes.io/instance: orders
@@ -643,12 +920,16 @@ spec:
           timeoutSeconds: 3
         name: broker
         ports:
-        - containerPort: 9092
-          name: kafka
+        - containerPort: 9094
+          name: mtls-9094
+        - containerPort: 9095
+          name: scram-tls-9095
+        - containerPort: 9091
+          name: mtls-9091
+        - containerPort: 9093
+          name: mtls-9093
         - containerPort: 9644
           name: metrics
-        - containerPort: 9093
-          name: controller
         readinessProbe:
           failureThreshold: 3
           httpGet:
@@ -685,6 +966,12 @@ spec:
         - mountPath: /etc/odradek-secrets
           name: secrets
           readOnly: true
+        - mountPath: /etc/odradek-tls/replication
+          name: tls-replication
+          readOnly: true
+        - mountPath: /etc/odradek-tls/outside
+          name: tls-outside
+          readOnly: true
       enableServiceLinks: false
       imagePullSecrets:
       - name: registry
@@ -720,6 +1007,14 @@ spec:
         secret:
           defaultMode: 288
           secretName: orders-brokers
+      - name: tls-replication
+        secret:
+          defaultMode: 288
+          secretName: orders-brokers-certificate
+      - name: tls-outside
+        secret:
+          defaultMode: 288
+          secretName: public
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:

@@ -5,12 +5,17 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     future::Future,
     io,
+    sync::Arc,
 };
 
 use odradek_client::{Address, Error, TopicPartition, Uuid};
 use serde::{Deserialize, Serialize};
 
-use crate::step::{Existing, Step};
+use crate::{
+    access::Access,
+    accounts::Accounts,
+    step::{Existing, Step},
+};
 
 /// What a broker says of its data folder.
 #[derive(Debug, Clone, Deserialize)]
@@ -133,8 +138,12 @@ pub struct Recovery {
     pub bytes_behind: Option<u64>,
 }
 
-/// The brokers of any cluster, found by their `bootstrap.servers`.
-pub trait Brokers: Send + Sync + 'static {
+/// The brokers of any cluster. `bootstrap` is the host name of a cluster's bootstrap Service.
+pub trait Brokers: Accounts + Send + Sync + 'static {
+    /// A copy that sends its requests with the credentials of one cluster.
+    #[must_use]
+    fn with_access(&self, access: Option<Arc<Access>>) -> Self;
+
     /// Whether a broker would start with this configuration, or else what is wrong with it.
     fn check(
         &self,
@@ -167,13 +176,12 @@ pub trait Brokers: Send + Sync + 'static {
         leaving: usize,
     ) -> impl Future<Output = Result<RestartSafety, kube::Error>> + Send;
 
-    /// Gives the broker `to` an order, through the broker with this admin port. `token` is the
-    /// cluster's admin token. `None` if the cluster knows no such broker, or brokers of an earlier
-    /// version do not know the order. Repeating an order does no harm.
+    /// Gives the broker `to` an order, through the broker with this admin port. `None` if the
+    /// cluster knows no such broker, or brokers of an earlier version do not know the order.
+    /// Repeating an order does no harm.
     fn order(
         &self,
         address: &str,
-        token: &str,
         to: usize,
         order: Order,
     ) -> impl Future<Output = Result<Option<Duty>, kube::Error>> + Send;
@@ -194,11 +202,10 @@ pub trait Brokers: Send + Sync + 'static {
         of: usize,
     ) -> impl Future<Output = Result<Option<Recovery>, kube::Error>> + Send;
 
-    /// Tells a new broker its cluster. `token` is the cluster's admin token.
+    /// Tells a new broker its cluster.
     fn bootstrap(
         &self,
         address: &str,
-        token: &str,
         quorum: &Quorum,
     ) -> impl Future<Output = Result<(), kube::Error>> + Send;
 

@@ -6,13 +6,13 @@ use std::{
     io,
     path::PathBuf,
     process::Stdio,
+    sync::Arc,
     time::Duration,
 };
 
-use http::{Request, Uri, header::AUTHORIZATION};
-use kube::{Client, Config};
+use http::Request;
 use odradek_client::{
-    Address, Admin, ClientConfig, Error, TopicPartition, Uuid,
+    Address, Admin, ClientConfig, Error, Properties, TopicPartition, Uuid,
     admin::{
         configs::{ConfigChange, ConfigDetail, ConfigResource, ConfigSource},
         elections::Election,
@@ -26,6 +26,8 @@ use serde::{Deserialize, de::DeserializeOwned};
 use tokio::{io::AsyncWriteExt, process::Command};
 
 use crate::{
+    access::Access,
+    admin_port::send,
     brokers::{Brokers, Duty, Membership, Order, Quorum, Recovery, RestartSafety, Trouble, Voter},
     dynamic_configs,
     step::{Existing, Step},
@@ -35,7 +37,8 @@ use crate::{
 #[derive(Debug, Clone)]
 pub struct KafkaBrokers {
     /// The broker's program, which is in the operator's image too.
-    pub program: PathBuf,
+    program: PathBuf,
+    access: Option<Arc<Access>>,
 }
 
 /// A cluster that does not answer for so long is asked again later.
@@ -47,28 +50,6 @@ const PARTITIONS_PER_REQUEST: usize = 2_000;
 /// The path by which a broker tells and learns its cluster.
 const BOOTSTRAP: &str = "/v1/bootstrap";
 
-/// A broker that does not answer on its admin port for so long is asked again later.
-const ADMIN_ANSWER_MAX: Duration = Duration::from_secs(3);
-
-/// A client for a broker's admin port. The client of the API server speaks HTTP with anybody.
-fn admin_port(address: &str) -> Result<Client, kube::Error> {
-    let uri = format!("http://{address}").parse::<Uri>();
-    let mut config = Config::new(uri.map_err(|error| kube::Error::HttpError(error.into()))?);
-    config.connect_timeout = Some(ADMIN_ANSWER_MAX);
-    config.read_timeout = Some(ADMIN_ANSWER_MAX);
-    config.default_retry = false;
-    // No certificate is looked at: the image has none, and a missing store would be an error.
-    config.root_cert = Some(Vec::new());
-    Client::try_from(config)
-}
-
-/// Reads a document of a broker's admin port.
-async fn ask<T: DeserializeOwned>(address: &str, path: &str) -> Result<T, kube::Error> {
-    let question = Request::get(path).body(Vec::new());
-    let question = question.map_err(kube::Error::HttpError)?;
-    admin_port(address)?.request(question).await
-}
-
 /// What the broker answered, or nothing where it does not know what it was asked about.
 fn known<T>(answer: Result<T, kube::Error>) -> Result<Option<T>, kube::Error> {
     match answer {
@@ -79,19 +60,53 @@ fn known<T>(answer: Result<T, kube::Error>) -> Result<Option<T>, kube::Error> {
 }
 
 impl KafkaBrokers {
-    /// A client for a few questions. Nothing is dialled yet.
-    fn admin(bootstrap: &str) -> Result<Admin, Error> {
-        let servers = Address::parse_list(bootstrap).map_err(|_| Error::NoBroker)?;
+    /// Without credentials. `program` is the broker's program in the operator's image.
+    pub fn new(program: PathBuf) -> Self {
+        let access = None;
+        Self { program, access }
+    }
+
+    /// A client for a few requests. It connects with the first one.
+    pub(crate) fn admin(&self, bootstrap: &str) -> Result<Admin, Error> {
+        let access = self.access.as_ref().ok_or(Error::NoBroker)?;
+        let servers = Address::new(bootstrap, access.port).to_string();
+        let mut properties = Properties::default().with("bootstrap.servers", servers);
+        if access.requires_tls {
+            properties = properties
+                .with("security.protocol", "SSL")
+                .with("ssl.keystore.key", access.identity.key.reveal())
+                .with("ssl.keystore.certificate.chain", &access.identity.chain)
+                .with("ssl.truststore.certificates", &access.identity.bundle);
+        }
+        let config = ClientConfig::from_properties(properties).map_err(|error| {
+            tracing::warn!("the certificates for {bootstrap} cannot be used: {error}");
+            Error::NoBroker
+        })?;
         Ok(Admin::new(ClientConfig {
             client_id: "odradek-operator".to_owned(),
             request_timeout: ANSWER_MAX,
             api_timeout: ANSWER_MAX,
-            ..ClientConfig::new(servers)
+            ..config
         }))
+    }
+
+    /// Reads a document of a broker's admin port.
+    async fn ask<T: DeserializeOwned>(&self, address: &str, path: &str) -> Result<T, kube::Error> {
+        let question = Request::get(path).body(Vec::new());
+        parse(&send(self.access.as_deref(), address, question).await?)
     }
 }
 
+fn parse<T: DeserializeOwned>(answer: &str) -> Result<T, kube::Error> {
+    serde_json::from_str(answer).map_err(kube::Error::SerdeError)
+}
+
 impl Brokers for KafkaBrokers {
+    fn with_access(&self, access: Option<Arc<Access>>) -> Self {
+        let program = self.program.clone();
+        Self { program, access }
+    }
+
     async fn check(&self, properties: &str) -> io::Result<Result<(), String>> {
         // The operator can write no file: the configuration goes through a pipe.
         let mut broker = Command::new(&self.program)
@@ -116,7 +131,7 @@ impl Brokers for KafkaBrokers {
     }
 
     async fn membership(&self, address: &str) -> Result<Membership, kube::Error> {
-        ask(address, BOOTSTRAP).await
+        self.ask(address, BOOTSTRAP).await
     }
 
     async fn controller(&self, address: &str) -> Result<Option<usize>, kube::Error> {
@@ -124,7 +139,7 @@ impl Brokers for KafkaBrokers {
         struct Cluster {
             controller: Option<usize>,
         }
-        let cluster: Cluster = ask(address, "/v1/cluster").await?;
+        let cluster: Cluster = self.ask(address, "/v1/cluster").await?;
         Ok(cluster.controller)
     }
 
@@ -133,7 +148,7 @@ impl Brokers for KafkaBrokers {
         struct Cluster {
             partitions: Trouble,
         }
-        let cluster: Cluster = ask(address, "/v1/cluster").await?;
+        let cluster: Cluster = self.ask(address, "/v1/cluster").await?;
         Ok(cluster.partitions)
     }
 
@@ -142,57 +157,51 @@ impl Brokers for KafkaBrokers {
         address: &str,
         leaving: usize,
     ) -> Result<RestartSafety, kube::Error> {
-        ask(address, &format!("/v1/restart-safety?broker={leaving}")).await
+        self.ask(address, &format!("/v1/restart-safety?broker={leaving}"))
+            .await
     }
 
     async fn order(
         &self,
         address: &str,
-        token: &str,
         to: usize,
         order: Order,
     ) -> Result<Option<Duty>, kube::Error> {
-        let order = Request::post(format!("/v1/brokers/{to}/{}", order.word()))
-            .header(AUTHORIZATION, format!("Bearer {token}"))
-            .body(Vec::new());
-        let order = order.map_err(kube::Error::HttpError)?;
-        known(admin_port(address)?.request(order).await)
+        let order = Request::post(format!("/v1/brokers/{to}/{}", order.word())).body(Vec::new());
+        let answer = send(self.access.as_deref(), address, order).await;
+        known(answer.and_then(|answer| parse(&answer)))
     }
 
     async fn duty(&self, address: &str, of: usize) -> Result<Option<Duty>, kube::Error> {
-        known(ask(address, &format!("/v1/brokers/{of}")).await)
+        known(self.ask(address, &format!("/v1/brokers/{of}")).await)
     }
 
     async fn recovery(&self, address: &str, of: usize) -> Result<Option<Recovery>, kube::Error> {
-        known(ask(address, &format!("/v1/brokers/{of}/recovery")).await)
+        known(
+            self.ask(address, &format!("/v1/brokers/{of}/recovery"))
+                .await,
+        )
     }
 
     async fn readiness(&self, address: &str) -> Result<String, kube::Error> {
         let question = Request::get("/readyz").body(Vec::new());
-        let question = question.map_err(kube::Error::HttpError)?;
-        match admin_port(address)?.request_text(question).await {
+        match send(self.access.as_deref(), address, question).await {
             Ok(text) => Ok(text.trim().to_owned()),
             Err(kube::Error::Api(status)) if status.code == 503 => Ok(status.message),
             Err(error) => Err(error),
         }
     }
 
-    async fn bootstrap(
-        &self,
-        address: &str,
-        token: &str,
-        quorum: &Quorum,
-    ) -> Result<(), kube::Error> {
+    async fn bootstrap(&self, address: &str, quorum: &Quorum) -> Result<(), kube::Error> {
         let body = serde_json::to_vec(quorum).map_err(kube::Error::SerdeError)?;
-        let order = Request::post(BOOTSTRAP)
-            .header(AUTHORIZATION, format!("Bearer {token}"))
-            .body(body);
-        let order = order.map_err(kube::Error::HttpError)?;
-        admin_port(address)?.request_text(order).await.map(|_| ())
+        let order = Request::post(BOOTSTRAP).body(body);
+        send(self.access.as_deref(), address, order)
+            .await
+            .map(|_| ())
     }
 
     async fn read(&self, bootstrap: &str, topics: &[String]) -> Result<Existing, Error> {
-        let admin = Self::admin(bootstrap)?;
+        let admin = self.admin(bootstrap)?;
         let cluster = admin.describe_cluster().await?;
         let brokers = cluster.brokers.into_values();
         // Topics list the old and the new replicas of a partition that moves. A move that ends or
@@ -241,7 +250,7 @@ impl Brokers for KafkaBrokers {
         bootstrap: &str,
         steps: BTreeMap<String, Step>,
     ) -> Result<BTreeMap<String, String>, Error> {
-        let admin = Self::admin(bootstrap)?;
+        let admin = self.admin(bootstrap)?;
         let mut refused = BTreeMap::new();
         let mut refuse = |topic: String, outcome: Result<(), Error>| {
             if let Err(error) = outcome {
@@ -306,12 +315,12 @@ impl Brokers for KafkaBrokers {
         bootstrap: &str,
         topics: Vec<Uuid>,
     ) -> Result<BTreeMap<Uuid, String>, Error> {
-        let outcomes = Self::admin(bootstrap)?.delete_topics_by_id(&topics).await?;
+        let outcomes = self.admin(bootstrap)?.delete_topics_by_id(&topics).await?;
         Ok(refusals(outcomes))
     }
 
     async fn sizes(&self, bootstrap: &str) -> Result<BTreeMap<TopicPartition, u64>, Error> {
-        let admin = Self::admin(bootstrap)?;
+        let admin = self.admin(bootstrap)?;
         let brokers: Vec<i32> = admin
             .describe_cluster()
             .await?
@@ -336,14 +345,15 @@ impl Brokers for KafkaBrokers {
         let targets = targets
             .into_iter()
             .map(|(at, brokers)| (at, Reassignment::To(brokers)));
-        let outcomes = Self::admin(bootstrap)?
+        let outcomes = self
+            .admin(bootstrap)?
             .alter_reassignments(&targets.collect())
             .await;
         Ok(refusals(outcomes))
     }
 
     async fn throttle(&self, bootstrap: &str, rate: Option<u64>) -> Result<(), Error> {
-        dynamic_configs::throttle(&Self::admin(bootstrap)?, rate).await
+        dynamic_configs::throttle(&self.admin(bootstrap)?, rate).await
     }
 
     async fn elect(
@@ -351,13 +361,13 @@ impl Brokers for KafkaBrokers {
         bootstrap: &str,
         partitions: BTreeSet<TopicPartition>,
     ) -> Result<(), Error> {
-        let admin = Self::admin(bootstrap)?;
+        let admin = self.admin(bootstrap)?;
         let outcomes = admin.elect_leaders(Election::Preferred, &partitions).await;
         outcomes.into_values().collect()
     }
 
     async fn defaults(&self, bootstrap: &str) -> Result<BTreeMap<String, String>, Error> {
-        dynamic_configs::defaults(&Self::admin(bootstrap)?).await
+        dynamic_configs::defaults(&self.admin(bootstrap)?).await
     }
 
     async fn set_defaults(
@@ -365,12 +375,12 @@ impl Brokers for KafkaBrokers {
         bootstrap: &str,
         changes: BTreeMap<String, Option<String>>,
     ) -> Result<(), Error> {
-        let admin = Self::admin(bootstrap)?;
+        let admin = self.admin(bootstrap)?;
         dynamic_configs::alter(&admin, vec![ConfigResource::BrokerDefaults], changes).await
     }
 
     async fn newer_features(&self, bootstrap: &str) -> Result<BTreeMap<String, i16>, Error> {
-        let features = Self::admin(bootstrap)?.describe_features().await?.features;
+        let features = self.admin(bootstrap)?.describe_features().await?.features;
         let newer = features
             .into_iter()
             .filter(|(_, it)| it.finalized < it.supported_max);
@@ -378,14 +388,14 @@ impl Brokers for KafkaBrokers {
     }
 
     async fn finalize(&self, bootstrap: &str, levels: &BTreeMap<String, i16>) -> Result<(), Error> {
-        let admin = Self::admin(bootstrap)?;
+        let admin = self.admin(bootstrap)?;
         admin
             .update_features(LevelChange::Upgrade, levels, false)
             .await
     }
 
     async fn voters(&self, bootstrap: &str) -> Result<Vec<Voter>, Error> {
-        let quorum = Self::admin(bootstrap)?.describe_quorum().await?;
+        let quorum = self.admin(bootstrap)?.describe_quorum().await?;
         let voter = |replica: QuorumReplica| Voter {
             id: replica.node_id,
             directory_id: replica.directory_id,
@@ -400,14 +410,14 @@ impl Brokers for KafkaBrokers {
         address: Address,
     ) -> Result<(), Error> {
         let listeners = [("CONTROLLER".to_owned(), address)];
-        let admin = Self::admin(bootstrap)?;
+        let admin = self.admin(bootstrap)?;
         admin
             .add_raft_voter(voter.id, voter.directory_id, &listeners)
             .await
     }
 
     async fn remove_voter(&self, bootstrap: &str, voter: Voter) -> Result<(), Error> {
-        let admin = Self::admin(bootstrap)?;
+        let admin = self.admin(bootstrap)?;
         admin.remove_raft_voter(voter.id, voter.directory_id).await
     }
 }

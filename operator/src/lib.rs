@@ -1,26 +1,37 @@
-//! The Kubernetes operator: turns `KafkaCluster` and `KafkaTopic` resources into brokers and
-//! topics.
+//! The Kubernetes operator: turns `KafkaCluster`, `KafkaTopic` and `KafkaUser` resources into
+//! brokers, topics and users.
 //!
 //! # Layout, in the order of a change
 //! - [`crd`]: the custom resources
 //! - [`run`]: takes part in the leader election, watches resources, and starts reconciliations
 //! - [`cluster`]: reconciles one cluster
 //! - [`topic`]: reconciles the topics of one cluster
+//! - [`user`]: reconciles the users of one cluster
 //!
-//! and beside them [`kubernetes`]: objects, their differences, the Lease; [`brokers`]: what brokers
-//! are asked, and [`kafka_brokers`]: how; [`telemetry`]: metrics.
+//! # Shared parts
+//! - [`kubernetes`]: objects, their differences, the Lease
+//! - [`brokers`], [`accounts`]: the requests to brokers, as traits
+//! - [`kafka_brokers`], `kafka_accounts`, `admin_port`: send these requests to real brokers
+//! - [`pki`], [`access`]: certificates, and the operator's own credentials
+//! - [`telemetry`]: the log and the metrics
 //!
 //! Invariant: the operator may be killed after any write. It keeps its state in Kubernetes and in
 //! the brokers; only the list of topics that wait for their deletion is in memory. It uses no
 //! finalizers, so resources can be deleted without it.
 
+pub mod access;
+pub mod accounts;
+mod admin_port;
 pub mod brokers;
 pub mod cluster;
 pub mod crd;
 mod dynamic_configs;
+mod kafka_accounts;
 pub mod kafka_brokers;
 pub mod kubernetes;
+pub mod pki;
 pub mod run;
 pub mod step;
 pub mod telemetry;
 pub mod topic;
+pub mod user;

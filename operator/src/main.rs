@@ -8,6 +8,7 @@ use clap::{Parser, Subcommand};
 use k8s_openapi::{api::coordination::v1::Lease, jiff::Timestamp};
 use kube::{Api, Client, Config, runtime::events::Recorder};
 use odradek_operator::{
+    access::Keyring,
     cluster::{Context, validate::Surroundings},
     crd,
     kafka_brokers::KafkaBrokers,
@@ -28,7 +29,7 @@ struct Flags {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Reconciles clusters and topics until it is stopped.
+    /// Reconciles clusters, topics and users until it is stopped.
     Run(Run),
     /// Writes the manifests of the custom resources into a folder.
     Crds {
@@ -127,7 +128,8 @@ async fn operate(flags: Run) -> anyhow::Result<()> {
             image: flags.image,
             operator_namespace: flags.namespace,
         },
-        brokers: KafkaBrokers { program },
+        brokers: KafkaBrokers::new(program),
+        keyring: Keyring::default(),
         // 244 random bits.
         new_token: || format!("{}{}", Uuid::new_v4().simple(), Uuid::new_v4().simple()),
         new_cluster_id: || odradek_client::uuid_text(Uuid::new_v4()),

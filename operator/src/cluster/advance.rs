@@ -6,7 +6,7 @@ use kube::Client;
 use super::{
     Context, ReconcileError,
     activity::Activity,
-    apply::{self, WriteError},
+    apply::{self, WriteError, refused},
     budget,
     features::{self, Features},
     observe::{self, Observed},
@@ -14,6 +14,7 @@ use super::{
     quorum::{self, Founding},
     reconfigure::reconfigure,
     repair, roll, scale,
+    security::Security,
     validate::{Invalid, ValidCluster, validate},
     volumes, votes,
     welcome::Welcome,
@@ -67,11 +68,13 @@ pub async fn advance<B: Brokers>(
     context: &Context<B>,
     cluster: &KafkaCluster,
     observed: &Observed,
+    security: &Security,
 ) -> Result<Step, ReconcileError> {
     let mut valid = match validate(cluster, &context.surroundings) {
         Ok(valid) => valid,
         Err(invalid) => return Ok(Step::none(observed, invalid)),
     };
+    valid.startup.set_network(security.network.clone());
     valid.evictions = budget::evictions(context, &valid.names, observed).await;
     let client = &context.client;
     let zones = match (&cluster.spec.zones, plan::layout(observed)) {
@@ -83,6 +86,7 @@ pub async fn advance<B: Brokers>(
     };
     let mut plan = plan::plan(&valid, observed, &zones, &(context.new_token)());
     volumes::compare(&valid, observed, zones, &mut plan);
+    let awaited = security.restrict(&valid.names, observed, &mut plan);
     if let Some(properties) = new_configuration(&plan) {
         let checked = context.brokers.check(properties).await;
         if let Err(message) = checked.map_err(ReconcileError::Check)? {
@@ -124,10 +128,19 @@ pub async fn advance<B: Brokers>(
     Ok(Step {
         plan,
         founding,
-        activity,
+        activity: most_important(activity, awaited),
         features,
         refusal,
     })
+}
+
+/// The activity for the status. Work that is under way comes first. An awaited address or
+/// certificate comes before a roll that waits, because it is the reason for the wait.
+fn most_important(activity: Option<Activity>, awaited: Option<Activity>) -> Option<Activity> {
+    match activity {
+        Some(working) if working.is_silent => Some(working),
+        waiting => awaited.or(waiting),
+    }
 }
 
 /// Takes the next step with the brokers themselves, the most urgent first.
@@ -189,23 +202,3 @@ async fn nodes_zones(client: &Client, cluster: &KafkaCluster) -> kube::Result<Ve
 
 /// The same limit as for `spec.zones`.
 const ZONES_MAX: usize = 9;
-
-/// The obstacle for a refused write that a person must solve; `None` for conflicts and overload,
-/// which pass.
-fn refused(error: &WriteError) -> Option<Obstacle> {
-    let kube::Error::Api(status) = error.source.as_ref() else {
-        return None;
-    };
-    let final_refusal = matches!(status.code, 400..500) && !matches!(status.code, 409 | 429);
-    let is_unknown = status.code == 404 && error.action.starts_with("write PodMonitor");
-    let hint = if is_unknown {
-        ". Install the Prometheus operator, which brings this kind, or set spec.podMonitor to false"
-    } else {
-        ""
-    };
-    final_refusal.then(|| Obstacle {
-        reason: "WriteRefused",
-        message: format!("cannot {}: {}{hint}", error.action, status.message),
-        passes: false,
-    })
-}

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::{
     names::Names,
     observe::{Claim, api, claims, pods},
-    plan::Write,
+    plan::{Obstacle, Write},
     task::{TASK, Task},
 };
 
@@ -145,5 +145,25 @@ pub(super) fn only(uid: &str) -> DeleteParams {
     DeleteParams::default().preconditions(Preconditions {
         uid: Some(uid.to_owned()),
         resource_version: None,
+    })
+}
+
+/// The obstacle for a refused write that a person must solve; `None` for conflicts and overload,
+/// which pass.
+pub(super) fn refused(error: &WriteError) -> Option<Obstacle> {
+    let kube::Error::Api(status) = error.source.as_ref() else {
+        return None;
+    };
+    let final_refusal = matches!(status.code, 400..500) && !matches!(status.code, 409 | 429);
+    let is_unknown = status.code == 404 && error.action.starts_with("write PodMonitor");
+    let hint = if is_unknown {
+        ". Install the Prometheus operator, which brings this kind, or set spec.podMonitor to false"
+    } else {
+        ""
+    };
+    final_refusal.then(|| Obstacle {
+        reason: "WriteRefused",
+        message: format!("cannot {}: {}{hint}", error.action, status.message),
+        passes: false,
     })
 }

@@ -6,13 +6,9 @@ use std::{
     time::Duration,
 };
 
-use k8s_openapi::{ByteString, jiff::Timestamp};
+use k8s_openapi::jiff::Timestamp;
 
-use super::{
-    build::ADMIN_TOKEN, names::ADMIN_PORT, observe::Observed, pods::BrokerPod,
-    validate::ValidCluster,
-};
-use crate::kubernetes::manifest::Kind;
+use super::{names::ADMIN_PORT, pods::BrokerPod};
 
 /// The innermost error, such as `Connection refused`: those around it say that a request failed.
 pub(super) fn root_cause(error: &dyn Error) -> String {
@@ -27,17 +23,6 @@ pub(super) fn root_cause(error: &dyn Error) -> String {
 pub(super) fn admin_address(pod: &BrokerPod) -> Option<String> {
     let address: IpAddr = pod.address.as_ref()?.parse().ok()?;
     Some(SocketAddr::new(address, ADMIN_PORT).to_string())
-}
-
-pub(super) fn admin_token(observed: &Observed, cluster: &ValidCluster) -> Option<String> {
-    let secret = (Kind::Secret, cluster.names.brokers());
-    let token = observed
-        .objects
-        .get(&secret)?
-        .get("data")?
-        .get(ADMIN_TOKEN)?;
-    let ByteString(token) = serde_json::from_value(token.clone()).ok()?;
-    String::from_utf8(token).ok()
 }
 
 /// Something that is about to happen and has to be looked for.

@@ -32,7 +32,7 @@ pub(super) async fn finalize<B: Brokers>(
     cluster: &ValidCluster,
     observed: &Observed,
 ) -> Features {
-    let bootstrap = cluster.names.bootstrap_servers();
+    let bootstrap = cluster.names.bootstrap_host();
     let last_start = observed
         .pods
         .iter()

@@ -1,12 +1,14 @@
 //! Reconciles a KafkaCluster: reads the existing objects, decides, writes, and updates the status.
 //!
 //! ```text
-//! observe (reads) -> retention -> validate -> plan (with build) -> apply (writes)
+//! observe (reads) -> retention -> security -> validate -> plan (with build) -> apply (writes)
 //!                 -> quorum -> repair -> reconfigure -> roll -> scale -> features -> status
 //! ```
 //!
 //! - [`observe`], [`pods`]: what exists
 //! - [`retention`]: what becomes of the volumes, whatever else is wrong or paused
+//! - [`security`], `certificates`: certificates and addresses that brokers need before they start
+//! - [`network`], `migration`: listeners, and the way to TLS between brokers
 //! - [`validate`]: what is wrong with a specification that no rule of the API server sees
 //! - `budget`: how many brokers may be evicted now
 //! - [`layout`], [`startup`], [`names`]: what is decided once, or follows from the name
@@ -38,13 +40,16 @@ pub mod advance;
 pub mod apply;
 mod budget;
 pub mod build;
+mod certificates;
 pub mod contact;
 pub mod enquiry;
 pub mod features;
 pub mod layout;
 mod leaders;
+mod migration;
 mod moves;
 pub mod names;
+pub mod network;
 pub mod observe;
 mod orders;
 pub mod plan;
@@ -57,6 +62,7 @@ pub mod retention;
 pub mod roll;
 mod round;
 pub mod scale;
+pub mod security;
 pub mod startup;
 pub mod status;
 pub mod task;
@@ -83,6 +89,7 @@ use self::{
     validate::Surroundings,
 };
 use crate::{
+    access::Keyring,
     brokers::Brokers,
     crd::cluster::{KafkaCluster, KafkaClusterStatus},
     kubernetes::events::{announce, warn},
@@ -120,6 +127,8 @@ pub struct Context<B> {
     pub surroundings: Surroundings,
     /// The brokers of any cluster.
     pub brokers: B,
+    /// The credentials for the brokers of each cluster.
+    pub keyring: Keyring,
     /// Publishes events.
     pub recorder: Recorder,
     /// Returns a new random secret.
@@ -128,6 +137,21 @@ pub struct Context<B> {
     pub new_cluster_id: fn() -> String,
     /// The present time.
     pub now: fn() -> Timestamp,
+}
+
+impl<B: Brokers> Context<B> {
+    /// The same services, with the credentials for the brokers of this cluster.
+    #[must_use]
+    pub fn for_cluster(&self, cluster: &KafkaCluster) -> Self {
+        Self {
+            client: self.client.clone(),
+            surroundings: self.surroundings.clone(),
+            brokers: self.brokers.with_access(self.keyring.get(cluster)),
+            keyring: self.keyring.clone(),
+            recorder: self.recorder.clone(),
+            ..*self
+        }
+    }
 }
 
 /// Takes the next step towards the specification of one cluster.
@@ -149,6 +173,8 @@ pub async fn reconcile<B: Brokers>(
     let names = Names::new(name, namespace);
     let mut observed = observe::observe(client, &names).await.map_err(read)?;
     retention::keep(client, &names, &cluster, &mut observed).await?;
+    let security = security::prepare(context, &cluster, &names, &mut observed).await?;
+    let context = &context.for_cluster(&cluster);
     let sight = Sight {
         cluster: &cluster,
         names: &names,
@@ -156,19 +182,15 @@ pub async fn reconcile<B: Brokers>(
         now: (context.now)(),
     };
     if cluster.spec.paused {
-        write_status(context, &api, &cluster, status::paused(&sight)).await?;
-        return Ok(Action::await_change());
+        let status = security.describe(&names, status::paused(&sight));
+        write_status(context, &api, &cluster, status).await?;
+        return Ok(Action::requeue(SETTLED.min(security.due_in)));
     }
-    let step = advance::advance(context, &cluster, &observed).await?;
+    let step = advance::advance(context, &cluster, &observed, &security).await?;
     let waiting = step.founding.waiting.as_ref();
     let reasons = enquiry::enquire(context, &names, &observed, waiting).await;
-    write_status(
-        context,
-        &api,
-        &cluster,
-        status::status(&sight, &step, &reasons),
-    )
-    .await?;
+    let status = security.describe(&names, status::status(&sight, &step, &reasons));
+    write_status(context, &api, &cluster, status).await?;
     // A new cluster continues to form even if a write was refused.
     if let (Some(refusal), None) = (step.refusal, &step.founding.waiting) {
         return Err(refusal.into());
@@ -179,7 +201,7 @@ pub async fn reconcile<B: Brokers>(
     let settled = step.plan.writes.is_empty()
         && step.plan.replicas == observed.ready()
         && step.activity.is_none();
-    Ok(Action::requeue(match (settled, &step.founding.waiting) {
+    let pause = match (settled, &step.founding.waiting) {
         (_, Some(waiting)) => waiting.pause(sight.now).clamp(SOON, UNDERWAY),
         _ if passes => SOON,
         // A broker that starts may wait for its vote, and no event tells that.
@@ -190,7 +212,8 @@ pub async fn reconcile<B: Brokers>(
                 .clamp(SOON, SETTLED)
         }),
         (false, None) => UNDERWAY,
-    }))
+    };
+    Ok(Action::requeue(pause.min(security.due_in)))
 }
 
 /// Writes the status if it has changed.

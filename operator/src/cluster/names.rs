@@ -7,7 +7,9 @@ use crate::kubernetes::manifest::Kind;
 /// The label that every object of a cluster has, with the cluster's name.
 pub const CLUSTER: &str = "kafka.odradek.io/cluster";
 
-/// The port for clients and for other brokers.
+/// The port with mutual TLS for other brokers and for the operator.
+pub const REPLICATION_PORT: u16 = 9091;
+/// The default port for clients. Without TLS between brokers, the brokers use it too.
 pub const CLIENT_PORT: u16 = 9092;
 /// The port of the metadata quorum.
 pub const CONTROLLER_PORT: u16 = 9093;
@@ -61,9 +63,33 @@ impl Names {
         objects
     }
 
-    /// The bootstrap servers for clients inside Kubernetes.
-    pub fn bootstrap_servers(&self) -> String {
-        format!("{}.{}.svc:{CLIENT_PORT}", self.bootstrap(), self.namespace)
+    /// The Secret with the certificate authority, and the ConfigMap with its public part.
+    pub fn authority(&self) -> String {
+        format!("{}-ca", self.bootstrap())
+    }
+
+    /// The Secret with the brokers' certificate.
+    pub fn certificate(&self) -> String {
+        format!("{}-certificate", self.brokers())
+    }
+
+    /// The objects with certificates, in the order of writing.
+    pub fn certificate_objects(&self) -> [(Kind, String); 3] {
+        [
+            (Kind::Secret, self.authority()),
+            (Kind::ConfigMap, self.authority()),
+            (Kind::Secret, self.certificate()),
+        ]
+    }
+
+    /// The ConfigMap that lists the accounts of KafkaUsers.
+    pub fn ledger(&self) -> String {
+        format!("{}-users", self.bootstrap())
+    }
+
+    /// The host name of the Service for clients inside Kubernetes.
+    pub fn bootstrap_host(&self) -> String {
+        format!("{}.{}.svc", self.bootstrap(), self.namespace)
     }
 
     /// A host name that leads to all pods, ready or not.

@@ -5,7 +5,7 @@ use futures_util::future::join_all;
 
 use super::{
     Context,
-    contact::{admin_address, admin_token, root_cause},
+    contact::{admin_address, root_cause},
     observe::Observed,
     plan::layout,
     pods::BrokerPod,
@@ -19,7 +19,6 @@ pub(super) struct Orders<'a, B> {
     brokers: &'a B,
     /// Those who can be asked.
     serving: Vec<Witness<'a>>,
-    token: String,
 }
 
 /// A broker that serves.
@@ -58,7 +57,6 @@ impl<'a, B: Brokers> Orders<'a, B> {
         Self {
             brokers: &context.brokers,
             serving: serving.collect(),
-            token: admin_token(observed, cluster).unwrap_or_default(),
         }
     }
 
@@ -79,7 +77,7 @@ impl<'a, B: Brokers> Orders<'a, B> {
     /// Gives an order, or repeats it. `None` if the brokers do not know the broker or the order.
     pub(super) async fn give(&self, to: usize, order: Order) -> Result<Option<Duty>, Failure> {
         let witness = self.witness(to)?;
-        let answer = self.brokers.order(&witness.address, &self.token, to, order);
+        let answer = self.brokers.order(&witness.address, to, order);
         answer.await.map_err(|error| witness.silence(&error))
     }
 

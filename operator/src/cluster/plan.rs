@@ -18,7 +18,7 @@ use super::{
 };
 use crate::kubernetes::{
     difference::differs,
-    manifest::{Kind, Manifest},
+    manifest::{Kind, Manifest, Origin},
 };
 
 /// What is to be written, in this order, and what is left undone.
@@ -102,7 +102,7 @@ pub fn plan(cluster: &ValidCluster, observed: &Observed, zones: &[String], token
     match observed.objects.get(&(secret.kind, secret.name.clone())) {
         None => plan.writes.push(Write::Apply(secret)),
         Some(existing) => {
-            if let Some(obstacle) = belongs_elsewhere(&cluster, &secret, existing) {
+            if let Some(obstacle) = belongs_elsewhere(&cluster.origin, existing) {
                 // Pods that start now would read a token that is not the cluster's.
                 plan.obstacles.push(obstacle);
                 plan.writes.clear();
@@ -214,7 +214,7 @@ fn apply(cluster: &ValidCluster, observed: &Observed, mut manifest: Manifest, pl
         plan.writes.push(Write::Apply(manifest));
         return;
     };
-    if let Some(obstacle) = belongs_elsewhere(cluster, &manifest, existing) {
+    if let Some(obstacle) = belongs_elsewhere(&cluster.origin, existing) {
         plan.obstacles.push(obstacle);
         return;
     }
@@ -251,25 +251,25 @@ fn owners(object: &Value) -> &[Value] {
     owners.map(Vec::as_slice).unwrap_or_default()
 }
 
-/// Whether an object belongs to this cluster. One with our labels and without any owner does, too:
+/// Whether an object belongs to this owner. One with our labels and without any owner does, too:
 /// `kubectl delete --cascade=orphan` and backups leave such objects.
-fn is_ours(cluster: &ValidCluster, object: &Value) -> bool {
-    let our_uid = &cluster.origin.owner["uid"];
+fn is_ours(origin: &Origin, object: &Value) -> bool {
+    let our_uid = &origin.owner["uid"];
     let owners = owners(object);
     let labels = &object["metadata"]["labels"];
-    let mut ours = cluster.origin.labels.as_object().into_iter().flatten();
+    let mut ours = origin.labels.as_object().into_iter().flatten();
     owners.iter().any(|owner| owner["uid"] == *our_uid)
         || owners.is_empty() && ours.all(|(name, value)| labels[name] == *value)
 }
 
-/// An object of that name that is not this cluster's is never changed.
-fn belongs_elsewhere(
-    cluster: &ValidCluster,
-    manifest: &Manifest,
-    existing: &Value,
-) -> Option<Obstacle> {
-    let kind = manifest.kind.text();
-    let name = &manifest.name;
+/// Why an existing object must not be written: it is being deleted, or has another owner.
+pub fn belongs_elsewhere(origin: &Origin, existing: &Value) -> Option<Obstacle> {
+    let texts = [
+        &existing["kind"],
+        &existing["metadata"]["name"],
+        &origin.owner["kind"],
+    ];
+    let [kind, name, owner_kind] = texts.map(|text| text.as_str().unwrap_or_default());
     if existing.pointer("/metadata/deletionTimestamp").is_some() {
         return Some(Obstacle {
             reason: "Deleting",
@@ -277,23 +277,23 @@ fn belongs_elsewhere(
             passes: true,
         });
     }
-    if is_ours(cluster, existing) {
+    if is_ours(origin, existing) {
         return None;
     }
     let is_predecessor =
-        |owner: &Value| owner["kind"] == "KafkaCluster" && owner["name"] == cluster.names.cluster();
+        |owner: &Value| owner["kind"] == owner_kind && owner["name"] == origin.owner["name"];
     if owners(existing).iter().any(is_predecessor) {
         return Some(Obstacle {
             reason: "Deleting",
-            message: format!("waiting until the {kind} {name} of the deleted cluster is gone"),
+            message: format!("waiting until the {kind} {name} of the deleted {owner_kind} is gone"),
             passes: true,
         });
     }
     Some(Obstacle {
         reason: NAME_TAKEN,
         message: format!(
-            "there is a {kind} {name} that does not belong to this cluster: give the KafkaCluster \
-             another name, or delete the {kind} if nobody needs it"
+            "there is a {kind} {name} that does not belong to this {owner_kind}: give the \
+             {owner_kind} another name, or delete the {kind} if nobody needs it"
         ),
         passes: false,
     })
@@ -307,12 +307,12 @@ fn delete_unwanted(
     plan: &mut Plan,
 ) {
     for ((kind, name), existing) in &observed.objects {
-        let optional = matches!(kind, Kind::NetworkPolicy | Kind::PodMonitor);
-        if !optional || wanted.iter().any(|it| it.kind == *kind) {
+        let optional = matches!(kind, Kind::NetworkPolicy | Kind::PodMonitor | Kind::Service);
+        if !optional || wanted.iter().any(|it| it.kind == *kind && it.name == *name) {
             continue;
         }
         let uid = existing["metadata"]["uid"].as_str();
-        if let (true, Some(uid)) = (is_ours(cluster, existing), uid) {
+        if let (true, Some(uid)) = (is_ours(&cluster.origin, existing), uid) {
             plan.writes.push(Write::Delete {
                 kind: *kind,
                 name: name.clone(),

@@ -28,7 +28,7 @@ pub(super) async fn reconfigure<B: Brokers>(
     if changes.is_empty() || observed.ready() == 0 {
         return Ok(());
     }
-    let bootstrap = cluster.names.bootstrap_servers();
+    let bootstrap = cluster.names.bootstrap_host();
     let present = context.brokers.defaults(&bootstrap).await?;
     changes.retain(|key, wanted| match (wanted, present.get(key)) {
         (Some(wanted), Some(present)) => !means_the_same(wanted, present),

@@ -156,7 +156,7 @@ impl<'a, B: Brokers> Restart<'a, B> {
 
     /// The message for a broker that is not in sync yet.
     async fn catching_up(&self, broker: &Broker<'_>) -> String {
-        let bootstrap = self.cluster.names.bootstrap_servers();
+        let bootstrap = self.cluster.names.bootstrap_host();
         let existing = self.context.brokers.read(&bootstrap, &[]).await;
         match leaders::behind(&existing.unwrap_or_default(), broker.id as i32) {
             Some(partition) => format!("{} catches up with {partition}", broker.name),
@@ -166,7 +166,7 @@ impl<'a, B: Brokers> Restart<'a, B> {
 
     /// Holds the next batch of elections. Returns `true` if none was needed.
     async fn restore_leaders(&self, broker: &Broker<'_>) -> Result<bool, odradek_client::Error> {
-        let bootstrap = self.cluster.names.bootstrap_servers();
+        let bootstrap = self.cluster.names.bootstrap_host();
         let existing = self.context.brokers.read(&bootstrap, &[]).await?;
         let skew_percent = self.resource.spec.rebalance.skew_percent as usize;
         let next = leaders::next_elections(&existing, broker.id as i32, skew_percent);

@@ -279,7 +279,7 @@ impl<B: Brokers> Scaling<'_, B> {
         let left = outlook.backlog.partitions;
         self.throttle(0 < left).await?;
         if !outlook.next.is_empty() {
-            let bootstrap = self.cluster.names.bootstrap_servers();
+            let bootstrap = self.cluster.names.bootstrap_host();
             let refused = self
                 .context
                 .brokers
@@ -300,7 +300,7 @@ impl<B: Brokers> Scaling<'_, B> {
 
     /// The partitions with their sizes in bytes, and the brokers that stay.
     async fn survey(&self) -> Result<(Existing, BTreeMap<TopicPartition, u64>), Error> {
-        let bootstrap = self.cluster.names.bootstrap_servers();
+        let bootstrap = self.cluster.names.bootstrap_host();
         let existing = self.context.brokers.read(&bootstrap, &[]).await?;
         let sizes = self.context.brokers.sizes(&bootstrap).await?;
         Ok((
@@ -310,7 +310,7 @@ impl<B: Brokers> Scaling<'_, B> {
     }
 
     async fn throttle(&self, is_moving: bool) -> Result<(), Error> {
-        let bootstrap = self.cluster.names.bootstrap_servers();
+        let bootstrap = self.cluster.names.bootstrap_host();
         let rate = (self.resource.spec.rebalance.throttle_mibps as u64) << 20;
         self.context
             .brokers

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::network::{Network, TlsStage};
 use crate::{
     crd::{
         cluster::{KafkaClusterSpec, PodSettings, Resources},
@@ -41,6 +42,8 @@ pub struct Specified {
     topic_defaults: TopicNumbers,
     #[serde(default)]
     restart_at: Option<String>,
+    #[serde(default)]
+    network: Network,
 }
 
 /// Defaults for topics, as in the specification.
@@ -81,6 +84,7 @@ impl Startup {
                     min_in_sync_replicas: defaults.and_then(|it| it.min_in_sync_replicas),
                 },
                 restart_at: spec.restart_at.clone(),
+                network: Network::new(spec, TlsStage::Required),
             },
             chosen: Chosen {
                 image: operator_image.to_owned(),
@@ -117,6 +121,7 @@ impl Startup {
         self.image() != running.image()
             || self.resources() != running.resources()
             || self.pod() != running.pod()
+            || self.network().needs_restart_of(running.network())
             || self.static_config().ne(running.static_config())
             // A running broker would fall back to the value in the file that it has read.
             || !self.chosen.removed_keys.is_subset(&running.chosen.removed_keys)
@@ -134,6 +139,16 @@ impl Startup {
             .image
             .as_deref()
             .unwrap_or(&self.chosen.image)
+    }
+
+    /// Listeners and their protection.
+    pub fn network(&self) -> &Network {
+        &self.specified.network
+    }
+
+    /// Replaces the specified listeners by those that the running cluster can take next.
+    pub fn set_network(&mut self, network: Network) {
+        self.specified.network = network;
     }
 
     /// CPU and memory.

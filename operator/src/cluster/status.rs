@@ -111,7 +111,6 @@ fn with_findings(sight: &Sight<'_>, mut findings: Vec<Finding>) -> KafkaClusterS
         replicas: count(sight.observed.pods.len()),
         ready_replicas: count(sight.observed.ready()),
         selector: Some(sight.names.selector_text()),
-        bootstrap_servers: Some(sight.names.bootstrap_servers()),
         zones: layout(sight.observed).map_or_else(Vec::new, |layout| layout.zones().to_vec()),
         conditions: conditions(&earlier.conditions, findings, generation, sight.now),
         ..earlier

@@ -73,14 +73,8 @@ pub fn validate(
         &cluster.name_any(),
         &cluster.namespace().unwrap_or_default(),
     );
-    let owner = cluster.controller_owner_ref(&());
-    let origin = Origin {
-        namespace: names.namespace().to_owned(),
-        labels: names.labels(),
-        owner: json!(owner),
-    };
     Ok(ValidCluster {
-        origin,
+        origin: origin(cluster, &names),
         replicas: usize::try_from(spec.replicas).unwrap_or(1).max(1),
         storage: spec.storage.clone(),
         zones: spec.zones.clone(),
@@ -92,4 +86,13 @@ pub fn validate(
         evictions: 1,
         names,
     })
+}
+
+/// The common metadata of a cluster's objects.
+pub fn origin(cluster: &KafkaCluster, names: &Names) -> Origin {
+    Origin {
+        namespace: names.namespace().to_owned(),
+        labels: names.labels(),
+        owner: json!(cluster.controller_owner_ref(&())),
+    }
 }

@@ -28,7 +28,7 @@ pub(super) async fn balance<B: Brokers>(
     if observed.ready() == 0 {
         return;
     }
-    let bootstrap = cluster.names.bootstrap_servers();
+    let bootstrap = cluster.names.bootstrap_host();
     let present = match context.brokers.voters(&bootstrap).await {
         Ok(present) => present,
         // The next look asks again.
@@ -66,7 +66,7 @@ async fn change<B: Brokers>(
     replicas: usize,
 ) -> Result<(), Error> {
     let (names, brokers) = (&cluster.names, &context.brokers);
-    let bootstrap = names.bootstrap_servers();
+    let bootstrap = names.bootstrap_host();
     let has_vote = |id: usize| present.iter().any(|it| usize::try_from(it.id) == Ok(id));
     let pods = layout(observed).unwrap_or_default().pods(names, replicas);
     // The controller takes the vote from a broker that leaves. It must not get the vote back.

@@ -9,7 +9,7 @@ use kube::Resource;
 use super::{
     Context,
     apply::{WriteError, assign},
-    contact::{Waiting, admin_address, admin_token, root_cause},
+    contact::{Waiting, admin_address, root_cause},
     observe::Observed,
     orders::Orders,
     plan::{Obstacle, Plan, layout},
@@ -139,13 +139,7 @@ impl<B: Brokers> Welcome<'_, B> {
     }
 
     async fn tell(&self, newcomer: &Newcomer<'_>, quorum: &Quorum) -> kube::Result<()> {
-        let Some(token) = admin_token(self.observed, self.cluster) else {
-            return Ok(());
-        };
-        let told = self
-            .context
-            .brokers
-            .bootstrap(&newcomer.address, &token, quorum);
+        let told = self.context.brokers.bootstrap(&newcomer.address, quorum);
         told.await?;
         let (pod, cluster_id) = (&newcomer.pod.name, &quorum.cluster_id);
         tracing::info!(pod, cluster_id, "told a new broker its cluster");
@@ -187,7 +181,7 @@ impl<B: Brokers> Welcome<'_, B> {
     }
 
     async fn remove_old_vote(&self, broker: usize) -> Result<(), odradek_client::Error> {
-        let bootstrap = self.cluster.names.bootstrap_servers();
+        let bootstrap = self.cluster.names.bootstrap_host();
         let brokers = &self.context.brokers;
         for voter in brokers.voters(&bootstrap).await? {
             if usize::try_from(voter.id) == Ok(broker) {

@@ -1,8 +1,4 @@
 //! `KafkaCluster`: brokers with their volumes, and the Services that lead to them.
-//!
-//! Places are kept for what comes later: `pools` beside `replicas` for brokers of different sizes,
-//! `listeners` for clients outside Kubernetes and for TLS, a `KafkaUser` resource beside
-//! `KafkaTopic`.
 
 #![expect(
     unreachable_pub,
@@ -19,6 +15,7 @@ use serde_json::{Map, Value};
 use super::{
     conditions::Condition,
     scalar::Scalar,
+    security::{Authorization, Certificates, Listener, ListenerStatus},
     upkeep::{Failover, Moves, Rebalance, Repair, Upgrade},
 };
 
@@ -75,6 +72,12 @@ use super::{
         "topicDefaults.replicationFactor must not be above replicas: each replica needs a broker"
     ),
     validation = (
+        "!has(self.interBrokerTls) || self.interBrokerTls || \
+         !has(self.listeners) && !self.authorization.enabled",
+        "interBrokerTls must not be false together with listeners or authorization: without TLS, \
+         brokers use the default listener and are anonymous"
+    ),
+    validation = (
         "has(self.zones) == has(oldSelf.zones) && (!has(self.zones) || self.zones == oldSelf.zones)",
         "zones cannot be changed: the brokers' volumes are where they are. Make a new cluster"
     )
@@ -86,6 +89,29 @@ pub struct KafkaClusterSpec {
     pub replicas: i32,
     /// The volume of each broker.
     pub storage: Storage,
+    /// The ports for clients. The default is `[{name: plaintext, port: 9092}]`: inside Kubernetes,
+    /// without encryption or authentication. A change restarts the brokers, one at a time.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 8))]
+    #[x_kube(
+        merge_strategy = ListMerge::Map(vec!["name".into()]),
+        validation = (
+            "self.all(one, self.exists_one(other, other.port == one.port))",
+            "each listener needs a port of its own"
+        )
+    )]
+    pub listeners: Vec<Listener>,
+    /// Whether ACLs decide what a client may do. A change restarts the brokers, one at a time.
+    #[serde(default)]
+    pub authorization: Authorization,
+    /// Whether the brokers and the operator use mutual TLS among themselves. The default is true
+    /// for a new cluster and for one with `listeners` or `authorization`; other clusters stay as
+    /// they are. A change restarts each broker three times.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub inter_broker_tls: Option<bool>,
+    /// The certificates that the operator issues. Their renewal restarts no broker.
+    #[serde(default)]
+    pub certificates: Certificates,
     /// Zones over which the brokers are spread in turn, as nodes name them in their label
     /// `topology.kubernetes.io/zone`. Without this list the operator reads the zones of the nodes
     /// that the pods may run on, if it may, when it creates the cluster. The result is in
@@ -123,6 +149,12 @@ pub struct KafkaClusterSpec {
             "config must not set who a broker is, where it listens or where its data lies (node.id, \
              process.roles, broker.rack, listeners, controller.quorum.*, admin.*, log.dirs \
              and their relatives): the operator does"
+        ),
+        validation = (
+            "!['authorizer.class.name', 'super.users', 'controller.listener.plaintext', \
+             'admin.ssl.enable'].exists(key, key in self)",
+            "config must not set authorizer.class.name, super.users, controller.listener.plaintext \
+             or admin.ssl.enable: use authorization and interBrokerTls"
         ),
         validation = (
             "!['num.partitions', 'default.replication.factor', 'min.insync.replicas']\
@@ -164,8 +196,8 @@ pub struct KafkaClusterSpec {
     /// Creates a PodMonitor for the Prometheus operator, which must be installed.
     #[serde(default)]
     pub pod_monitor: bool,
-    /// Makes the operator leave this cluster and its topics alone, but for `deletionPolicy`.
-    /// Brokers go on running.
+    /// Makes the operator leave this cluster, its topics and its users alone. It still applies
+    /// `deletionPolicy` and renews the brokers' certificate. Brokers go on running.
     #[serde(default)]
     pub paused: bool,
 }
@@ -348,10 +380,21 @@ pub struct KafkaClusterStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 9), inner(length(max = 63)))]
     pub zones: Vec<String>,
-    /// What clients inside Kubernetes set as `bootstrap.servers`.
+    /// The value of `bootstrap.servers` for the first listener.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     pub bootstrap_servers: Option<String>,
+    /// The listeners whose addresses are known.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 8))]
+    pub listeners: Vec<ListenerStatus>,
+    /// Whether all brokers require mutual TLS on their ports for other brokers.
+    #[serde(default)]
+    pub inter_broker_tls: bool,
+    /// When the certificate that the operator has issued to the brokers expires.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 40), extend("format" = "date-time"))]
+    pub certificate_expires_at: Option<String>,
     /// `Ready`, `Reconciling`, `Stalled` and others.
     #[serde(default)]
     #[schemars(length(max = 16))]

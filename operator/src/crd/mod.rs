@@ -2,9 +2,11 @@
 //! server.
 //!
 //! - [`cluster`]: the resource `KafkaCluster`
+//! - [`security`]: its listeners, authorization and certificates
 //! - [`topic`]: the resource `KafkaTopic`
+//! - [`user`]: the resource `KafkaUser`
 //! - [`scalar`]: values that YAML may read as numbers or as text
-//! - [`conditions`]: the part of both statuses that tools read
+//! - [`conditions`]: the part of every status that tools read
 //!
 //! Invariant: every list, map and text has a length limit, because the API server refuses rules
 //! whose cost it cannot estimate. Rules find as many mistakes as possible when a resource is
@@ -13,14 +15,16 @@
 pub mod cluster;
 pub mod conditions;
 pub mod scalar;
+pub mod security;
 pub mod topic;
 pub mod upkeep;
+pub mod user;
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt;
 use serde_json::{Value, json};
 
-use self::{cluster::KafkaCluster, topic::KafkaTopic};
+use self::{cluster::KafkaCluster, topic::KafkaTopic, user::KafkaUser};
 
 /// A manifest that cannot be written as YAML.
 #[derive(Debug, thiserror::Error)]
@@ -32,7 +36,7 @@ pub struct ManifestError {
 
 /// The file names and contents of the custom resource definitions.
 pub fn manifests() -> Result<Vec<(String, String)>, ManifestError> {
-    let definitions = [KafkaCluster::crd(), KafkaTopic::crd()];
+    let definitions = [KafkaCluster::crd(), KafkaTopic::crd(), KafkaUser::crd()];
     definitions.iter().map(manifest).collect()
 }
 

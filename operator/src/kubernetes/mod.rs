@@ -4,10 +4,12 @@
 //! - [`difference`]: whether an existing object differs from it
 //! - [`events`]: publishes events
 //! - [`lease`]: leader election between several operators
+//! - [`secret`]: the entries of Secrets
 //! - [`strict`]: reads parts of a specification that the API server has not checked
 
 pub mod difference;
 pub mod events;
 pub mod lease;
 pub mod manifest;
+pub mod secret;
 pub mod strict;

@@ -2,12 +2,14 @@
 //!
 //! - this file: clusters, each by itself
 //! - [`topics`]: topics, those of a cluster together
-//! - [`agenda`]: which cluster's topics are next
+//! - [`users`]: users, in the same way
+//! - [`agenda`]: which cluster's topics or users are next
 //! - [`pulse`]: what happens among brokers without an event in Kubernetes
 
 mod agenda;
 mod pulse;
 mod topics;
+mod users;
 
 use std::{future::ready, sync::Arc, time::Duration};
 
@@ -80,7 +82,7 @@ enum Failure {
     TookTooLong,
 }
 
-/// Reconciles clusters and their topics. Runs until it is dropped.
+/// Reconciles clusters, their topics and their users. Runs until it is dropped.
 pub async fn reconcile_all<B: Brokers>(scope: &Scope, context: Arc<Context<B>>, metrics: Metrics) {
     let api = scope.api::<KafkaCluster>(&context.client);
     let controller = Controller::new(api, watcher::Config::default());
@@ -97,7 +99,8 @@ pub async fn reconcile_all<B: Brokers>(scope: &Scope, context: Arc<Context<B>>, 
     tokio::join!(
         conditions,
         clusters(scope, controller, &context, metrics.clone()),
-        topics
+        topics,
+        users::reconcile_all(scope, &context, &store, &metrics)
     );
 }
 

@@ -29,7 +29,7 @@ pub(super) fn changes<B: Brokers>(
         loop {
             sleep(PAUSE).await;
             let answers = clusters.state().into_iter().map(|cluster| {
-                let brokers = &context.brokers;
+                let brokers = context.brokers.with_access(context.keyring.get(&cluster));
                 async move {
                     let namespace = cluster.namespace().unwrap_or_default();
                     let names = Names::new(&cluster.name_any(), &namespace);

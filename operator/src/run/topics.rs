@@ -151,9 +151,10 @@ impl Look {
     }
 
     async fn sync<B: Brokers>(&self, context: &Context<B>) -> Result<Outcome, SyncError> {
+        let access = self.cluster.as_ref().and_then(|it| context.keyring.get(it));
         let sync = topic::Sync {
             client: &context.client,
-            brokers: &context.brokers,
+            brokers: &context.brokers.with_access(access.clone()),
             recorder: &context.recorder,
             now: (context.now)(),
         };
@@ -169,6 +170,8 @@ impl Look {
                 "WaitingForBrokers",
                 format!("the brokers of the KafkaCluster {name} are not ready"),
             ),
+            // The operator has just started, and has not read the cluster's Secrets yet.
+            Some(_) if access.is_none() => return Ok(Outcome::Waiting),
             Some(cluster) => match sync.run(cluster, &topics, &self.gone).await {
                 Ok(synced) => return Ok(Outcome::Done(synced)),
                 Err(SyncError::Brokers(error)) => {

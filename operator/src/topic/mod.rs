@@ -99,7 +99,7 @@ impl<B: Brokers> Sync<'_, B> {
             &cluster.name_any(),
             &cluster.namespace().unwrap_or_default(),
         );
-        let bootstrap = names.bootstrap_servers();
+        let bootstrap = names.bootstrap_host();
         let topics: Vec<String> = resources.iter().copied().map(topic_name).collect();
         let mut existing = self
             .brokers

@@ -161,6 +161,10 @@ impl ApiServer {
         let mut contents = state.objects.clone();
         contents.retain(|path, _| !path.contains("/events/"));
         for object in contents.values_mut() {
+            // Keys are random.
+            if object["data"].get("ca.crt").is_some() {
+                object["data"].take();
+            }
             let metadata = object["metadata"]
                 .as_object_mut()
                 .expect("every object has some");
@@ -342,11 +346,12 @@ fn parameter<'a>(query: &'a str, name: &str) -> Option<&'a str> {
 }
 
 /// The lists that the operator asks for, by their last word.
-const LISTS: [&str; 9] = [
+const LISTS: [&str; 10] = [
     "configmaps",
     "events",
     "kafkaclusters",
     "kafkatopics",
+    "kafkausers",
     "nodes",
     "persistentvolumeclaims",
     "pods",

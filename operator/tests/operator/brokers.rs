@@ -12,6 +12,8 @@ use odradek_client::{
     cluster::image::{Partition, Topic},
 };
 use odradek_operator::{
+    access::Access,
+    accounts::{Account, Change},
     brokers::{Brokers, Duty, Membership, Order, Quorum, Recovery, RestartSafety, Trouble, Voter},
     step::{Existing, Step},
 };
@@ -20,6 +22,11 @@ use parking_lot::Mutex;
 /// One cluster; clones share it.
 #[derive(Clone, Default)]
 pub(crate) struct MemoryBrokers {
+    /// The credentials that the operator shows.
+    access: Option<Arc<Access>>,
+    pub(crate) accounts: Arc<Mutex<BTreeMap<String, Account>>>,
+    /// Every change of an account.
+    pub(crate) account_changes: Arc<Mutex<Vec<Change>>>,
     pub(crate) existing: Arc<Mutex<Existing>>,
     /// What new brokers were told.
     pub(crate) told: Arc<Mutex<Vec<Quorum>>>,
@@ -59,6 +66,10 @@ impl MemoryBrokers {
         "ready".clone_into(&mut new.readiness.lock());
         new.existing.lock().brokers = (0..brokers).map(|id| (id, None)).collect();
         new
+    }
+
+    fn token(&self) -> Option<&str> {
+        Some(self.access.as_ref()?.token.as_ref()?.reveal())
     }
 
     /// Creates the topic `orders` with these replicas.
@@ -108,6 +119,13 @@ fn take_replicas(existing: &mut Existing, leaving: &[i32]) {
 }
 
 impl Brokers for MemoryBrokers {
+    fn with_access(&self, access: Option<Arc<Access>>) -> Self {
+        Self {
+            access,
+            ..self.clone()
+        }
+    }
+
     async fn check(&self, properties: &str) -> io::Result<Result<(), String>> {
         Ok(if properties.contains("no.such.key") {
             Err("no.such.key is unknown".to_owned())
@@ -155,11 +173,10 @@ impl Brokers for MemoryBrokers {
     async fn order(
         &self,
         address: &str,
-        token: &str,
         to: usize,
         order: Order,
     ) -> Result<Option<Duty>, kube::Error> {
-        assert_eq!(token, "a token");
+        assert_eq!(self.token(), Some("a token"));
         let earlier = self.orders.lock().insert(to, order);
         if earlier != Some(order) {
             self.history.lock().push((to, order));
@@ -198,8 +215,8 @@ impl Brokers for MemoryBrokers {
         }))
     }
 
-    async fn bootstrap(&self, _: &str, token: &str, quorum: &Quorum) -> Result<(), kube::Error> {
-        assert_eq!(token, "a token");
+    async fn bootstrap(&self, _: &str, quorum: &Quorum) -> Result<(), kube::Error> {
+        assert_eq!(self.token(), Some("a token"));
         self.told.lock().push(quorum.clone());
         Ok(())
     }

@@ -342,7 +342,7 @@ async fn a_cluster_forms_though_nobody_knows_pod_monitors() {
 }
 
 #[tokio::test]
-async fn a_mistyped_setting_is_told_and_nothing_is_created() {
+async fn a_mistyped_setting_is_told_and_no_broker_is_created() {
     let server = ApiServer::default();
     server.put_cluster(json!({ "replicas": 1, "config": { "no.such.key": 1 } }));
     settle(&server).await;
@@ -350,7 +350,8 @@ async fn a_mistyped_setting_is_told_and_nothing_is_created() {
         ready(&server.cluster()),
         (&json!("False"), &json!("InvalidConfig"))
     );
-    assert_eq!(server.contents().len(), 1);
+    // The KafkaCluster, and the three objects with its certificates.
+    assert_eq!(server.contents().len(), 4);
 }
 
 #[tokio::test]

@@ -2,19 +2,23 @@
 //! makes.
 //!
 //! - `api_server`: keeps objects, counts writes, and fails on demand
-//! - `brokers`: topics in memory
+//! - `brokers`, `accounts`: topics and users in memory
 //! - `clusters`, `topics`: one look after the other, and what people would see
 //! - `rolls`: brokers that are restarted for changed settings
 //! - `upgrades`: features, dynamic configuration, and rolls that meet other trouble
 //! - `repairs`: dead nodes, lost volumes, failed disks
 //! - `safety`: no step endangers a partition or the quorum, from random states
-//! - `world`: a running cluster, for the last three
+//! - `world`: a running cluster, for several of these
 //! - `scaling`: brokers that come and go
+//! - `listeners`, `certificates`, `users`: who may connect, and with which credentials
 //! - `running`: the whole operator with its watches, in virtual time
 
+mod accounts;
 mod api_server;
 mod brokers;
+mod certificates;
 mod clusters;
+mod listeners;
 mod repairs;
 mod rolls;
 mod running;
@@ -22,10 +26,14 @@ mod safety;
 mod scaling;
 mod topics;
 mod upgrades;
+mod users;
 mod world;
 
 use kube::{Client, runtime::events::Recorder};
-use odradek_operator::cluster::{Context, validate::Surroundings};
+use odradek_operator::{
+    access::Keyring,
+    cluster::{Context, validate::Surroundings},
+};
 
 use self::{api_server::ApiServer, brokers::MemoryBrokers};
 
@@ -40,6 +48,7 @@ fn operator(server: &ApiServer, brokers: &MemoryBrokers) -> Context<MemoryBroker
             operator_namespace: "odradek-system".to_owned(),
         },
         brokers: brokers.clone(),
+        keyring: Keyring::default(),
         new_token: || "a token".to_owned(),
         new_cluster_id: || "a-cluster".to_owned(),
         now: || "2026-01-01T00:00:00Z".parse().expect("a time"),

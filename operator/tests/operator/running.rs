@@ -141,7 +141,7 @@ async fn an_idle_operator_leaves_the_api_server_alone() {
         let writes = requests.iter().filter(|it| !it.starts_with("GET"));
         assert_eq!(writes.count(), 0, "{requests:?}");
         assert!(
-            requests.len() <= 60 * 3,
+            requests.len() <= 60 * 4,
             "{} requests in an hour",
             requests.len()
         );

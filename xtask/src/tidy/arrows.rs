@@ -38,7 +38,10 @@ const CRATES: &[(&str, &[&str])] = &[
         &["odradek-connection", "odradek-protocol", "odradek-security"],
     ),
     ("odradek-quorum", &["odradek-disk"]),
-    ("odradek-operator", &["odradek-client", "odradek-placement"]),
+    (
+        "odradek-operator",
+        &["odradek-client", "odradek-placement", "odradek-protocol"],
+    ),
     (
         "odradek-broker",
         &[

@@ -3,20 +3,22 @@
 
 use serde_json::json;
 
-use super::super::{
-    names::{ADMIN_PORT, CLIENT_PORT, CONTROLLER_PORT},
-    validate::ValidCluster,
+use super::{
+    super::{
+        names::{ADMIN_PORT, CONTROLLER_PORT},
+        network::Network,
+        validate::ValidCluster,
+    },
+    listeners::service_ports,
 };
 use crate::kubernetes::manifest::{Kind, Manifest};
 
 /// Gives every pod a host name, also before it is ready: brokers find each other in order to become
 /// ready.
-pub(super) fn broker_addresses(cluster: &ValidCluster) -> Manifest {
-    let ports = json!([
-        { "name": "kafka", "port": CLIENT_PORT },
-        { "name": "metrics", "port": ADMIN_PORT },
-        { "name": "controller", "port": CONTROLLER_PORT },
-    ]);
+pub(super) fn broker_addresses(cluster: &ValidCluster, network: &Network) -> Manifest {
+    let mut ports = service_ports(network);
+    ports.push(json!({ "name": "metrics", "port": ADMIN_PORT }));
+    ports.push(json!({ "name": "controller", "port": CONTROLLER_PORT }));
     let document = json!({ "spec": {
         "clusterIP": "None",
         "publishNotReadyAddresses": true,
@@ -28,10 +30,10 @@ pub(super) fn broker_addresses(cluster: &ValidCluster) -> Manifest {
 }
 
 /// Where clients begin: any broker that is ready.
-pub(super) fn bootstrap_service(cluster: &ValidCluster) -> Manifest {
+pub(super) fn bootstrap_service(cluster: &ValidCluster, network: &Network) -> Manifest {
     let document = json!({ "spec": {
         "selector": cluster.names.selector(),
-        "ports": [{ "name": "kafka", "port": CLIENT_PORT }],
+        "ports": service_ports(network),
     }});
     let name = cluster.names.bootstrap();
     Manifest::new(Kind::Service, &name, &cluster.origin, document)
@@ -49,9 +51,11 @@ pub(super) fn disruption_budget(cluster: &ValidCluster) -> Manifest {
     Manifest::new(Kind::PodDisruptionBudget, &name, &cluster.origin, document)
 }
 
-/// Everybody reaches the port for clients; only brokers and operators reach the others. The
+/// Everybody reaches the ports for clients; only brokers and operators reach the others. The
 /// kubelet's probes are never stopped by a policy.
-pub(super) fn network_policy(cluster: &ValidCluster) -> Manifest {
+pub(super) fn network_policy(cluster: &ValidCluster, network: &Network) -> Manifest {
+    let listeners = network.listeners.iter();
+    let ports: Vec<_> = listeners.map(|it| json!({ "port": it.port })).collect();
     let brokers = json!({ "podSelector": { "matchLabels": cluster.names.selector() } });
     let operator = json!({
         "namespaceSelector": { "matchLabels": {
@@ -63,7 +67,7 @@ pub(super) fn network_policy(cluster: &ValidCluster) -> Manifest {
         "podSelector": { "matchLabels": cluster.names.selector() },
         "policyTypes": ["Ingress"],
         "ingress": [
-            { "ports": [{ "port": CLIENT_PORT }] },
+            { "ports": ports },
             { "from": [brokers, operator] },
         ],
     }});

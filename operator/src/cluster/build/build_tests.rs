@@ -49,6 +49,17 @@ spec:
     num.io.threads: 8
     log.retention.hours: '72'
   topicDefaults: {partitions: 6, replicationFactor: 3, minInSyncReplicas: 2}
+  listeners:
+  - {name: apps, port: 9094, tls: true, authentication: tls}
+  - name: outside
+    port: 9095
+    type: nodePort
+    nodePort: 30100
+    advertisedHost: kafka-{broker}.example.com
+    tls: true
+    authentication: scram
+    certificateSecret: public
+  authorization: {enabled: true, superUsers: ['User:admin']}
   deletionPolicy: Delete
   networkPolicy: true
   podMonitor: true

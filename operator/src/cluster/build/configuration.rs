@@ -2,17 +2,22 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::ByteString;
 use serde_json::{Map, json};
 
-use super::super::{
-    layout::Layout,
-    names::{ADMIN_PORT, CLIENT_PORT, CONTROLLER_PORT},
-    startup::Startup,
-    validate::ValidCluster,
-    voters::Voters,
+use super::{
+    super::{
+        layout::Layout,
+        names::{ADMIN_PORT, CONTROLLER_PORT},
+        startup::Startup,
+        validate::ValidCluster,
+        voters::Voters,
+    },
+    listeners,
 };
-use crate::kubernetes::manifest::{Kind, Manifest};
+use crate::kubernetes::{
+    manifest::{Kind, Manifest},
+    secret::encode,
+};
 
 /// The entry of the Secret with which the operator proves itself at the brokers' admin port.
 pub const ADMIN_TOKEN: &str = "admin-token";
@@ -68,13 +73,6 @@ pub(super) fn config_map(
 /// The configuration of one broker.
 pub fn properties(cluster: &ValidCluster, startup: &Startup, place: Place<'_>) -> String {
     let names = &cluster.names;
-    let listeners = |host: &str| {
-        let clients = format!("PLAINTEXT://{host}:{CLIENT_PORT}");
-        match place.controllers {
-            None => format!("{clients},CONTROLLER://{host}:{CONTROLLER_PORT}"),
-            Some(_) => clients,
-        }
-    };
     let any_controller = format!("{}:{CONTROLLER_PORT}", names.any_broker());
     let (roles, controllers) = match place.controllers {
         None => ("broker,controller", any_controller.as_str()),
@@ -84,10 +82,6 @@ pub fn properties(cluster: &ValidCluster, startup: &Startup, place: Place<'_>) -
     let mut settings = BTreeMap::from([
         ("node.id", place.id.to_string()),
         ("process.roles", roles.to_owned()),
-        // Without a host, brokers listen on every address, whether Kubernetes gives out IPv6 or
-        // IPv4.
-        ("listeners", listeners("")),
-        ("advertised.listeners", listeners(&names.host(place.pod))),
         (
             "controller.quorum.bootstrap.servers",
             controllers.to_owned(),
@@ -113,6 +107,12 @@ pub fn properties(cluster: &ValidCluster, startup: &Startup, place: Place<'_>) -
     }
     for (key, value) in startup.config() {
         settings.insert(key, value.to_string());
+    }
+    let (network, is_controller) = (startup.network(), place.controllers.is_none());
+    let addresses = listeners::addresses(names, network, (place.id, place.pod), is_controller);
+    let protection = listeners::protection(network);
+    for (key, value) in addresses.iter().chain(&protection) {
+        settings.insert(key, value.clone());
     }
     let lines = settings
         .iter()
@@ -141,7 +141,7 @@ pub(super) const SECRETS: &str = "/etc/odradek-secrets";
 pub fn secret(cluster: &ValidCluster, token: &str) -> Manifest {
     let document = json!({
         "type": "Opaque",
-        "data": { ADMIN_TOKEN: ByteString(token.as_bytes().to_vec()) },
+        "data": { ADMIN_TOKEN: encode(token) },
     });
     let name = cluster.names.brokers();
     Manifest::new(Kind::Secret, &name, &cluster.origin, document)

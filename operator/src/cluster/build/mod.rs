@@ -3,12 +3,16 @@
 //! - [`configuration`]: each broker's file, and the secrets beside it
 //! - [`pods`]: StatefulSets with the template of their pods
 //! - [`access`]: Services, and who may connect
+//! - [`listeners`]: the keys, ports and certificates of listeners
+//! - [`external`]: Services for clients outside Kubernetes
 //!
 //! Pods meet Kubernetes' *restricted* security standard and see a file system that they cannot
 //! change, but for their volume.
 
 mod access;
 mod configuration;
+mod external;
+mod listeners;
 mod pods;
 
 use serde_json::json;
@@ -33,15 +37,17 @@ pub fn manifests(
     layout: &Layout,
     voters: &Voters,
 ) -> Vec<Manifest> {
+    let network = startup.network();
     let mut manifests = vec![
         service_account(cluster),
         configuration::config_map(cluster, startup, layout, voters),
-        access::broker_addresses(cluster),
-        access::bootstrap_service(cluster),
-        access::disruption_budget(cluster),
+        access::broker_addresses(cluster, network),
+        access::bootstrap_service(cluster, network),
     ];
+    manifests.extend(external::services(cluster, network, layout));
+    manifests.push(access::disruption_budget(cluster));
     if cluster.network_policy {
-        manifests.push(access::network_policy(cluster));
+        manifests.push(access::network_policy(cluster, network));
     }
     let sets = layout.sets(&cluster.names, cluster.replicas);
     let sets = sets.iter();

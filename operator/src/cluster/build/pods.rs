@@ -5,11 +5,11 @@ use serde_json::{Value, json};
 use super::{
     super::{
         layout::{BrokerSet, Layout, ZONES},
-        names::{ADMIN_PORT, CLIENT_PORT, CONTROLLER_PORT},
         startup::{STARTUP, Startup},
         validate::ValidCluster,
     },
     configuration::SECRETS,
+    listeners::{container_ports, mount_certificates},
 };
 use crate::{
     crd::cluster::Resources,
@@ -30,6 +30,7 @@ pub(super) fn stateful_set(
     layout: &Layout,
     set: &BrokerSet,
 ) -> Manifest {
+    let pod = pod(cluster, startup, set);
     let document = json!({
         "metadata": { "annotations": { ZONES: layout.annotation() } },
         "spec": {
@@ -47,7 +48,7 @@ pub(super) fn stateful_set(
                     "labels": labels(cluster, set),
                     "annotations": { STARTUP: json!(startup).to_string() },
                 },
-                "spec": pod(cluster, startup, set),
+                "spec": mount_certificates(&cluster.names, startup.network(), pod),
             },
             "volumeClaimTemplates": [claim(cluster, layout, set)],
         }
@@ -151,11 +152,6 @@ fn resources(startup: &Startup) -> Value {
 }
 
 fn container(startup: &Startup) -> Value {
-    let ports = json!([
-        { "name": "kafka", "containerPort": CLIENT_PORT },
-        { "name": "metrics", "containerPort": ADMIN_PORT },
-        { "name": "controller", "containerPort": CONTROLLER_PORT },
-    ]);
     let mounts = json!([
         { "name": "data", "mountPath": "/var/lib/odradek" },
         { "name": "configuration", "mountPath": "/etc/odradek", "readOnly": true },
@@ -178,7 +174,7 @@ fn container(startup: &Startup) -> Value {
             "name": "POD_NAME",
             "valueFrom": { "fieldRef": { "fieldPath": "metadata.name" } },
         }],
-        "ports": ports,
+        "ports": container_ports(startup.network()),
         "resources": resources(startup),
         "volumeMounts": mounts,
         // The last lines of the log are what the pod's status says about a failed start.

@@ -1,0 +1,224 @@
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    helm.sh/resource-policy: keep
+  name: kafkausers.kafka.odradek.io
+spec:
+  group: kafka.odradek.io
+  names:
+    categories:
+    - kafka
+    kind: KafkaUser
+    plural: kafkausers
+    shortNames:
+    - kfu
+    singular: kafkauser
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.cluster
+      name: Cluster
+      type: string
+    - jsonPath: .status.principal
+      name: Principal
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Status
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Protected")].status
+      name: Protected
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: A user of a KafkaCluster in the same namespace.
+        properties:
+          spec:
+            description: A user and its rights. The operator writes the credentials to a Secret of the same name.
+            properties:
+              acls:
+                description: What the user may do. The operator deletes all other ACLs of the principal.
+                items:
+                  description: Allows or denies operations on a resource.
+                  properties:
+                    deny:
+                      default: false
+                      description: Denies the operations, even if another ACL allows them.
+                      type: boolean
+                    host:
+                      description: |-
+                        The client's IP address as the broker sees it, or a range such as `10.0.0.0/8`. The default
+                        is every address.
+                      maxLength: 64
+                      minLength: 1
+                      type: string
+                    name:
+                      description: The name of the resource; `*` stands for all names.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    operations:
+                      description: |-
+                        The operations. A producer needs `Write` on its topic. A consumer needs `Read` on its topic
+                        and on its group.
+                      items:
+                        description: An operation, as `kafka-acls.sh` names it.
+                        enum:
+                        - All
+                        - Read
+                        - Write
+                        - Create
+                        - Delete
+                        - Alter
+                        - Describe
+                        - DescribeConfigs
+                        - AlterConfigs
+                        - IdempotentWrite
+                        type: string
+                      maxItems: 10
+                      minItems: 1
+                      type: array
+                    prefix:
+                      description: The ACL covers all resources whose names begin with this text.
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    resource:
+                      description: The type of the resource.
+                      enum:
+                      - topic
+                      - group
+                      - transactionalId
+                      - cluster
+                      type: string
+                  required:
+                  - operations
+                  - resource
+                  type: object
+                  x-kubernetes-validations:
+                  - message: an ACL needs either name or prefix, and neither if its resource is cluster
+                    rule: 'self.resource == ''cluster'' ? !has(self.name) && !has(self.prefix) : has(self.name) != has(self.prefix)'
+                maxItems: 256
+                type: array
+              authentication:
+                description: |-
+                  `scram` gives the user a password and the principal `User:NAME`. `tls` gives it a
+                  certificate and the principal `User:CN=NAME`.
+                enum:
+                - scram
+                - tls
+                type: string
+              cluster:
+                description: The name of the KafkaCluster.
+                maxLength: 40
+                minLength: 1
+                type: string
+              quotas:
+                default: {}
+                description: How much of each broker the user may use.
+                properties:
+                  consumerByteRate:
+                    description: Bytes per second that the user may fetch.
+                    format: int64
+                    minimum: 1.0
+                    type: integer
+                  controllerMutationRate:
+                    description: Partitions per second that the user may create or delete (KIP-599).
+                    format: int64
+                    minimum: 1.0
+                    type: integer
+                  producerByteRate:
+                    description: Bytes per second that the user may produce.
+                    format: int64
+                    minimum: 1.0
+                    type: integer
+                  requestPercentage:
+                    description: The time that the user's requests may take, in percent of one thread (KIP-124).
+                    format: int64
+                    minimum: 1.0
+                    type: integer
+                type: object
+            required:
+            - authentication
+            - cluster
+            type: object
+            x-kubernetes-validations:
+            - message: 'cluster cannot be changed: create another KafkaUser'
+              rule: self.cluster == oldSelf.cluster
+          status:
+            description: The state of a user.
+            properties:
+              conditions:
+                default: []
+                description: '`Ready`, `Reconciling`, `Stalled` and `Protected`.'
+                items:
+                  description: One aspect of a resource.
+                  properties:
+                    lastTransitionTime:
+                      description: When the status last became another one, in RFC 3339.
+                      format: date-time
+                      maxLength: 40
+                      type: string
+                    message:
+                      description: A sentence for people.
+                      maxLength: 4096
+                      type: string
+                    observedGeneration:
+                      description: The generation of the resource that this was said about.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: One word for programs.
+                      maxLength: 128
+                      type: string
+                    status:
+                      description: Whether it is so.
+                      enum:
+                      - 'True'
+                      - 'False'
+                      - Unknown
+                      type: string
+                    type:
+                      description: Which aspect.
+                      maxLength: 63
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 16
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              observedGeneration:
+                description: The generation of the specification that this status describes.
+                format: int64
+                type: integer
+              principal:
+                description: The user's name in ACLs, in `superUsers` and in the brokers' logs.
+                maxLength: 128
+                type: string
+              secretVersion:
+                description: The `resourceVersion` of the Secret whose credentials the brokers accept.
+                maxLength: 128
+                type: string
+            type: object
+        required:
+        - spec
+        title: KafkaUser
+        type: object
+        x-kubernetes-validations:
+        - message: 'metadata.name must be at most 64 characters: it is the common name of a certificate'
+          rule: size(self.metadata.name) <= 64
+    served: true
+    storage: true
+    subresources:
+      status: {}

@@ -1,0 +1,61 @@
+//! The operator's credentials for each cluster.
+//!
+//! The reconciliation of a cluster makes them from the cluster's Secrets and puts them into the
+//! [`Keyring`]. Topics and users take them from there, so they cost no requests to the API server.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use kube::ResourceExt;
+use odradek_client::Secret;
+use parking_lot::Mutex;
+
+use crate::{
+    crd::cluster::KafkaCluster,
+    pki::authority::{Authority, Identity},
+};
+
+/// How the operator talks to the brokers of one cluster.
+#[derive(Debug)]
+pub struct Access {
+    /// The token for the admin ports, once the cluster has one.
+    pub token: Option<Secret>,
+    /// Whether all brokers offer TLS. If so, the operator sends nothing without TLS.
+    pub requires_tls: bool,
+    /// The port of the bootstrap Service for the operator.
+    pub port: u16,
+    /// A host name in the brokers' certificate, for connections to the IP address of a pod.
+    pub server_name: String,
+    /// The operator's client certificate. It is never stored.
+    pub identity: Identity,
+    /// The authority that issues the certificates of users.
+    pub authority: Authority,
+    /// Whether all brokers have an authorizer. Others refuse requests about ACLs.
+    pub has_authorizer: bool,
+}
+
+/// The [`Access`] of each cluster, by the cluster's uid. Clones share the content.
+#[derive(Debug, Clone, Default)]
+pub struct Keyring(Arc<Mutex<BTreeMap<String, Arc<Access>>>>);
+
+impl Keyring {
+    /// Stores the credentials for a cluster.
+    pub fn insert(&self, cluster: &KafkaCluster, access: Access) {
+        let uid = cluster.uid().unwrap_or_default();
+        self.0.lock().insert(uid, Arc::new(access));
+    }
+
+    /// The credentials for a cluster; `None` until this process has reconciled the cluster.
+    pub fn get(&self, cluster: &KafkaCluster) -> Option<Arc<Access>> {
+        self.0.lock().get(cluster.metadata.uid.as_ref()?).cloned()
+    }
+
+    /// Forgets all clusters except these.
+    pub fn retain(&self, clusters: &[Arc<KafkaCluster>]) {
+        let exists = |uid: &String| {
+            clusters
+                .iter()
+                .any(|it| it.metadata.uid.as_ref() == Some(uid))
+        };
+        self.0.lock().retain(|uid, _| exists(uid));
+    }
+}

@@ -1,0 +1,177 @@
+//! `KafkaUser`: the credentials, ACLs and quotas of one client of a `KafkaCluster`.
+
+#![expect(
+    unreachable_pub,
+    reason = "the derived schema repeats the structure in a function"
+)]
+
+use kube::{CustomResource, KubeSchema};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::conditions::Condition;
+
+/// A user and its rights. The operator writes the credentials to a Secret of the same name.
+#[derive(CustomResource, KubeSchema, Deserialize, Serialize, Clone, Debug, PartialEq)]
+#[kube(
+    group = "kafka.odradek.io",
+    version = "v1alpha1",
+    kind = "KafkaUser",
+    doc = "A user of a KafkaCluster in the same namespace.",
+    namespaced,
+    shortname = "kfu",
+    category = "kafka",
+    derive = "PartialEq",
+    status = "KafkaUserStatus",
+    printcolumn(name = "Cluster", type_ = "string", json_path = ".spec.cluster"),
+    printcolumn(name = "Principal", type_ = "string", json_path = ".status.principal"),
+    printcolumn(
+        name = "Status",
+        type_ = "string",
+        json_path = ".status.conditions[?(@.type==\"Ready\")].reason"
+    ),
+    printcolumn(
+        name = "Protected",
+        type_ = "string",
+        json_path = ".status.conditions[?(@.type==\"Protected\")].status"
+    ),
+    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
+    validation = (
+        "size(self.metadata.name) <= 64",
+        "metadata.name must be at most 64 characters: it is the common name of a certificate"
+    )
+)]
+#[serde(rename_all = "camelCase")]
+#[x_kube(validation = (
+    "self.cluster == oldSelf.cluster",
+    "cluster cannot be changed: create another KafkaUser"
+))]
+pub struct KafkaUserSpec {
+    /// The name of the KafkaCluster.
+    #[schemars(length(min = 1, max = 40))]
+    pub cluster: String,
+    /// `scram` gives the user a password and the principal `User:NAME`. `tls` gives it a
+    /// certificate and the principal `User:CN=NAME`.
+    pub authentication: Credential,
+    /// What the user may do. The operator deletes all other ACLs of the principal.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 256))]
+    pub acls: Vec<Acl>,
+    /// How much of each broker the user may use.
+    #[serde(default)]
+    pub quotas: Quotas,
+}
+
+/// How a user proves who it is.
+#[derive(JsonSchema, Deserialize, Serialize, Clone, Copy, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub enum Credential {
+    /// A password for SCRAM-SHA-512.
+    Scram,
+    /// A client certificate.
+    Tls,
+}
+
+/// Allows or denies operations on a resource.
+#[derive(KubeSchema, Deserialize, Serialize, Clone, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+#[x_kube(validation = (
+    "self.resource == 'cluster' ? !has(self.name) && !has(self.prefix) : \
+     has(self.name) != has(self.prefix)",
+    "an ACL needs either name or prefix, and neither if its resource is cluster"
+))]
+pub struct Acl {
+    /// The type of the resource.
+    pub resource: AclResourceType,
+    /// The name of the resource; `*` stands for all names.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 255))]
+    pub name: Option<String>,
+    /// The ACL covers all resources whose names begin with this text.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 255))]
+    pub prefix: Option<String>,
+    /// The operations. A producer needs `Write` on its topic. A consumer needs `Read` on its topic
+    /// and on its group.
+    #[schemars(length(min = 1, max = 10))]
+    pub operations: Vec<AclOperation>,
+    /// Denies the operations, even if another ACL allows them.
+    #[serde(default)]
+    pub deny: bool,
+    /// The client's IP address as the broker sees it, or a range such as `10.0.0.0/8`. The default
+    /// is every address.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 64))]
+    pub host: Option<String>,
+}
+
+/// The type of the resource of an ACL.
+#[derive(JsonSchema, Deserialize, Serialize, Clone, Copy, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+#[expect(missing_docs, reason = "the variants are Kafka's resource types")]
+pub enum AclResourceType {
+    Topic,
+    Group,
+    TransactionalId,
+    Cluster,
+}
+
+/// An operation, as `kafka-acls.sh` names it.
+#[derive(JsonSchema, Deserialize, Serialize, Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the variants are Kafka's operations")]
+pub enum AclOperation {
+    All,
+    Read,
+    Write,
+    Create,
+    Delete,
+    Alter,
+    Describe,
+    DescribeConfigs,
+    AlterConfigs,
+    IdempotentWrite,
+}
+
+/// The limits of a user on each broker.
+#[derive(JsonSchema, Deserialize, Serialize, Clone, Copy, Debug, PartialEq, Eq, Default)]
+#[serde(rename_all = "camelCase")]
+pub struct Quotas {
+    /// Bytes per second that the user may produce.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    pub producer_byte_rate: Option<i64>,
+    /// Bytes per second that the user may fetch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    pub consumer_byte_rate: Option<i64>,
+    /// The time that the user's requests may take, in percent of one thread (KIP-124).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    pub request_percentage: Option<i64>,
+    /// Partitions per second that the user may create or delete (KIP-599).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    pub controller_mutation_rate: Option<i64>,
+}
+
+/// The state of a user.
+#[derive(KubeSchema, Deserialize, Serialize, Clone, Debug, PartialEq, Eq, Default)]
+#[serde(rename_all = "camelCase")]
+pub struct KafkaUserStatus {
+    /// The generation of the specification that this status describes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub observed_generation: Option<i64>,
+    /// The user's name in ACLs, in `superUsers` and in the brokers' logs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 128))]
+    pub principal: Option<String>,
+    /// The `resourceVersion` of the Secret whose credentials the brokers accept.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 128))]
+    pub secret_version: Option<String>,
+    /// `Ready`, `Reconciling`, `Stalled` and `Protected`.
+    #[serde(default)]
+    #[schemars(length(max = 16))]
+    #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
+    pub conditions: Vec<Condition>,
+}

@@ -1,0 +1,112 @@
+//! Reads and changes the users of real brokers, by Kafka's protocol.
+
+use std::collections::BTreeMap;
+
+use odradek_client::{
+    Admin, Error, ScramHash,
+    admin::{
+        acls::{AclBinding, AclFilter},
+        quotas::{EntityMatch, EntityName, QuotaEntity, QuotaFilter},
+        users::ScramAlteration,
+    },
+};
+
+use crate::{
+    accounts::{Account, Accounts, Change},
+    kafka_brokers::KafkaBrokers,
+};
+
+/// Kafka's minimum. Random passwords gain nothing from more.
+const SCRAM_ITERATIONS: u32 = 4096;
+
+impl Accounts for KafkaBrokers {
+    async fn accounts(
+        &self,
+        bootstrap: &str,
+        with_acls: bool,
+    ) -> Result<BTreeMap<String, Account>, Error> {
+        let admin = self.admin(bootstrap)?;
+        let mut accounts = BTreeMap::<String, Account>::new();
+        for (user, mechanisms) in admin.describe_scram_users(&[]).await? {
+            if mechanisms?
+                .iter()
+                .any(|(hash, _)| *hash == ScramHash::Sha512)
+            {
+                accounts.entry(user).or_default().has_password = true;
+            }
+        }
+        let of_users = QuotaFilter {
+            user: Some(EntityMatch::Any),
+            strict: true,
+            ..QuotaFilter::default()
+        };
+        for (entity, quotas) in admin.describe_client_quotas(&of_users).await? {
+            if let Some(EntityName::Named(user)) = entity.user {
+                accounts.entry(user).or_default().quotas = quotas;
+            }
+        }
+        if with_acls {
+            for acl in admin.describe_acls(&AclFilter::default()).await? {
+                if let Some(user) = acl.principal.strip_prefix("User:") {
+                    accounts
+                        .entry(user.to_owned())
+                        .or_default()
+                        .acls
+                        .insert(acl);
+                }
+            }
+        }
+        Ok(accounts)
+    }
+
+    async fn change_accounts(
+        &self,
+        bootstrap: &str,
+        changes: BTreeMap<String, Vec<Change>>,
+    ) -> Result<BTreeMap<String, String>, Error> {
+        let admin = self.admin(bootstrap)?;
+        let mut failures = BTreeMap::new();
+        for (user, changes) in changes {
+            if let Err(error) = change(&admin, &user, changes).await {
+                failures.insert(user, error.to_string());
+            }
+        }
+        Ok(failures)
+    }
+}
+
+async fn change(admin: &Admin, user: &str, changes: Vec<Change>) -> Result<(), Error> {
+    for change in changes {
+        match change {
+            Change::Password(password) => {
+                let alteration = ScramAlteration {
+                    mechanism: ScramHash::Sha512,
+                    password: password.map(|password| (password, SCRAM_ITERATIONS)),
+                };
+                admin.alter_scram_user(user, &[alteration]).await?;
+            }
+            Change::Quotas(quotas) => {
+                let entity = QuotaEntity::user(user);
+                admin.alter_client_quotas(&entity, &quotas).await?;
+            }
+            Change::CreateAcls(acls) => admin.create_acls(&acls).await?,
+            Change::DeleteAcls(acls) => {
+                let filters: Vec<_> = acls.into_iter().map(exactly).collect();
+                admin.delete_acls(&filters).await?;
+            }
+        }
+    }
+    Ok(())
+}
+
+fn exactly(acl: AclBinding) -> AclFilter {
+    AclFilter {
+        resource_type: acl.resource.resource_type,
+        name: Some(acl.resource.name),
+        pattern_type: acl.resource.pattern_type,
+        principal: Some(acl.principal),
+        host: Some(acl.host),
+        operation: acl.operation,
+        permission: acl.permission,
+    }
+}

@@ -1,0 +1,159 @@
+//! The certificate authority of one cluster. All keys are ECDSA P-256.
+//!
+//! Invariant: peers on both sides of a renewal of the authority accept each other. The old
+//! authority signs the new one (a cross-certificate, RFC 5280 section 3.2), each new certificate
+//! carries that signature, and the new bundle contains the old authority. So Secrets may reach
+//! brokers and clients in any order.
+
+use std::time::Duration;
+
+use k8s_openapi::jiff::Timestamp;
+use odradek_client::Secret;
+use rcgen::{
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, Error, ExtendedKeyUsagePurpose,
+    IsCa, Issuer, KeyPair, KeyUsagePurpose, SerialNumber, date_time_ymd,
+};
+use serde::{Deserialize, Serialize};
+
+/// How long an authority is valid: ten years.
+pub const AUTHORITY_VALIDITY: Duration = Duration::from_hours(10 * 365 * 24);
+
+/// The subject of [`Subject::Brokers`], as the brokers print it.
+pub const BROKERS_SUBJECT: &str = "CN=broker,O=odradek";
+/// The subject of [`Subject::Operator`], as the brokers print it.
+pub const OPERATOR_SUBJECT: &str = "CN=operator,O=odradek";
+
+/// Certificates are valid this long before they are issued, because clocks differ.
+const CLOCK_SKEW: Duration = Duration::from_hours(1);
+
+/// How many earlier authorities stay trusted. Each one makes every handshake longer.
+const PREDECESSORS_MAX: usize = 2;
+
+/// A private key with its certificates, all in PEM.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Identity {
+    /// The private key, in PKCS#8.
+    pub key: Secret,
+    /// The certificate of the key, and then the cross-certificates of the authority.
+    pub chain: String,
+    /// The trusted authorities, the newest first.
+    pub bundle: String,
+}
+
+/// The holder of a certificate.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Subject {
+    /// The brokers of a cluster, with their host names and IP addresses.
+    Brokers(Vec<String>),
+    /// The operator.
+    Operator,
+    /// A KafkaUser. Its subject has no organization, so no name makes it a broker.
+    User(String),
+}
+
+/// A certificate authority. Its methods fail if its key is damaged, or a host name is not ASCII.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Authority(pub Identity);
+
+impl Authority {
+    /// A new authority that nobody trusts yet.
+    pub fn new(now: Timestamp) -> Result<Self, Error> {
+        let key = KeyPair::generate()?;
+        let certificate = authority_parameters(&key, now).self_signed(&key)?.pem();
+        Ok(Self(Identity {
+            key: key.serialize_pem().into(),
+            chain: certificate.clone(),
+            bundle: certificate,
+        }))
+    }
+
+    /// A new authority that is signed by this one.
+    pub fn successor(&self, now: Timestamp) -> Result<Self, Error> {
+        let Self(mut next) = Self::new(now)?;
+        let key = KeyPair::from_pem(next.key.reveal())?;
+        let cross = authority_parameters(&key, now).signed_by(&key, &self.issuer(now)?)?;
+        next.chain.push_str(&cross.pem());
+        let older = self.cross_certificates().take(PREDECESSORS_MAX - 1);
+        next.chain.extend(older);
+        let trusted = certificates(&self.0.bundle).take(PREDECESSORS_MAX);
+        next.bundle.extend(trusted);
+        Ok(Self(next))
+    }
+
+    /// A new key with a certificate that expires `validity` after `now`.
+    pub fn issue(
+        &self,
+        subject: &Subject,
+        now: Timestamp,
+        validity: Duration,
+    ) -> Result<Identity, Error> {
+        let mut parameters = match subject {
+            Subject::Brokers(hosts) => {
+                let mut parameters = parameters(own_name("broker"), now, validity);
+                parameters.subject_alt_names =
+                    CertificateParams::new(&hosts[..])?.subject_alt_names;
+                parameters.insert_extended_key_usage(ExtendedKeyUsagePurpose::ServerAuth);
+                parameters
+            }
+            Subject::Operator => parameters(own_name("operator"), now, validity),
+            Subject::User(user) => {
+                let mut name = DistinguishedName::new();
+                name.push(DnType::CommonName, user.as_str());
+                parameters(name, now, validity)
+            }
+        };
+        parameters.is_ca = IsCa::ExplicitNoCa;
+        parameters.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+        parameters.insert_extended_key_usage(ExtendedKeyUsagePurpose::ClientAuth);
+        let key = KeyPair::generate()?;
+        let mut chain = parameters.signed_by(&key, &self.issuer(now)?)?.pem();
+        chain.extend(self.cross_certificates());
+        Ok(Identity {
+            key: key.serialize_pem().into(),
+            chain,
+            bundle: self.0.bundle.clone(),
+        })
+    }
+
+    fn cross_certificates(&self) -> impl Iterator<Item = &str> {
+        certificates(&self.0.chain).skip(1)
+    }
+
+    fn issuer(&self, now: Timestamp) -> Result<Issuer<'static, KeyPair>, Error> {
+        let key = KeyPair::from_pem(self.0.key.reveal())?;
+        Ok(Issuer::new(authority_parameters(&key, now), key))
+    }
+}
+
+/// The name of an authority follows from its key. So no two authorities have the same name, and
+/// signing needs no parser for certificates.
+fn authority_parameters(key: &KeyPair, now: Timestamp) -> CertificateParams {
+    let identifier = CertificateParams::default().key_identifier(key);
+    let name = format!("authority {}", SerialNumber::from_slice(&identifier[..8]));
+    let mut parameters = parameters(own_name(&name), now, AUTHORITY_VALIDITY);
+    parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    parameters.key_usages = vec![KeyUsagePurpose::KeyCertSign];
+    parameters
+}
+
+fn own_name(common_name: &str) -> DistinguishedName {
+    let mut name = DistinguishedName::new();
+    name.push(DnType::OrganizationName, "odradek");
+    name.push(DnType::CommonName, common_name);
+    name
+}
+
+fn parameters(name: DistinguishedName, now: Timestamp, validity: Duration) -> CertificateParams {
+    let now = date_time_ymd(1970, 1, 1) + now.as_duration().unsigned_abs();
+    let mut parameters = CertificateParams::default();
+    parameters.distinguished_name = name;
+    parameters.not_before = now - CLOCK_SKEW;
+    parameters.not_after = now + validity;
+    parameters.use_authority_key_identifier_extension = true;
+    parameters
+}
+
+fn certificates(pem: &str) -> impl Iterator<Item = &str> {
+    pem.split_inclusive("-----END CERTIFICATE-----\n")
+}

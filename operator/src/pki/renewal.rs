@@ -1,0 +1,158 @@
+//! Keeps certificates in Secrets, and replaces them when they are due.
+//!
+//! An annotation of the Secret says when and for whom its certificate was issued. A certificate
+//! without this annotation is replaced.
+
+use std::time::Duration;
+
+use k8s_openapi::jiff::{SignedDuration, Timestamp};
+use rcgen::Error;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::authority::{AUTHORITY_VALIDITY, Authority, Identity, Subject};
+use crate::{crd::security::Certificates, kubernetes::secret};
+
+/// The entry of Secrets and ConfigMaps with the trusted authorities.
+pub const BUNDLE: &str = "ca.crt";
+const CHAIN: &str = "tls.crt";
+const KEY: &str = "tls.key";
+
+/// The annotation with the [`Record`].
+const ISSUED: &str = "kafka.odradek.io/issued";
+
+/// The rules of one cluster for its certificates, at one moment.
+#[derive(Debug, Clone, Copy)]
+pub struct Renewal {
+    now: Timestamp,
+    validity: Duration,
+    renew_after: Duration,
+    renew_authority_at: Option<Timestamp>,
+}
+
+/// A certificate that is not due yet.
+#[derive(Debug, Clone)]
+pub struct Issued {
+    /// The key and its certificates.
+    pub identity: Identity,
+    record: Record,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+struct Record {
+    at: Timestamp,
+    until: Timestamp,
+    /// `None` for an authority.
+    to: Option<Subject>,
+}
+
+impl Renewal {
+    /// The rules of a specification that the API server has accepted.
+    pub fn new(spec: &Certificates, now: Timestamp) -> Self {
+        let duration = |text: &str| text.parse().ok().map(SignedDuration::unsigned_abs);
+        let validity = duration(&spec.validity).unwrap_or(AUTHORITY_VALIDITY / 10);
+        let renew_after = spec.renew_after.as_deref().and_then(duration);
+        let renew_authority_at = spec.renew_authority_at.as_deref();
+        Self {
+            now,
+            validity,
+            renew_after: renew_after.unwrap_or(validity / 2),
+            renew_authority_at: renew_authority_at.and_then(|time| time.parse().ok()),
+        }
+    }
+
+    /// The authority in a Secret, its successor if it is due, or a new one if there is no Secret.
+    /// A damaged Secret is an error, because clients would not trust a new authority.
+    pub fn authority(&self, secret: Option<&Value>) -> Result<Issued, Error> {
+        if let Some(kept) = self.not_due(secret) {
+            return Ok(kept);
+        }
+        let Authority(identity) = match secret.map(identity) {
+            None => Authority::new(self.now)?,
+            Some(Some(old)) => Authority(old).successor(self.now)?,
+            Some(None) => return Err(Error::CouldNotParseKeyPair),
+        };
+        Ok(self.issued(identity, None, AUTHORITY_VALIDITY))
+    }
+
+    /// The certificate in a Secret. It is a new one if that is missing or due, or has another
+    /// authority, subject or validity.
+    pub fn certificate(
+        &self,
+        secret: Option<&Value>,
+        authority: &Authority,
+        subject: Subject,
+    ) -> Result<Issued, Error> {
+        let fits = |Issued { identity, record }: &Issued| {
+            identity.bundle == authority.0.bundle
+                && record.to.as_ref() == Some(&subject)
+                && record.until.duration_since(record.at).unsigned_abs() == self.validity
+        };
+        if let Some(kept) = self.not_due(secret).filter(fits) {
+            return Ok(kept);
+        }
+        let identity = authority.issue(&subject, self.now, self.validity)?;
+        Ok(self.issued(identity, Some(subject), self.validity))
+    }
+
+    /// The time until a certificate or an authority is replaced; zero if it is due.
+    pub fn due_in(&self, issued: &Issued) -> Duration {
+        let Record { at, to, .. } = &issued.record;
+        let since_issue = |time: Timestamp| Duration::try_from(time.duration_since(*at)).ok();
+        let due_age = if to.is_some() {
+            self.renew_after
+        } else {
+            let requested = self.renew_authority_at.filter(|time| at < time);
+            let requested = requested.and_then(since_issue).unwrap_or(Duration::MAX);
+            requested.min(AUTHORITY_VALIDITY / 2)
+        };
+        due_age.saturating_sub(since_issue(self.now).unwrap_or_default())
+    }
+
+    fn not_due(&self, secret: Option<&Value>) -> Option<Issued> {
+        let record = secret?["metadata"]["annotations"][ISSUED].as_str()?;
+        let issued = Issued {
+            identity: identity(secret?)?,
+            record: serde_json::from_str(record).ok()?,
+        };
+        (!self.due_in(&issued).is_zero()).then_some(issued)
+    }
+
+    fn issued(&self, identity: Identity, to: Option<Subject>, validity: Duration) -> Issued {
+        let (at, until) = (self.now, self.now + validity);
+        let record = Record { at, until, to };
+        Issued { identity, record }
+    }
+}
+
+impl Issued {
+    /// The end of the certificate's validity.
+    pub fn expires_at(&self) -> Timestamp {
+        self.record.until
+    }
+
+    /// The entries and the annotation of a Secret with this certificate.
+    pub fn document(&self) -> Value {
+        json!({
+            "metadata": { "annotations": { ISSUED: json!(self.record).to_string() } },
+            "data": {
+                KEY: secret::encode(self.identity.key.reveal()),
+                CHAIN: secret::encode(&self.identity.chain),
+                BUNDLE: secret::encode(&self.identity.bundle),
+            },
+        })
+    }
+}
+
+/// Whether a Secret has a key and a certificate.
+pub fn has_certificate(secret: &Value) -> bool {
+    secret::entry(secret, KEY).is_some() && secret::entry(secret, CHAIN).is_some()
+}
+
+fn identity(secret: &Value) -> Option<Identity> {
+    Some(Identity {
+        key: secret::entry(secret, KEY)?.into(),
+        chain: secret::entry(secret, CHAIN)?,
+        bundle: secret::entry(secret, BUNDLE)?,
+    })
+}

@@ -1,0 +1,139 @@
+//! Compares a KafkaUser with the account that the brokers have, and lists the changes. Pure.
+
+use kube::ResourceExt;
+use odradek_client::{
+    Secret,
+    admin::{
+        acls::{AclBinding, AclResource},
+        quotas::QuotaKind,
+    },
+};
+use odradek_protocol::acl::{
+    ALLOW, CLUSTER_NAME, DENY, EVERY_OPERATION, LITERAL, Operation, PREFIXED, ResourceType,
+};
+
+use crate::{
+    accounts::{Account, Change},
+    crd::user::{Acl, AclOperation, AclResourceType, Credential, KafkaUser},
+};
+
+/// The user's name on the brokers. The two forms differ, so an old certificate does not get the
+/// rights of a user that has changed to a password.
+pub(super) fn account_name(user: &KafkaUser) -> String {
+    match user.spec.authentication {
+        Credential::Scram => user.name_any(),
+        Credential::Tls => format!("CN={}", user.name_any()),
+    }
+}
+
+/// The user's name in ACLs.
+pub(super) fn principal(user: &KafkaUser) -> String {
+    format!("User:{}", account_name(user))
+}
+
+/// The account that a KafkaUser describes.
+pub(super) fn wanted(user: &KafkaUser, with_acls: bool) -> Account {
+    let (spec, principal) = (&user.spec, principal(user));
+    let acls = spec.acls.iter().filter(|_| with_acls);
+    let quotas = [
+        (QuotaKind::Produce, spec.quotas.producer_byte_rate),
+        (QuotaKind::Fetch, spec.quotas.consumer_byte_rate),
+        (QuotaKind::Request, spec.quotas.request_percentage),
+        (
+            QuotaKind::ControllerMutation,
+            spec.quotas.controller_mutation_rate,
+        ),
+    ];
+    let quotas = quotas
+        .into_iter()
+        .filter_map(|(kind, limit)| Some((kind, limit? as f64)));
+    Account {
+        has_password: spec.authentication == Credential::Scram,
+        acls: acls.flat_map(|acl| bindings(acl, &principal)).collect(),
+        quotas: quotas.collect(),
+    }
+}
+
+/// The changes from `existing` to `wanted`, with `new_password` if the brokers lack it.
+///
+/// The order matters, because clients are connected and any change may fail. New ACLs that deny
+/// come before those that allow. Old ACLs go after the new ones are there, so a right that both
+/// give is never missing. A new user can log in only when its limits are set.
+pub(super) fn changes(
+    existing: &Account,
+    wanted: &Account,
+    new_password: Option<Secret>,
+) -> Vec<Change> {
+    let mut changes = Vec::new();
+    if existing.has_password && !wanted.has_password {
+        changes.push(Change::Password(None));
+    }
+    let new = wanted.acls.difference(&existing.acls).cloned();
+    let (denying, allowing): (Vec<_>, Vec<_>) = new.partition(|acl| acl.permission == DENY);
+    let new = [denying, allowing]
+        .into_iter()
+        .filter(|acls| !acls.is_empty());
+    changes.extend(new.map(Change::CreateAcls));
+    let old: Vec<_> = existing.acls.difference(&wanted.acls).cloned().collect();
+    if !old.is_empty() {
+        changes.push(Change::DeleteAcls(old));
+    }
+    if existing.quotas != wanted.quotas {
+        let removed = existing
+            .quotas
+            .keys()
+            .filter(|kind| !wanted.quotas.contains_key(kind));
+        let set = wanted
+            .quotas
+            .iter()
+            .map(|(kind, limit)| (*kind, Some(*limit)));
+        changes.push(Change::Quotas(
+            removed.map(|kind| (*kind, None)).chain(set).collect(),
+        ));
+    }
+    if new_password.is_some() {
+        changes.push(Change::Password(new_password));
+    }
+    changes
+}
+
+/// One ACL of Kafka's for each operation.
+fn bindings(acl: &Acl, principal: &str) -> impl Iterator<Item = AclBinding> {
+    let resource_type = match acl.resource {
+        AclResourceType::Topic => ResourceType::Topic,
+        AclResourceType::Group => ResourceType::Group,
+        AclResourceType::TransactionalId => ResourceType::TransactionalId,
+        AclResourceType::Cluster => ResourceType::Cluster,
+    };
+    let (pattern_type, name) = match &acl.prefix {
+        Some(prefix) => (PREFIXED, prefix.as_str()),
+        None => (LITERAL, acl.name.as_deref().unwrap_or(CLUSTER_NAME)),
+    };
+    acl.operations.iter().map(move |operation| AclBinding {
+        resource: AclResource {
+            resource_type: resource_type.number(),
+            name: name.to_owned(),
+            pattern_type,
+        },
+        principal: principal.to_owned(),
+        host: acl.host.as_deref().unwrap_or("*").to_owned(),
+        operation: number(*operation),
+        permission: if acl.deny { DENY } else { ALLOW },
+    })
+}
+
+fn number(operation: AclOperation) -> i8 {
+    let operation = match operation {
+        AclOperation::All => return EVERY_OPERATION,
+        AclOperation::Read => Operation::Read,
+        AclOperation::Write => Operation::Write,
+        AclOperation::Create => Operation::Create,
+        AclOperation::Delete => Operation::Delete,
+        AclOperation::Alter => Operation::Alter,
+        AclOperation::Describe => Operation::Describe,
+        AclOperation::DescribeConfigs => Operation::DescribeConfigs,
+        AclOperation::AlterConfigs => Operation::AlterConfigs,
+        AclOperation::IdempotentWrite => Operation::IdempotentWrite,
+    };
+    operation.number()
+}
