@@ -49,7 +49,11 @@ impl Issuer<'_> {
         let (name, bundle) = (user.name_any(), &self.authority.0.bundle);
         let mut lines = Vec::new();
         let mut set = |key: &str, value: &str| {
-            let value = value.trim().replace('\\', "\\\\").replace('\n', " \\\n  ");
+            // Line breaks must stay: of several certificates on one line, Java reads only the last.
+            let value = value
+                .trim()
+                .replace('\\', "\\\\")
+                .replace('\n', "\\n\\\n  ");
             lines.push(format!("{key}={value}\n"));
         };
         let mut credentials = match user.spec.authentication {

@@ -89,6 +89,10 @@ async fn users_get_secrets_and_accounts_and_then_cost_no_writes() {
         assert_eq!(world.user_reason(name, "Protected"), "AclsEnforced");
         let file = world.secret_entry(name, "client.properties").unwrap();
         assert!(file.contains(&format!("security.protocol={protocol}\n")));
+        assert!(
+            file.contains(r"-----BEGIN CERTIFICATE-----\n"),
+            "Java needs line breaks"
+        );
     }
     world.server.take_writes();
     world.take_changes();
