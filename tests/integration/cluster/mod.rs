@@ -9,6 +9,7 @@
 //! - [`moves`]: partitions that move to other brokers.
 //! - [`balance`]: which partitions should, and how fast.
 //! - [`operating`]: brokers that are drained and removed.
+//! - [`protected`]: mutual TLS and an authorizer between the brokers.
 //! - [`quotas`]: quotas of forwarded requests, and none for brokers.
 //! - [`racks`]: consumers that read from the nearest replica.
 //! - [`voters`]: controllers that come and go.
@@ -25,6 +26,7 @@ mod membership;
 mod moves;
 mod operating;
 mod overload;
+mod protected;
 mod quotas;
 mod racks;
 mod records;
