@@ -4,8 +4,8 @@
 
 It exits with 0 when the case passes, with 77 when aiokafka cannot do it (the last line on stdout
 says why), and with 1 otherwise, with the reason on stderr. Every topic and group begins with
-PREFIX. The cases are in produce.py, consume.py, groups.py, offsets.py, admin.py and errors.py; what
-they share is in run.py.
+PREFIX. The cases are in produce.py, consume.py, groups.py, offsets.py, transactions.py, admin.py
+and errors.py; what they share is in run.py.
 """
 
 import asyncio
@@ -13,7 +13,7 @@ import sys
 import traceback
 
 # Imported for their cases.
-import admin, consume, errors, groups, offsets, produce  # noqa
+import admin, consume, errors, groups, offsets, produce, transactions  # noqa
 from run import CASES, Cannot, Run
 
 DEADLINE_S = 60

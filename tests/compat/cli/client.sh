@@ -311,6 +311,7 @@ case $case in
     says "$(groups --describe --group "$group")" "Group $group not found"
     says "$(groups --delete --group "$group")" "GroupIdNotFoundException"
     ;;
+  transaction-*) cannot "the console producer has no transactions" ;;
   commit-metadata) cannot "no tool shows a commit's text" ;;
   alter-configs) cannot "the tools change settings one by one since version 4.0" ;;
   *) fail "$case is no case" ;;

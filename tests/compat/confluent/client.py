@@ -374,6 +374,51 @@ def reset_latest():
     assert 10 < position, f"position {position}"
 
 
+# Transactions.
+
+
+def transactional():
+    producer = Producer({"bootstrap.servers": BOOTSTRAP, "transactional.id": PREFIX})
+    producer.init_transactions(30)
+    return producer
+
+
+def begin_with(producer, value):
+    producer.begin_transaction()
+    producer.produce(TOPIC, value)
+    equal(producer.flush(30), 0)
+    return producer
+
+
+def transaction_abort():
+    create_topic()
+    producer = transactional()
+    begin_with(producer, b"first").commit_transaction(30)
+    begin_with(producer, b"second").abort_transaction(30)
+    begin_with(producer, b"third").commit_transaction(30)
+    equal(values(read_from(0, 2)), [b"first", b"third"])
+
+
+def transaction_offsets():
+    create_topic()
+    producer, reader = transactional(), consumer()
+    for offset, end in [(1, producer.commit_transaction), (2, producer.abort_transaction)]:
+        begin_with(producer, b"copy")
+        offsets = [TopicPartition(TOPIC, 0, offset)]
+        producer.send_offsets_to_transaction(offsets, reader.consumer_group_metadata(), 30)
+        end(30)
+    equal(reader.committed([TopicPartition(TOPIC, 0)], timeout=30)[0].offset, 1)
+
+
+def transaction_fencing():
+    create_topic()
+    zombie = begin_with(transactional(), b"zombie")
+    successor = begin_with(transactional(), b"successor")
+    refused(KafkaError._FENCED, lambda: zombie.commit_transaction(30))
+    successor.commit_transaction(30)
+    equal(values(read_from(0, 1)), [b"successor"])
+
+
 # Administration.
 
 

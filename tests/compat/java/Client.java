@@ -109,6 +109,9 @@ final class Client {
             case "commit-metadata" -> Groups::commitMetadata;
             case "reset-earliest" -> Groups::resetEarliest;
             case "reset-latest" -> Groups::resetLatest;
+            case "transaction-abort" -> Transactions::abort;
+            case "transaction-offsets" -> Transactions::offsets;
+            case "transaction-fencing" -> Transactions::fencing;
             case "offsets-admin" -> Administration::offsets;
             case "create-topic" -> Administration::createTopic;
             case "create-partitions" -> Administration::createPartitions;

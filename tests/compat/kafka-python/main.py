@@ -4,7 +4,7 @@
 
 It exits with 0 when the case passes, and with 1 otherwise, with the reason on stderr. Every topic
 and group begins with PREFIX. The cases are in produce.py, consume.py, groups.py, offsets.py,
-admin.py and errors.py; what they share is in run.py.
+transactions.py, admin.py and errors.py; what they share is in run.py.
 """
 
 import os
@@ -13,7 +13,7 @@ import threading
 import traceback
 
 # Imported for their cases.
-import admin, consume, errors, groups, offsets, produce  # noqa
+import admin, consume, errors, groups, offsets, produce, transactions  # noqa
 from run import CASES, Run
 
 DEADLINE_S = 60

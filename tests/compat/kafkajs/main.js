@@ -4,8 +4,8 @@
 //
 // It exits with 0 when the case passes, with 77 when kafkajs cannot do it (the last line on stdout
 // says why), and with 1 otherwise, with the reason on stderr. Every topic and group begins with
-// PREFIX. The cases are in produce.js, consume.js, groups.js, offsets.js, admin.js and errors.js;
-// what they share is in run.js.
+// PREFIX. The cases are in produce.js, consume.js, groups.js, offsets.js, transactions.js,
+// admin.js and errors.js; what they share is in run.js.
 
 'use strict'
 
@@ -18,6 +18,7 @@ const cases = {
   ...require('./consume'),
   ...require('./groups').cases,
   ...require('./offsets').cases,
+  ...require('./transactions'),
   ...require('./admin'),
   ...require('./errors'),
 }

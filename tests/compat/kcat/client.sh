@@ -127,6 +127,23 @@ case $case in
     wait_for_lines "$folder/one" 10
     same "key-0:value-0" "$(head -n 1 "$folder/one")" "the first record"
     ;;
+  transaction-fencing)
+    # kcat commits at the end of its input. It reads the input in blocks, so this one is long.
+    mkfifo "$folder/input"
+    produce -X transactional.id="$topic" -m 30 <"$folder/input" 2>"$folder/said" &
+    zombie=$!
+    exec 3>"$folder/input"
+    records 1000 >&3
+    until [ -n "$(consume -o beginning -c 1 -X isolation.level=read_uncommitted)" ]; do
+      kill -0 "$zombie"
+      sleep 0.1
+    done
+    echo "the:successor" | produce -X transactional.id="$topic" -m 30
+    exec 3>&-
+    wait "$zombie" && fail "the first producer has committed"
+    same "successor" "$(run -C -t "$topic" -o beginning -c 1)" "the first committed record"
+    ;;
+  transaction-abort | transaction-offsets) cannot "kcat writes one transaction, without offsets" ;;
   list-offsets)
     records 10 | produce
     same "$topic [0] offset 0" "$(run -Q -t "$topic:0:-2")" "the first offset"

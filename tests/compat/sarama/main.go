@@ -4,7 +4,7 @@
 //
 // It exits with 0 when the case passes and with 1 when not, with the reason on stderr. Every topic
 // and group begins with PREFIX. The cases are in produce.go, consume.go, groups.go, offsets.go,
-// admin.go and errors.go; what they share is in run.go.
+// transactions.go, admin.go and errors.go; what they share is in run.go.
 package main
 
 import (
@@ -42,6 +42,10 @@ var cases = map[string]func(*Run){
 	"reset-earliest":      resetEarliest,
 	"reset-latest":        resetLatest,
 	memberProcess:         runMemberProcess,
+
+	"transaction-abort":   transactionAbort,
+	"transaction-offsets": transactionOffsets,
+	"transaction-fencing": transactionFencing,
 
 	"offsets-admin":             offsetsAdmin,
 	"create-topic":              createTopic,

@@ -79,6 +79,18 @@ pub(super) const CASES: &[Case] = &[
         "offsets-admin",
         "groups are listed and described, offsets changed and deleted, a group deleted",
     ),
+    case(
+        "transaction-abort",
+        "of three transactions the second is aborted, and read_committed skips it",
+    ),
+    case(
+        "transaction-offsets",
+        "the offset of a committed transaction counts, that of an aborted one does not",
+    ),
+    case(
+        "transaction-fencing",
+        "a second producer with the same transactional id aborts and fences the first",
+    ),
     case("create-topic", "a topic with partitions and settings"),
     case(
         "create-partitions",

@@ -184,7 +184,7 @@ impl Client {
     }
 }
 
-fn config(bootstrap: &str) -> ClientConfig {
+pub(crate) fn config(bootstrap: &str) -> ClientConfig {
     let mut config = ClientConfig::new();
     config.set("bootstrap.servers", bootstrap);
     // TLS and SASL, see tests/compat/README.md.

@@ -11,6 +11,7 @@ mod administration;
 mod client;
 mod groups;
 mod records;
+mod transactions;
 
 use std::{env, fmt, process};
 
@@ -73,6 +74,9 @@ async fn run() -> anyhow::Result<()> {
         "commit-metadata" => groups::commit_metadata(&client).await,
         "reset-earliest" => groups::reset_earliest(&client).await,
         "reset-latest" => groups::reset_latest(&client).await,
+        "transaction-abort" => transactions::abort(&client).await,
+        "transaction-offsets" => transactions::offsets(&client).await,
+        "transaction-fencing" => transactions::fencing(&client).await,
         "offsets-admin" => administration::offsets(&client).await,
         "create-topic" => administration::create_topic(&client).await,
         "create-partitions" => administration::create_partitions(&client).await,

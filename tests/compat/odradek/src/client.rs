@@ -176,7 +176,7 @@ impl Client {
     }
 }
 
-fn properties(bootstrap: &str, settings: Settings<'_>) -> Properties {
+pub(crate) fn properties(bootstrap: &str, settings: Settings<'_>) -> Properties {
     // TLS and SASL, see tests/compat/README.md.
     let file = std::env::var_os("COMPAT_JAVA_CONFIG").map(std::fs::read_to_string);
     let file = file
