@@ -106,9 +106,10 @@ impl Peer {
         }
         let jars = workspace::target_folder("peer")?.join("jars");
         let complete = jars.join("complete");
-        if !complete.is_file() {
+        let pom = workspace::root().join("xtask/peer/pom.xml");
+        let wanted = fs::read(&pom)?;
+        if !fs::read(&complete).is_ok_and(|fetched| fetched == wanted) {
             println!("fetching Apache Kafka's jars (56 MB)");
-            let pom = workspace::root().join("xtask/peer/pom.xml");
             let mut command = Command::new("mvn");
             command
                 .args([
@@ -121,7 +122,7 @@ impl Peer {
             command.args(["dependency:copy-dependencies", "-DincludeScope=runtime"]);
             command.arg(format!("-DoutputDirectory={}", jars.display()));
             workspace::run(&mut command)?;
-            fs::write(&complete, "")?;
+            fs::write(&complete, wanted)?;
         }
         Ok(Self { jars })
     }
@@ -129,6 +130,17 @@ impl Peer {
     /// The folder of the jars, for a class path.
     pub(crate) fn jars(&self) -> &Path {
         &self.jars
+    }
+
+    /// Compiles a program of `xtask/clients/java`; returns the class path.
+    pub(crate) fn compile(&self, class: &str) -> anyhow::Result<PathBuf> {
+        let classes = workspace::target_folder("peer/classes")?;
+        let jars = self.jars.join("*");
+        let source = workspace::root().join(format!("xtask/clients/java/{class}.java"));
+        let mut command = Command::new("javac");
+        command.args(["-proc:none", "-cp"]).arg(&jars);
+        workspace::run(command.arg("-d").arg(&classes).arg(source))?;
+        Ok(std::env::join_paths([classes, jars])?.into())
     }
 
     /// Java about to run a class of Kafka's.

@@ -20,7 +20,6 @@ use super::{
 };
 use crate::{
     broker::{Broker, Odradek},
-    peer::Peer,
     process::{Running, machine_busy_seconds},
     workspace,
 };
@@ -89,7 +88,7 @@ fn prepare(bench: &Bench) -> anyhow::Result<Vec<Client>> {
     }
     if bench.peer.is_some() && workspace::is_installed("javac", "-version") {
         let peer = bench.peer.as_ref().context("find Kafka's jars")?;
-        clients.push(Client::Java(build_java(peer, "Load")?));
+        clients.push(Client::Java(peer.compile("Load")?));
     } else {
         println!("without Java: a JDK or its client is missing");
     }
@@ -106,25 +105,6 @@ fn build_franz_go() -> anyhow::Result<PathBuf> {
         .arg(".");
     workspace::run(&mut command)?;
     Ok(program)
-}
-
-/// Compiles a program of `xtask/clients/java`; returns the class path.
-pub(super) fn build_java(peer: &Peer, class: &str) -> anyhow::Result<PathBuf> {
-    let classes = workspace::target_folder("bench/java")?;
-    let jars = peer.jars().join("*");
-    let mut command = Command::new("javac");
-    command.arg("-cp").arg(&jars).arg("-d").arg(&classes).arg(
-        workspace::root()
-            .join("xtask/clients/java")
-            .join(class)
-            .with_extension("java"),
-    );
-    workspace::run(&mut command)?;
-    Ok(PathBuf::from(format!(
-        "{}:{}",
-        classes.display(),
-        jars.display()
-    )))
 }
 
 impl Client {

@@ -19,7 +19,6 @@ use std::{
 use anyhow::{Context, bail, ensure};
 use serde::Deserialize;
 
-use super::clients::build_java;
 use crate::{
     cluster::{Cluster, Program},
     dialogue::Dialogue,
@@ -336,9 +335,7 @@ impl Writer {
         let topics = TOPICS.map(|(topic, ..)| topic);
         if self == Self::Java {
             let mut command = Command::new("java");
-            command
-                .arg("-cp")
-                .arg(build_java(&Peer::fetch()?, "Silence")?);
+            command.arg("-cp").arg(Peer::fetch()?.compile("Silence")?);
             command.args(["Silence", servers]).args(topics);
             return Ok(command);
         }

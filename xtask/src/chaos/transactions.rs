@@ -1,16 +1,16 @@
-//! The same for transactions: money is moved between accounts while brokers are killed, and at each
-//! pause the newest committed balances must be those that the clients know.
+//! Clients move money between accounts in transactions while brokers are killed. After each fault
+//! the clients pause, and the committed records must be exactly those that the clients know.
 //!
-//! A third of the kills hit a coordinator that has decided how a transaction ends while a partition
-//! does not know it yet: the leader of that partition was stopped before.
+//! A third of the kills hit a coordinator between a decision and its last marker. To make this
+//! moment last, the leader of a partition is stopped first.
 
 use std::{
-    path::PathBuf,
+    path::Path,
     process::Command,
     time::{Duration, Instant},
 };
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use serde::Deserialize;
 
 use super::{Arguments, Nemesis};
@@ -18,21 +18,36 @@ use crate::{
     cluster::{Cluster, Program},
     dialogue::Dialogue,
     layout::Layout,
+    peer::Peer,
     workspace,
 };
 
-const TOPIC: &str = "accounts";
-const PARTITIONS: i32 = 6;
-
-/// How many transactions a broker coordinates that are decided, while some partition does not know.
+/// The number of decided transactions that lack a committed marker.
 const ENDING: &str = "odradek_transactions_ending";
 
-/// How long to wait for such a transaction. The stopped leader loses its partitions a little later.
-const DECISION_LIMIT: Duration = Duration::from_secs(3);
+/// How long it may take to stop a leader at the right moment.
+const DECISION_LIMIT: Duration = Duration::from_mins(3);
 
-/// What the clients have done so far.
+const BROKER_SETTINGS: &[&str] = &[
+    "log.cleaner.backoff.ms=1000",
+    "offsets.topic.num.partitions=1",
+    // Each broker coordinates one of the clients, or two.
+    "transaction.state.log.num.partitions=3",
+    "transaction.state.log.segment.bytes=1048576",
+];
+
+/// Compaction runs every few seconds, and also removes markers.
+const COMPACTION: &[&str] = &[
+    "cleanup.policy=compact",
+    "min.cleanable.dirty.ratio=0.01",
+    "segment.ms=5000",
+    "delete.retention.ms=120000",
+];
+
+/// The transactions of one client so far.
 #[derive(Debug, Deserialize)]
-struct Report {
+struct Counts {
+    client: String,
     committed: u64,
     aborted: u64,
     doubtful: u64,
@@ -43,105 +58,113 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let broker = Program::Odradek(workspace::build_debug("odradek-broker")?);
     let load = workspace::build_debug("odradek-load")?;
     let folder = workspace::target_folder("chaos")?;
-    // Compaction has much to do, and does it at once.
-    let settings = ["log.cleaner.backoff.ms=100"];
-    let mut cluster = Cluster::start(&broker, &folder, arguments.port, 3, &settings)?;
-    let mut clients = Dialogue::start(&mut clients(&load, &cluster.bootstrap_servers())?)?;
-    let begin = Instant::now();
-    let mut nemesis = Nemesis::new(arguments.seed, load, begin);
-    let mut undecided_kills = 0;
-    while nemesis.kills < arguments.kills {
-        clients.check_alive()?;
-        if nemesis.kills.is_multiple_of(3) {
-            undecided_kills += u32::from(kill_coordinator(&mut nemesis, &mut cluster)?);
+    let mut cluster = Cluster::start(&broker, &folder, arguments.port, 3, BROKER_SETTINGS)?;
+    let mut clients = start_clients(&load, &cluster.bootstrap_servers())?;
+    let (seed, begin) = (arguments.seed, Instant::now());
+    let place = || {
+        format!(
+            "with --seed {seed}; data and logs are in {}",
+            folder.display()
+        )
+    };
+    let mut nemesis = Nemesis::new(seed, load, begin);
+    let mut coordinator_kills = 0;
+    while nemesis.kills < arguments.kills || 3 * coordinator_kills < u64::from(nemesis.kills) {
+        if 3 * coordinator_kills <= u64::from(nemesis.kills) {
+            kill_coordinator(&mut nemesis, &mut cluster).with_context(place)?;
+            coordinator_kills += 1;
         } else {
-            nemesis.strike(&mut cluster)?;
+            nemesis.strike(&mut cluster).with_context(place)?;
         }
-        Layout::heal(&nemesis.load, &mut cluster)?;
-        let report: Report = clients.ask().with_context(|| {
-            let (seed, folder) = (arguments.seed, folder.display());
-            format!("transactions are broken with --seed {seed}: data and logs are in {folder}")
-        })?;
-        println!("{:6.1} s: {report:?}", begin.elapsed().as_secs_f64());
+        Layout::heal(&nemesis.load, &mut cluster).with_context(place)?;
+        let counts: Vec<Counts> = clients.ask().with_context(place)?;
+        let [committed, aborted, doubtful] = totals(&counts);
+        println!("          {committed} committed, {aborted} aborted, {doubtful} in doubt");
     }
-    let report: Report = clients.finish()?;
-    let Report {
+    let counts: Vec<Counts> = clients.finish().with_context(place)?;
+    for Counts {
+        client,
         committed,
         aborted,
         doubtful,
-    } = report;
+    } in &counts
+    {
+        println!("{client}: {committed} committed, {aborted} aborted, {doubtful} in doubt");
+        ensure!(0 < *committed, "{client} has committed nothing");
+    }
+    let [committed, aborted, doubtful] = totals(&counts);
+    let compactions = cluster.count_in_logs("log compacted")? as u64;
     println!(
         "{committed} transactions committed, {aborted} aborted, {doubtful} in doubt until the next \
-         pause; {} kills, {undecided_kills} of them of a coordinator between a decision and its \
-         last marker, with --seed {} in {:.0} s: every balance is right",
+         pause; {} kills, {coordinator_kills} of them of a coordinator between a decision and its \
+         last marker; {compactions} compactions; with --seed {seed} in {:.0} s: every balance is \
+         right",
         nemesis.kills,
-        arguments.seed,
         begin.elapsed().as_secs_f64()
     );
     ensure!(
-        0 < committed && 0 < aborted && 0 < undecided_kills,
-        "something was never tried"
+        ![aborted, doubtful, coordinator_kills, compactions].contains(&0),
+        "a count is 0, so the run proves too little"
     );
     Ok(())
 }
 
-/// Creates the topic. Returns the command that starts the clients.
-fn clients(load: &PathBuf, servers: &str) -> anyhow::Result<Command> {
-    let mut create = Command::new(load);
-    create.args(["--broker", servers, "topics", "--name", TOPIC]);
-    create.args(["--partitions", &PARTITIONS.to_string(), "--replicas", "3"]);
-    for config in [
-        "cleanup.policy=compact",
-        "min.cleanable.dirty.ratio=0.1",
-        "segment.bytes=1048576",
-    ] {
-        create.args(["--config", config]);
-    }
-    workspace::output(&mut create)?;
-    let mut clients = Command::new(load);
-    clients.args(["--broker", servers, "transfers", "--topic", TOPIC]);
-    Ok(clients)
+/// Committed, aborted and doubtful transactions of all clients.
+fn totals(counts: &[Counts]) -> [u64; 3] {
+    let sum = |of: fn(&Counts) -> u64| counts.iter().map(of).sum();
+    [
+        sum(|it| it.committed),
+        sum(|it| it.aborted),
+        sum(|it| it.doubtful),
+    ]
 }
 
-/// Stops a leader, and kills a coordinator that is telling it how a transaction ended. Returns
-/// whether there was one; otherwise some other broker was killed.
-fn kill_coordinator(nemesis: &mut Nemesis, cluster: &mut Cluster) -> anyhow::Result<bool> {
-    let layout = Layout::ask(&nemesis.load, cluster)?;
-    let leaders = layout.partitions.iter().filter(|it| it.topic == TOPIC);
-    let leaders: Vec<i32> = leaders.filter_map(|it| it.leader).collect();
-    let stopped = *nemesis
-        .random
-        .choice(&leaders)
-        .context("nobody leads the accounts")?;
-    cluster.pause(stopped)?;
-    let others: Vec<i32> = cluster
-        .ids()
-        .into_iter()
-        .filter(|it| *it != stopped)
-        .collect();
-    let deadline = Instant::now() + DECISION_LIMIT;
-    let mut found = None;
-    while found.is_none() && Instant::now() < deadline {
-        let is_ending = |id: &&i32| cluster.metric(**id, ENDING).is_some_and(|it| 0.0 < it);
-        found = others.iter().find(is_ending).copied();
-    }
-    let victim = found
-        .or_else(|| others.first().copied())
-        .context("there is one broker only")?;
-    println!(
-        "{:6.1} s: KillCoordinator, broker {victim}, {} while broker {stopped} is stopped",
-        nemesis.begin.elapsed().as_secs_f64(),
-        if found.is_some() {
-            "with decisions to tell"
-        } else {
-            "with nothing to tell"
+/// Creates the topics, and starts the clients.
+fn start_clients(load: &Path, servers: &str) -> anyhow::Result<Dialogue> {
+    for (topic, configs) in [("accounts", COMPACTION), ("journal", &[])] {
+        let mut create = Command::new(load);
+        create.args(["--broker", servers, "topics", "--name", topic]);
+        create.args(["--partitions", "3", "--replicas", "3"]);
+        for config in configs {
+            create.args(["--config", config]);
         }
-    );
-    cluster.kill(victim)?;
-    nemesis.kills += 1;
-    nemesis.pause(0..500);
-    cluster.resume(stopped)?;
-    nemesis.pause(0..1000);
-    cluster.spawn(victim)?;
-    Ok(found.is_some())
+        workspace::output(&mut create)?;
+    }
+    let mut clients = Command::new(load);
+    clients.args(["--broker", servers, "transfers"]);
+    if let Some(missing) = Peer::missing() {
+        println!("without Java's client: {missing}");
+    } else {
+        let class_path = Peer::fetch()?.compile("Teller")?;
+        clients.arg("--java-class-path").arg(class_path);
+    }
+    Dialogue::start(&mut clients)
+}
+
+/// Stops a broker, and kills a coordinator that cannot complete a decided transaction without it.
+/// Every broker leads a partition of each topic.
+fn kill_coordinator(nemesis: &mut Nemesis, cluster: &mut Cluster) -> anyhow::Result<()> {
+    let deadline = Instant::now() + DECISION_LIMIT;
+    while Instant::now() < deadline {
+        nemesis.pause(20..200);
+        let mut others = cluster.ids();
+        let stopped = others.remove(nemesis.random.usize(..others.len()));
+        cluster.pause(stopped)?;
+        // Markers that do not need the stopped broker are written meanwhile.
+        nemesis.pause(100..150);
+        let is_ending = |id: &i32| cluster.metric(*id, ENDING).is_some_and(|it| 0.0 < it);
+        let Some(victim) = others.into_iter().find(is_ending) else {
+            cluster.resume(stopped)?;
+            continue;
+        };
+        cluster.kill(victim)?;
+        nemesis.kills += 1;
+        let seconds = nemesis.begin.elapsed().as_secs_f64();
+        println!("{seconds:6.1} s: KillCoordinator, broker {victim}; broker {stopped} is stopped");
+        nemesis.pause(0..500);
+        cluster.resume(stopped)?;
+        nemesis.pause(0..1000);
+        return cluster.spawn(victim);
+    }
+    bail!("no transaction was decided for {DECISION_LIMIT:?}");
 }

@@ -2,9 +2,7 @@
 //!
 //! **Invariant:** the balances add up to what was there at the beginning.
 
-use std::collections::BTreeMap;
-
-use anyhow::ensure;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What every account has at the beginning.
 const BALANCE: i64 = 1000;
@@ -13,7 +11,7 @@ const BALANCE: i64 = 1000;
 const ABORTED_ONE_IN: u32 = 10;
 
 /// What an account's newest record says.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Entry {
     pub(super) balance: i64,
     /// The number of the transfer that wrote it; 0 before the first.
@@ -22,6 +20,9 @@ pub(super) struct Entry {
 
 /// The newest committed entry of every account, by its key.
 pub(super) type Balances = BTreeMap<String, Entry>;
+
+/// Keys and entries, in the order of each partition.
+pub(super) type Journal = Vec<(String, Entry)>;
 
 /// What became of a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,20 +58,10 @@ pub(super) struct Desk {
     transfers: u64,
     /// Nobody knows yet whether it is committed.
     doubtful: Option<Transfer>,
+    /// The entries that were committed since the last comparison.
+    journal: Journal,
     random: fastrand::Rng,
     pub(super) counts: Counts,
-}
-
-/// What should not be.
-#[derive(Debug, Default)]
-pub(super) struct Anomalies {
-    pub(super) examples: Vec<String>,
-}
-
-impl Anomalies {
-    pub(super) fn add(&mut self, others: Self) {
-        self.examples.extend(others.examples);
-    }
 }
 
 impl Transfer {
@@ -105,6 +96,7 @@ impl Desk {
             accounts: vec![entry; accounts.max(2)],
             transfers: 0,
             doubtful: None,
+            journal: Journal::new(),
             random: fastrand::Rng::with_seed(number as u64),
             counts: Counts::default(),
         }
@@ -158,12 +150,14 @@ impl Desk {
     fn apply(&mut self, transfer: &Transfer) {
         for (account, entry) in transfer.entries {
             self.accounts[account] = entry;
+            self.journal.push((self.key(account), entry));
         }
     }
 
     /// Compares with what is committed. A doubtful transfer is settled by that: it is there whole,
-    /// or not at all.
-    pub(super) fn compare(&mut self, committed: &Balances) -> Anomalies {
+    /// or not at all. `journal` has the entries of all desks since the last comparison; it shows
+    /// faults that a later transfer has overwritten. Returns the differences.
+    pub(super) fn compare(&mut self, committed: &Balances, journal: &Journal) -> Vec<String> {
         if let Some(doubtful) = self.doubtful.take() {
             let mut entries = doubtful.entries.iter().zip(&doubtful.keys);
             if entries.any(|((_, entry), key)| committed.get(key) == Some(entry)) {
@@ -185,57 +179,25 @@ impl Desk {
                 ));
             }
         }
-        let total: i64 = self.accounts.iter().map(|entry| entry.balance).sum();
+        let balance = |account| {
+            committed
+                .get(&self.key(account))
+                .map_or(BALANCE, |it| it.balance)
+        };
+        let total: i64 = (0..self.accounts.len()).map(balance).sum();
         if total != BALANCE * self.accounts.len() as i64 {
             examples.push(format!("desk {} has {total} in all", self.number));
         }
-        Anomalies { examples }
+        let mut expected: BTreeSet<_> = self.journal.drain(..).collect();
+        let prefix = format!("{}-", self.number);
+        for found in journal.iter().filter(|(key, _)| key.starts_with(&prefix)) {
+            if !expected.remove(found) {
+                examples.push(format!("{found:?} is a duplicate, or was aborted"));
+            }
+        }
+        examples.extend(expected.iter().map(|lost| format!("{lost:?} is lost")));
+        examples
     }
-}
-
-/// Shows that anomalies are found: a check that finds nothing anywhere proves nothing.
-pub(super) fn prove() -> anyhow::Result<()> {
-    type Damage = fn(&Transfer, &mut Balances);
-    let damages: [(&str, Outcome, Damage); 4] = [
-        ("a lost transfer", Outcome::Committed, |_, _| {}),
-        ("half a transfer", Outcome::Committed, |it, balances| {
-            write(it, 1, balances);
-        }),
-        (
-            "half a doubtful transfer",
-            Outcome::Doubtful,
-            |it, balances| write(it, 1, balances),
-        ),
-        ("an aborted transfer", Outcome::Aborted, |it, balances| {
-            write(it, 2, balances);
-        }),
-    ];
-    for (what, outcome, damage) in damages {
-        let (mut desk, mut balances) = (Desk::new(0, 3), Balances::new());
-        let transfer = desk.next_transfer();
-        damage(&transfer, &mut balances);
-        desk.settle(transfer, outcome);
-        let found = desk.compare(&balances).examples;
-        ensure!(!found.is_empty(), "the check does not find {what}");
-    }
-    for outcome in [Outcome::Committed, Outcome::Doubtful] {
-        let (mut desk, mut balances) = (Desk::new(0, 3), Balances::new());
-        let transfer = desk.next_transfer();
-        write(&transfer, 2, &mut balances);
-        desk.settle(transfer, outcome);
-        let found = desk.compare(&balances).examples;
-        ensure!(
-            found.is_empty(),
-            "the check finds {found:?} where nothing is wrong"
-        );
-    }
-    Ok(())
-}
-
-/// Commits the first `count` entries of a transfer.
-fn write(transfer: &Transfer, count: usize, balances: &mut Balances) {
-    let entries = transfer.keys.iter().zip(transfer.entries).take(count);
-    balances.extend(entries.map(|(key, (_, entry))| (key.clone(), entry)));
 }
 
 #[cfg(test)]
@@ -245,7 +207,34 @@ mod tests {
 
     #[test]
     fn the_check_finds_what_is_wrong_and_nothing_else() {
-        prove().unwrap();
+        // How many of the transfer's two entries are visible as balances, and in the journal.
+        for (outcome, as_balances, in_journal, is_right) in [
+            (Outcome::Committed, 2, 2, true),
+            (Outcome::Committed, 0, 0, false),
+            (Outcome::Committed, 1, 2, false),
+            (Outcome::Committed, 2, 1, false),
+            (Outcome::Committed, 2, 3, false),
+            (Outcome::Doubtful, 2, 2, true),
+            (Outcome::Doubtful, 0, 0, true),
+            (Outcome::Doubtful, 1, 1, false),
+            (Outcome::Aborted, 0, 0, true),
+            (Outcome::Aborted, 2, 0, false),
+            (Outcome::Aborted, 0, 1, false),
+        ] {
+            let mut desk = Desk::new(0, 3);
+            let transfer = desk.next_transfer();
+            let entries = transfer
+                .entries
+                .map(|(account, entry)| (desk.key(account), entry));
+            let first = |count| entries.iter().cycle().take(count).cloned();
+            desk.settle(transfer, outcome);
+            let found = desk.compare(&first(as_balances).collect(), &first(in_journal).collect());
+            assert_eq!(
+                found.is_empty(),
+                is_right,
+                "{outcome:?} {as_balances} {in_journal}"
+            );
+        }
     }
 
     #[test]

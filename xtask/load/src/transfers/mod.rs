@@ -1,12 +1,12 @@
-//! Money that is moved in transactions while somebody else kills brokers.
+//! Clients that move money in transactions while another program kills brokers.
 //!
-//! - [`desk`]: the accounts of one client, and what their newest records must say; pure.
-//! - [`teller`]: a client that moves money: librdkafka, or this project's own.
-//! - [`reader`]: the newest committed balance of every account.
+//! - [`desk`]: the accounts of one client, and what their records must say; pure.
+//! - [`teller`]: a client that moves money: librdkafka, Java's, or this project's own.
+//! - [`reader`]: reads the committed records.
 //!
-//! Every client has accounts of its own, and writes the new balances of two of them in one
-//! transaction, under the accounts' keys. For each line of standard input all clients pause, and
-//! the newest committed balances are compared with what the clients know. It ends with its input.
+//! Each client has its own accounts. One transaction writes the new balances of two accounts, under
+//! the accounts' keys, to both [`TOPICS`]. For each line of standard input all clients pause, and
+//! the committed records are compared with what the clients know. The program ends with its input.
 
 mod desk;
 mod reader;
@@ -22,130 +22,136 @@ use std::{
     time::Duration,
 };
 
-use anyhow::{Context, anyhow, bail};
+use anyhow::{Context, anyhow, bail, ensure};
 use serde_json::{Value, json};
 
 use self::{
-    desk::{Anomalies, Desk},
+    desk::{Desk, Outcome},
+    reader::Ends,
     teller::{Client, Teller},
 };
 
+/// The first topic is compacted, the second one keeps every record.
+const TOPICS: [&str; 2] = ["accounts", "journal"];
+
+/// Accounts of each client.
+const ACCOUNTS: usize = 20;
+
+/// Limits the load. Committed transactions follow each other at once, while markers are under way.
+const PAUSE_AFTER_ABORT: Duration = Duration::from_millis(500);
+
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
+    /// The class path of `Teller.java`. Without it Java's client is left out.
     #[arg(long)]
-    topic: String,
-    /// Clients of each kind, each with a thread.
-    #[arg(long, default_value_t = 2)]
-    clients: u32,
-    /// Accounts of each client.
-    #[arg(long, default_value_t = 20)]
-    accounts: usize,
+    java_class_path: Option<String>,
 }
 
 /// What the clients and their supervisor share.
 #[derive(Debug)]
 struct Bank {
-    desks: Vec<Mutex<Desk>>,
-    /// Nobody begins a transaction.
+    desks: Vec<(Client, Mutex<Desk>)>,
+    /// No client begins a transaction.
     is_paused: AtomicBool,
     is_closed: AtomicBool,
 }
 
 pub(crate) fn run(broker: &str, arguments: &Arguments) -> anyhow::Result<Value> {
-    desk::prove()?;
-    let kinds = [Client::Librdkafka, Client::Own];
-    let clients: Vec<_> = kinds
-        .into_iter()
-        .flat_map(|kind| (0..arguments.clients).map(move |_| kind))
-        .collect();
-    let bank = Bank {
-        desks: (0..clients.len())
-            .map(|number| Mutex::new(Desk::new(number, arguments.accounts)))
-            .collect(),
+    let java = arguments.java_class_path.clone().map(Client::Java);
+    let clients = [Client::Librdkafka, Client::Own, Client::Impatient];
+    let clients = clients.into_iter().chain(java).enumerate();
+    let desks = clients.map(|(number, client)| (client, Mutex::new(Desk::new(number, ACCOUNTS))));
+    let bank = &Bank {
+        desks: desks.collect(),
         is_paused: AtomicBool::new(false),
         is_closed: AtomicBool::new(false),
     };
     thread::scope(|scope| {
-        let clients: Vec<_> = bank
-            .desks
-            .iter()
-            .zip(clients)
-            .enumerate()
-            .map(|(number, (desk, client))| {
-                let (bank, id) = (&bank, format!("teller-{number}"));
-                scope.spawn(move || bank.work(desk, Teller::new(client, broker, &id)?, arguments))
-            })
-            .collect();
-        let supervised = supervise(&bank, broker, &arguments.topic);
+        let mut threads = Vec::new();
+        for (number, (client, desk)) in bank.desks.iter().enumerate() {
+            threads.push(scope.spawn(move || {
+                let teller = Teller::new(client, broker, &format!("teller-{number}"));
+                let worked = teller.and_then(|teller| bank.work(desk, teller));
+                bank.is_closed.store(true, Ordering::Relaxed);
+                worked.with_context(|| format!("{} gave up", client.name()))
+            }));
+        }
+        let supervised = supervise(bank, broker);
         bank.is_closed.store(true, Ordering::Relaxed);
-        for client in clients {
-            let worked = client.join().map_err(|_| anyhow!("a client panicked"))?;
-            worked.context("a client gave up")?;
+        for thread in threads {
+            thread.join().map_err(|_| anyhow!("a client panicked"))??;
         }
         supervised
     })
 }
 
 /// Answers each line with a report, and the end of the input with the last one.
-#[expect(clippy::print_stdout, reason = "its answers are its output")]
-fn supervise(bank: &Bank, broker: &str, topic: &str) -> anyhow::Result<Value> {
+fn supervise(bank: &Bank, broker: &str) -> anyhow::Result<Value> {
+    let mut audited = Ends::new();
     for line in std::io::stdin().lock().lines() {
         line?;
-        println!("{}", bank.audit(broker, topic)?);
+        println!("{}", bank.audit(broker, &mut audited)?);
     }
-    bank.audit(broker, topic)
+    bank.audit(broker, &mut audited)
 }
 
 impl Bank {
     /// Moves money until the bank is closed.
-    fn work(
-        &self,
-        desk: &Mutex<Desk>,
-        mut teller: Teller,
-        arguments: &Arguments,
-    ) -> anyhow::Result<()> {
+    fn work(&self, desk: &Mutex<Desk>, mut teller: Teller) -> anyhow::Result<()> {
         while !self.is_closed.load(Ordering::Relaxed) {
             let mut desk = lock(desk);
             if self.is_paused.load(Ordering::Relaxed) || desk.is_in_doubt() {
                 drop(desk);
-                thread::sleep(Duration::from_millis(1));
+                thread::sleep(Duration::from_millis(10));
                 continue;
             }
             let transfer = desk.next_transfer();
-            let outcome =
-                teller.transfer(&arguments.topic, &transfer.records(), transfer.is_meant)?;
+            let outcome = teller.transfer(&transfer.records(), transfer.is_meant)?;
             desk.settle(transfer, outcome);
+            drop(desk);
+            if outcome == Outcome::Aborted {
+                thread::sleep(PAUSE_AFTER_ABORT);
+            }
         }
         Ok(())
     }
 
-    /// Compares what is committed with what the clients know, while nobody moves anything.
-    fn audit(&self, broker: &str, topic: &str) -> anyhow::Result<Value> {
+    /// Pauses the clients, and compares the committed records with what the clients know. `audited`
+    /// is how far the journal was compared.
+    fn audit(&self, broker: &str, audited: &mut Ends) -> anyhow::Result<Value> {
         self.is_paused.store(true, Ordering::Relaxed);
-        let mut desks: Vec<_> = self.desks.iter().map(lock).collect();
-        let balances = reader::read_all(broker, topic)?;
-        let mut anomalies = Anomalies::default();
-        for desk in &mut desks {
-            anomalies.add(desk.compare(&balances));
+        let desks = self
+            .desks
+            .iter()
+            .map(|(client, desk)| (client.name(), lock(desk)));
+        let desks: Vec<_> = desks.collect();
+        ensure!(!self.is_closed.load(Ordering::Relaxed), "a client gave up");
+        let [accounts, journal] = TOPICS;
+        let balances = reader::read(broker, accounts, &mut Ends::new())?;
+        let balances = balances.into_iter().collect();
+        let journal = reader::read(broker, journal, audited)?;
+        let mut report = Vec::new();
+        for (client, mut desk) in desks {
+            let anomalies = desk.compare(&balances, &journal);
+            if let Some(first) = anomalies.first() {
+                bail!(
+                    "{client}: {} anomalies, the first: {first}",
+                    anomalies.len()
+                );
+            }
+            report.push(json!({
+                "client": client,
+                "committed": desk.counts.committed,
+                "aborted": desk.counts.aborted,
+                "doubtful": desk.counts.doubtful,
+            }));
         }
         self.is_paused.store(false, Ordering::Relaxed);
-        if let Some(example) = anomalies.examples.first() {
-            bail!(
-                "{} anomalies, the first: {example}",
-                anomalies.examples.len()
-            );
-        }
-        let sum = |of: fn(&Desk) -> u64| desks.iter().map(|desk| of(desk)).sum::<u64>();
-        Ok(json!({
-            "committed": sum(|desk| desk.counts.committed),
-            "aborted": sum(|desk| desk.counts.aborted),
-            "doubtful": sum(|desk| desk.counts.doubtful),
-            "accounts": balances.len(),
-        }))
+        Ok(report.into())
     }
 }
 
-/// A client that panicked is told about by its thread.
+/// The thread of a client reports its panic.
 fn lock(desk: &Mutex<Desk>) -> MutexGuard<'_, Desk> {
     desk.lock().unwrap_or_else(PoisonError::into_inner)
 }

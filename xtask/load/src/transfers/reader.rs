@@ -1,4 +1,4 @@
-//! The newest committed balance of every account.
+//! Reads the committed records of a topic while no transaction is open.
 
 use std::{
     collections::BTreeMap,
@@ -13,7 +13,7 @@ use rdkafka::{
     error::KafkaError,
 };
 
-use super::desk::{Balances, entry};
+use super::desk::{Journal, entry};
 use crate::client;
 
 /// How long the end of the last transactions may take to reach every partition, and the reading: a
@@ -24,7 +24,7 @@ const LIMIT: Duration = Duration::from_mins(2);
 const ANSWER_LIMIT: Duration = Duration::from_secs(10);
 
 /// The end of each partition.
-type Ends = BTreeMap<i32, i64>;
+pub(super) type Ends = BTreeMap<i32, i64>;
 
 fn consumer(broker: &str, isolation: &str) -> anyhow::Result<BaseConsumer> {
     let consumer = client::config(broker)
@@ -32,13 +32,14 @@ fn consumer(broker: &str, isolation: &str) -> anyhow::Result<BaseConsumer> {
         .set("enable.auto.commit", "false")
         .set("isolation.level", isolation)
         .set("enable.partition.eof", "true")
+        .set("fetch.wait.max.ms", "10")
         .create()?;
     Ok(consumer)
 }
 
-/// Reads every partition from its beginning to its end. Nobody writes meanwhile; an end that is
-/// held back for good is a transaction that hangs, and an error.
-pub(super) fn read_all(broker: &str, topic: &str) -> anyhow::Result<Balances> {
+/// Reads every partition from its offset in `next`, or from its beginning, and updates `next`.
+/// Fails if a last stable offset stays below its high watermark: a transaction hangs there.
+pub(super) fn read(broker: &str, topic: &str, next: &mut Ends) -> anyhow::Result<Journal> {
     let committed = consumer(broker, "read_committed")?;
     let everything = consumer(broker, "read_uncommitted")?;
     let deadline = Instant::now() + LIMIT;
@@ -56,11 +57,12 @@ pub(super) fn read_all(broker: &str, topic: &str) -> anyhow::Result<Balances> {
     };
     let mut assignment = TopicPartitionList::new();
     for partition in &partitions {
-        assignment.add_partition_offset(topic, *partition, Offset::Beginning)?;
+        let from = next.get(partition).copied().unwrap_or(0);
+        assignment.add_partition_offset(topic, *partition, Offset::Offset(from))?;
     }
     committed.assign(&assignment)?;
     let mut left = partitions;
-    let mut balances = Balances::new();
+    let mut entries = Journal::new();
     while !left.is_empty() {
         ensure!(
             Instant::now() < deadline,
@@ -72,14 +74,15 @@ pub(super) fn read_all(broker: &str, topic: &str) -> anyhow::Result<Balances> {
                 let value = message.payload().context("a record has no value")?;
                 let read = entry(std::str::from_utf8(value)?);
                 let read = read.context("a record has a strange value")?;
-                balances.insert(String::from_utf8(key.to_vec())?, read);
+                entries.push((String::from_utf8(key.to_vec())?, read));
+                next.insert(message.partition(), message.offset() + 1);
             }
             Some(Err(KafkaError::PartitionEOF(partition))) => left.retain(|it| *it != partition),
             // Brokers come and go; the client goes on by itself.
             Some(Err(_)) | None => {}
         }
     }
-    Ok(balances)
+    Ok(entries)
 }
 
 fn ends(consumer: &BaseConsumer, topic: &str) -> anyhow::Result<Ends> {

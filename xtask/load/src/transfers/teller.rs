@@ -1,8 +1,12 @@
 //! A client that writes each transfer in one transaction, and goes on whatever happens to brokers.
 
-use std::time::Duration;
+use std::{
+    io::{BufRead, BufReader, Write},
+    process::{Child, ChildStdin, ChildStdout, Command, Stdio},
+    time::Duration,
+};
 
-use anyhow::bail;
+use anyhow::{Context, bail};
 use odradek_client::{
     Address, ClientConfig as OwnConfig,
     producer::{
@@ -22,9 +26,9 @@ use rdkafka::{
     message::DeliveryResult,
     producer::{BaseRecord, Producer, ProducerContext, ThreadedProducer},
 };
-use tokio::runtime::Runtime;
+use tokio::{runtime::Runtime, time::timeout};
 
-use super::desk::Outcome;
+use super::{TOPICS, desk::Outcome};
 use crate::client;
 
 /// How long one call may take. It is repeated as long as the client says that this may help.
@@ -36,35 +40,101 @@ const ATTEMPTS_MAX: usize = 20;
 /// Keys and values.
 type Records = [(String, String)];
 
-#[derive(Debug, Clone, Copy)]
+/// How long [`Client::Impatient`] waits for a transaction.
+const SHORT_PATIENCE: Duration = Duration::from_millis(500);
+
+#[derive(Debug)]
 pub(super) enum Client {
     Librdkafka,
     Own,
+    /// Our client in an application that restarts when a transaction is slow, and so is in doubt.
+    Impatient,
+    /// With its class path.
+    Java(String),
+}
+
+impl Client {
+    pub(super) fn name(&self) -> &'static str {
+        match self {
+            Self::Librdkafka => "librdkafka",
+            Self::Own => "Odradek's client",
+            Self::Impatient => "Odradek's client, restarted when slow",
+            Self::Java(_) => "Java",
+        }
+    }
 }
 
 pub(super) enum Teller {
     Librdkafka(Librdkafka),
     Own(Box<Own>),
+    Java(Java),
 }
 
 impl Teller {
-    pub(super) fn new(client: Client, broker: &str, id: &str) -> anyhow::Result<Self> {
+    pub(super) fn new(client: &Client, broker: &str, id: &str) -> anyhow::Result<Self> {
         Ok(match client {
             Client::Librdkafka => Self::Librdkafka(Librdkafka::new(broker, id)?),
-            Client::Own => Self::Own(Box::new(Own::new(broker, id)?)),
+            Client::Own => Self::Own(Box::new(Own::new(broker, id, 4 * CALL_LIMIT)?)),
+            Client::Impatient => Self::Own(Box::new(Own::new(broker, id, SHORT_PATIENCE)?)),
+            Client::Java(class_path) => Self::Java(Java::new(class_path, broker, id)?),
         })
     }
 
     /// Writes the records in one transaction, and commits or aborts it.
     pub(super) fn transfer(
         &mut self,
-        topic: &str,
         records: &Records,
         is_commit: bool,
     ) -> anyhow::Result<Outcome> {
         match self {
-            Self::Librdkafka(client) => client.transfer(topic, records, is_commit),
-            Self::Own(client) => client.transfer(topic, records, is_commit),
+            Self::Librdkafka(client) => client.transfer(records, is_commit),
+            Self::Own(client) => client.transfer(records, is_commit),
+            Self::Java(client) => client.transfer(records, is_commit),
+        }
+    }
+}
+
+fn in_each_topic(records: &Records) -> impl Iterator<Item = (&'static str, &String, &String)> {
+    records
+        .iter()
+        .flat_map(|(key, value)| TOPICS.map(|topic| (topic, key, value)))
+}
+
+/// `Teller.java` in a child process, which ends with its input.
+pub(super) struct Java {
+    _child: Child,
+    input: ChildStdin,
+    output: BufReader<ChildStdout>,
+}
+
+impl Java {
+    fn new(class_path: &str, broker: &str, id: &str) -> anyhow::Result<Self> {
+        let mut child = Command::new("java")
+            .args(["-Xmx128M", "-XX:TieredStopAtLevel=1", "-cp", class_path])
+            .args(["Teller", broker, id])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()?;
+        Ok(Self {
+            input: child.stdin.take().context("its input is a pipe")?,
+            output: BufReader::new(child.stdout.take().context("its output is a pipe")?),
+            _child: child,
+        })
+    }
+
+    fn transfer(&mut self, records: &Records, is_commit: bool) -> anyhow::Result<Outcome> {
+        let mut fields = vec![if is_commit { "commit" } else { "abort" }];
+        for (topic, key, value) in in_each_topic(records) {
+            fields.extend([topic, key, value]);
+        }
+        writeln!(self.input, "{}", fields.join(","))?;
+        let mut answer = String::new();
+        self.output.read_line(&mut answer)?;
+        match answer.trim_end() {
+            "committed" => Ok(Outcome::Committed),
+            "aborted" => Ok(Outcome::Aborted),
+            "doubtful" => Ok(Outcome::Doubtful),
+            other => bail!("Java answers {other:?}"),
         }
     }
 }
@@ -102,6 +172,7 @@ impl Librdkafka {
         let producer: ThreadedProducer<Quiet> = client::config(broker)
             .set("transactional.id", id)
             .set("linger.ms", "0")
+            .set("reconnect.backoff.max.ms", "500")
             .create_with_context(Quiet)?;
         let begin = || producer.init_transactions(CALL_LIMIT);
         if let Err(error) = repeated(begin) {
@@ -110,15 +181,11 @@ impl Librdkafka {
         Ok(producer)
     }
 
-    fn transfer(
-        &mut self,
-        topic: &str,
-        records: &Records,
-        is_commit: bool,
-    ) -> anyhow::Result<Outcome> {
-        match self.attempt(topic, records, is_commit) {
+    fn transfer(&mut self, records: &Records, is_commit: bool) -> anyhow::Result<Outcome> {
+        match self.attempt(records, is_commit) {
             Ok(outcome) => Ok(outcome),
-            Err(_fatal) => {
+            Err(error) => {
+                eprintln!("librdkafka restarts: {error}");
                 // Taking the id over settles what was open.
                 self.producer = Self::producer(&self.broker, &self.id)?;
                 Ok(Outcome::Doubtful)
@@ -127,9 +194,9 @@ impl Librdkafka {
     }
 
     /// An error ends the producer.
-    fn attempt(&self, topic: &str, records: &Records, is_commit: bool) -> KafkaResult<Outcome> {
+    fn attempt(&self, records: &Records, is_commit: bool) -> KafkaResult<Outcome> {
         self.producer.begin_transaction()?;
-        for (key, value) in records {
+        for (topic, key, value) in in_each_topic(records) {
             let record = BaseRecord::to(topic).key(key).payload(value);
             self.producer.send(record).map_err(|(error, _)| error)?;
         }
@@ -141,6 +208,8 @@ impl Librdkafka {
                 Err(error) => return Err(error),
             }
         }
+        // Otherwise the records would not reach a log. Their errors do not matter.
+        let _ = self.producer.flush(CALL_LIMIT);
         repeated(|| self.producer.abort_transaction(CALL_LIMIT))?;
         Ok(Outcome::Aborted)
     }
@@ -160,13 +229,14 @@ fn repeated(call: impl Fn() -> KafkaResult<()>) -> KafkaResult<()> {
 }
 
 pub(super) struct Own {
+    patience: Duration,
     runtime: Runtime,
     config: TransactionalConfig,
     producer: TransactionalProducer,
 }
 
 impl Own {
-    fn new(broker: &str, id: &str) -> anyhow::Result<Self> {
+    fn new(broker: &str, id: &str, patience: Duration) -> anyhow::Result<Self> {
         let servers = Address::parse_list(broker)?;
         let cluster = OwnConfig::new(servers);
         let producer = ProducerConfig {
@@ -180,43 +250,44 @@ impl Own {
             .build()?;
         let producer = runtime.block_on(TransactionalProducer::new(config.clone()))?;
         Ok(Self {
+            patience,
             runtime,
             config,
             producer,
         })
     }
 
-    fn transfer(
-        &mut self,
-        topic: &str,
-        records: &Records,
-        is_commit: bool,
-    ) -> anyhow::Result<Outcome> {
-        let attempt = attempt(&mut self.producer, topic, records, is_commit);
-        match self.runtime.block_on(attempt) {
-            Ok(outcome) => Ok(outcome),
-            Err(_fatal) => {
-                let again = TransactionalProducer::new(self.config.clone());
-                self.producer = self.runtime.block_on(again)?;
-                Ok(Outcome::Doubtful)
-            }
+    fn transfer(&mut self, records: &Records, is_commit: bool) -> anyhow::Result<Outcome> {
+        let attempt = attempt(&mut self.producer, records, is_commit);
+        let patience = self.patience;
+        match self
+            .runtime
+            .block_on(async { timeout(patience, attempt).await })
+        {
+            Ok(Ok(outcome)) => return Ok(outcome),
+            Ok(Err(error)) => eprintln!("Odradek's client restarts: {error}"),
+            Err(_too_slow) => {}
         }
+        let again = TransactionalProducer::new(self.config.clone());
+        self.producer = self.runtime.block_on(again)?;
+        Ok(Outcome::Doubtful)
     }
 }
 
 /// An error ends the producer.
 async fn attempt(
     producer: &mut TransactionalProducer,
-    topic: &str,
     records: &Records,
     is_commit: bool,
 ) -> Result<Outcome, TransactionError> {
     let mut transaction = producer.begin().await?;
-    for (key, value) in records {
+    for (topic, key, value) in in_each_topic(records) {
         let record = ProducerRecord::new(topic, value.clone()).key(key.clone());
         match transaction.send(record).await {
             // Whether it arrives is told by the commit.
-            Ok(delivery) => drop(delivery),
+            Ok(delivery) if is_commit => drop(delivery),
+            // Otherwise the record would not reach a log.
+            Ok(delivery) => drop(delivery.wait().await),
             Err(error) if error.remedy == Remedy::Close => return Err(error),
             Err(_) => {
                 transaction.abort().await?;
@@ -224,7 +295,6 @@ async fn attempt(
             }
         }
     }
-    let mut is_in_doubt = false;
     loop {
         if !is_commit {
             break;
@@ -232,9 +302,9 @@ async fn attempt(
         match transaction.commit().await {
             Ok(()) => return Ok(Outcome::Committed),
             Err(error) => match error.remedy {
-                Remedy::Retry => is_in_doubt = true,
-                Remedy::Abort if !is_in_doubt => break,
-                Remedy::Abort | Remedy::Close => return Err(error),
+                Remedy::Retry => {}
+                Remedy::Abort => break,
+                Remedy::Close => return Err(error),
             },
         }
     }
