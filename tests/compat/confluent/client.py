@@ -378,7 +378,7 @@ def reset_latest():
 
 
 def transactional():
-    producer = Producer({"bootstrap.servers": BOOTSTRAP, "transactional.id": PREFIX})
+    producer = Producer({**connection(), "transactional.id": PREFIX})
     producer.init_transactions(30)
     return producer
 

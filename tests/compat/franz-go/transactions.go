@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -39,13 +38,12 @@ func transactionAbort(r *Run) {
 func transactionOffsets(r *Run) {
 	topic := r.topic("offsets", 1)
 	r.produce(records(topic, 1, 0, 2))
-	session := must(kgo.NewGroupTransactSession(
-		kgo.SeedBrokers(strings.Split(r.bootstrap, ",")...),
+	session := must(kgo.NewGroupTransactSession(append(connection(r.bootstrap),
 		kgo.TransactionalID(r.prefix),
 		kgo.ConsumerGroup(r.prefix),
 		kgo.ConsumeTopics(topic),
 		kgo.DefaultProduceTopic(topic),
-	))
+	)...))
 	defer session.Close()
 	for _, end := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort} {
 		check(session.PollRecords(r.ctx, 1).Err())
