@@ -8,6 +8,7 @@
 //! - [`full_disk`]: the test of a full disk on a loop device.
 //! - [`bench`]: the figures of docs/benchmarks.md, beside Apache Kafka.
 //! - [`chaos`]: brokers are killed under load, and nothing may be lost.
+//! - [`exactly_once`]: Kafka's transactional copier and Kafka Streams under kills.
 //! - [`compat`]: every client, every case, on both brokers.
 //! - [`security`]: TLS, logins, ACLs and quotas, here and on Apache Kafka.
 //! - [`cluster`]: several brokers of one cluster on this machine.
@@ -42,6 +43,7 @@ mod demo;
 mod dialogue;
 mod docs;
 mod e2e;
+mod exactly_once;
 mod full_disk;
 mod fuzz;
 mod image;
@@ -90,6 +92,8 @@ enum Command {
     Bench(bench::Arguments),
     /// Kills brokers of a cluster under load and checks that nothing was lost.
     Chaos(chaos::Arguments),
+    /// Kills Kafka's transactional copier, a Kafka Streams word count and their brokers.
+    ExactlyOnce(exactly_once::Arguments),
     /// Turns a cluster of an older commit into one of this, broker by broker, under load.
     Upgrade(upgrade::Arguments),
     /// Runs the clients of tests/compat on Odradek and on Apache Kafka.
@@ -132,6 +136,7 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::FullDisk(arguments) => full_disk::run(&arguments),
         Command::Bench(arguments) => bench::run(&arguments),
         Command::Chaos(arguments) => chaos::run(&arguments),
+        Command::ExactlyOnce(arguments) => exactly_once::run(&arguments),
         Command::Upgrade(arguments) => upgrade::run(&arguments),
         Command::Compat(arguments) => compat::run(&arguments),
         Command::Security(arguments) => security::run(&arguments),

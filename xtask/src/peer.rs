@@ -143,6 +143,17 @@ impl Peer {
         Ok(std::env::join_paths([classes, jars])?.into())
     }
 
+    /// Compiles a program of `xtask/clients/java`; returns the command that runs it.
+    pub(crate) fn client(&self, flags: &[&str], class: &str) -> anyhow::Result<Command> {
+        let mut command = Command::new(java());
+        command
+            .args(flags)
+            .arg("-cp")
+            .arg(self.compile(class)?)
+            .arg(class);
+        Ok(command)
+    }
+
     /// Java about to run a class of Kafka's.
     pub(crate) fn java(&self, heap: &[&str], class: &str) -> Command {
         let mut command = Command::new(java());

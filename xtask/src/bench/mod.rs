@@ -4,6 +4,7 @@
 //! - [`rows`]: what is measured, and the rows about brokers.
 //! - [`clients`]: our client beside others.
 //! - [`list`]: our tool that lists topics beside Kafka's.
+//! - [`transactions`]: transactions of three sizes.
 //! - [`failover`]: how long writes wait when a broker of three fails.
 //! - [`replication`]: what it costs to have three copies of each record.
 //! - [`size`]: what thousands of partitions cost.
@@ -24,6 +25,7 @@ mod report;
 mod rows;
 mod size;
 mod tls;
+mod transactions;
 
 use std::path::{Path, PathBuf};
 
@@ -117,6 +119,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         match row {
             Row::Clients => clients::run(&bench, runs, &mut figures)?,
             Row::Tls => tls::run(&bench, runs, arguments.tls_mb * 1_000_000, &mut figures)?,
+            Row::Transactions => transactions::run(&bench, runs, &mut figures)?,
             Row::List => list::run(&bench, runs, &mut figures)?,
             _ => rows::run_own(&bench, row, runs, &mut figures)?,
         }

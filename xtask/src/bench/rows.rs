@@ -48,6 +48,8 @@ pub(super) enum Row {
     List,
     /// Produce and consume over TLS, and connections with full handshakes.
     Tls,
+    /// Transactions of 1, 100 and 1 000 records of 1 KB, from Java's producer.
+    Transactions,
 }
 
 impl Row {
@@ -62,6 +64,7 @@ impl Row {
         Self::Clients,
         Self::List,
         Self::Tls,
+        Self::Transactions,
     ];
 
     /// Whether it is measured on brokers that run through several rows.

@@ -1,0 +1,74 @@
+//! Transactions per second, their latency and their cost for the broker. One Java producer commits
+//! one transaction after the other, in the newer protocol (KIP-890).
+
+use serde::Deserialize;
+
+use super::{
+    Bench,
+    report::{Figures, OTHERS, Table},
+    rows::{STOP_LIMIT, create_topic, warm},
+};
+use crate::{
+    dialogue::Dialogue,
+    peer::{Peer, TOOL_HEAP},
+    process::machine_busy_seconds,
+};
+
+/// Records in each transaction, and the name of the row.
+const SIZES: [(&str, &str); 3] = [
+    ("1", "transactions of 1 record"),
+    ("100", "transactions of 100 records"),
+    ("1000", "transactions of 1 000 records"),
+];
+
+/// The duration of the warm-up, and of the measurement.
+const SECONDS: &str = "10";
+
+#[derive(Debug, Deserialize)]
+struct Report {
+    transactions: f64,
+    seconds: f64,
+    p50_ms: f64,
+    p99_ms: f64,
+    client_cpu_seconds: f64,
+}
+
+pub(super) fn run(bench: &Bench, runs: u32, figures: &mut Figures) -> anyhow::Result<()> {
+    if let Some(missing) = Peer::missing() {
+        println!("without transactions, which need Java's client: {missing}");
+        return Ok(());
+    }
+    let peer = Peer::fetch()?;
+    for run in 1..=runs {
+        for broker in bench.brokers()? {
+            warm()?;
+            let (running, _) = broker.start(&bench.log(&broker))?;
+            create_topic(bench, &broker, "transactions", 6)?;
+            for (records, row) in SIZES {
+                println!("{row} run {run} {}", broker.name());
+                let mut java = peer.client(TOOL_HEAP, "Transactions")?;
+                java.args([&broker.address(), "transactions", records, SECONDS]);
+                let mut client = Dialogue::start(&mut java)?;
+                let _warm_up: Report = client.ask()?;
+                let (cpu, busy) = (running.cpu()?, machine_busy_seconds()?);
+                let report: Report = client.ask()?;
+                let spent = running.cpu()?.since(cpu).total();
+                let others = machine_busy_seconds()? - busy - spent - report.client_cpu_seconds;
+                for (figure, value) in [
+                    ("transactions/s", report.transactions / report.seconds),
+                    ("p50 ms", report.p50_ms),
+                    ("p99 ms", report.p99_ms),
+                    (
+                        "broker CPU ms/transaction",
+                        spent * 1000.0 / report.transactions,
+                    ),
+                    (OTHERS, (others / report.seconds).max(0.0)),
+                ] {
+                    figures.add(Table::Products, row, figure, broker.name(), value);
+                }
+            }
+            running.terminate(STOP_LIMIT)?;
+        }
+    }
+    Ok(())
+}
