@@ -55,6 +55,14 @@ pub(crate) enum Event {
     NewCoordinator,
     /// A group told every position that was committed.
     KeptGroup,
+    /// The commit of a transaction was acknowledged.
+    Commit,
+    /// The abort of a transaction was acknowledged.
+    Abort,
+    /// A producer got no answer to a commit or an abort.
+    UnansweredEnd,
+    /// A request arrived after the end of its transaction.
+    LateRequest,
 }
 
 impl Event {
@@ -93,6 +101,10 @@ impl Event {
         Self::Replacement,
         Self::NewCoordinator,
         Self::KeptGroup,
+        Self::Commit,
+        Self::Abort,
+        Self::UnansweredEnd,
+        Self::LateRequest,
     ];
 }
 
@@ -124,6 +136,10 @@ impl fmt::Display for Event {
             Self::Replacement => "brokers taken out and replaced by new ones",
             Self::NewCoordinator => "groups found at another coordinator",
             Self::KeptGroup => "groups that kept every committed position",
+            Self::Commit => "committed transactions",
+            Self::Abort => "aborted transactions",
+            Self::UnansweredEnd => "commits and aborts without an answer",
+            Self::LateRequest => "requests that came after the end of their transaction",
         })
     }
 }

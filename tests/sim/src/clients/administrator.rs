@@ -92,7 +92,8 @@ impl Client for Administrator {
     }
 }
 
-fn create(name: &str, is_flushed: bool, replication_factor: i16) -> Bytes {
+/// A request that creates a topic.
+pub(super) fn create(name: &str, is_flushed: bool, replication_factor: i16) -> Bytes {
     let flush = CreatableTopicConfig {
         name: "flush.messages".to_owned(),
         value: Some("1".to_owned()),

@@ -5,6 +5,7 @@
 
 pub(crate) mod administrator;
 pub(crate) mod attendant;
+pub(crate) mod auditor;
 pub(crate) mod committer;
 pub(crate) mod member;
 pub(crate) mod mover;
@@ -12,6 +13,7 @@ pub(crate) mod operator;
 pub(crate) mod producer;
 pub(crate) mod reader;
 pub(crate) mod remover;
+pub(crate) mod transactor;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -26,7 +28,7 @@ use odradek_protocol::{
 use crate::{
     faults::Event,
     history::{History, Place},
-    invariants::Start,
+    invariants::{Start, transactions::Ledger},
 };
 
 use odradek_broker::simulation::MetadataImage;
@@ -39,6 +41,7 @@ pub(crate) struct World {
     pub(crate) now_ms: u64,
     pub(crate) random: fastrand::Rng,
     pub(crate) history: History,
+    pub(crate) ledger: Ledger,
     pub(crate) events: BTreeMap<Event, u64>,
     /// Where disks are full, so that failing requests are no surprise.
     pub(crate) full_disks: BTreeSet<usize>,
@@ -73,6 +76,7 @@ impl World {
             now_ms: 0,
             random,
             history,
+            ledger: Ledger::default(),
             events: BTreeMap::new(),
             full_disks: BTreeSet::new(),
             processes: Vec::new(),
@@ -113,6 +117,12 @@ impl World {
     /// Whether everything was read once more.
     pub(crate) fn is_read(&self) -> bool {
         self.unread.as_ref().is_some_and(BTreeSet::is_empty) && self.unproven.is_empty()
+    }
+
+    /// The host that leads a partition in the newest metadata.
+    fn leader_of(&self, topic: &str, partition: i32) -> Option<usize> {
+        let leader = self.metadata.topic(topic)?.partition(partition)?.leader?;
+        Some(leader.0 as usize - 1)
     }
 
     /// Some partition that the broker may lead.

@@ -11,6 +11,7 @@ use crate::{
     invariants::{
         Start, committed_logs::CommittedLogs, enough_in_sync, high_watermarks::HighWatermarks,
         metadata_images::MetadataImages, offset_order, one_leader::OneLeader, safe_leaders,
+        transactions,
     },
     network,
 };
@@ -45,7 +46,9 @@ impl Checks {
             self.leaders.check(start, &partitions)?;
             self.high_watermarks.check(&partitions)?;
             let topics = &world.history.topics;
-            let is_wanted = |name: &str| topics.iter().any(|topic| topic.name == name);
+            let is_wanted = |name: &str| {
+                name == transactions::TOPIC || topics.iter().any(|topic| topic.name == name)
+            };
             self.logs.check(start, broker, &partitions, is_wanted)?;
             for (before, now) in self.images.follow(broker) {
                 safe_leaders::check(&now)?;

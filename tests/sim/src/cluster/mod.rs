@@ -15,12 +15,13 @@ use uuid::Uuid;
 
 use crate::{
     clients::{
-        World, administrator::Administrator, attendant::Attendant, member::Member, mover::Mover,
-        operator::Operator, producer::Producer, reader::Reader, remover::Remover,
+        World, administrator::Administrator, attendant::Attendant, auditor::Auditor,
+        member::Member, mover::Mover, operator::Operator, producer::Producer, reader::Reader,
+        remover::Remover, transactor::Transactor,
     },
     clock,
     faults::Event,
-    history::History,
+    history::{History, PARTITIONS},
     host::{Host, News},
     invariants::{Start, acknowledged_records},
     network::{self, CLIENT_PORT, Network},
@@ -55,6 +56,12 @@ pub(crate) const MIN_IN_SYNC: usize = 2;
 /// Groups with one member each.
 const GROUPS: usize = 6;
 
+/// Transactional ids, and whether each uses the newer protocol.
+const TRANSACTORS: [(char, bool); 3] = [('a', true), ('b', true), ('c', false)];
+
+/// Clients that stay while everything is read: members of groups, transactors and auditors.
+const LASTING_PEERS: usize = GROUPS + TRANSACTORS.len() + PARTITIONS as usize;
+
 const CLUSTER_ID: &str = "AAAAAAAAAAAAAAAAAAAAAQ";
 
 /// See the module's documentation.
@@ -63,7 +70,7 @@ pub(crate) struct Cluster {
     world: World,
     hosts: Vec<Host>,
     network: Network,
-    /// The members of groups first.
+    /// The [`LASTING_PEERS`] first.
     peers: Vec<Peer>,
     trouble: Trouble,
     checks: Checks,
@@ -109,6 +116,11 @@ impl Cluster {
                 Peer::of_any(format!("member of {}", group(number)), member)
             })
             .collect();
+        for (name, is_newer) in TRANSACTORS {
+            let transactor = Transactor::new(name, is_newer);
+            peers.push(Peer::of_any(format!("transactor {name}"), transactor));
+        }
+        peers.extend((0..PARTITIONS).map(|it| Peer::of_any("auditor", Auditor::new(it))));
         peers.extend([
             Peer::of_any("administrator", Administrator::default()),
             Peer::of_any("operator", Operator::default()),
@@ -156,7 +168,7 @@ impl Cluster {
             if let Some(panic) = panics::last() {
                 return Err(panic);
             }
-            if self.world.is_read() {
+            if self.world.is_read() && self.world.ledger.check_end().is_ok() {
                 return acknowledged_records::check_end(&self.world.history);
             }
         }
@@ -223,6 +235,7 @@ impl Cluster {
                 }
             }
             Stage::Reading { until_ms } if until_ms < now_ms => {
+                self.world.ledger.check_end()?;
                 let (unread, unproven) = (&self.world.unread, &self.world.unproven);
                 return Err(format!(
                     "the trouble is over, and these cannot be read: {unread:?}, {unproven:?}"
@@ -242,7 +255,7 @@ impl Cluster {
             let name = format!("last reader at {}", network::name(host));
             Peer::of(host, name, Reader::of_everything())
         });
-        self.peers.truncate(GROUPS);
+        self.peers.truncate(LASTING_PEERS);
         self.peers.extend(readers);
         self.stage = Stage::Reading {
             until_ms: now_ms + READING_MS_MAX,
@@ -348,6 +361,8 @@ fn settings(host: usize, brokers: usize, is_synced: bool) -> Vec<String> {
             if is_synced { 1 } else { i64::MAX }
         ),
         "group.initial.rebalance.delay.ms=0".to_owned(),
+        "transaction.state.log.num.partitions=2".to_owned(),
+        "transaction.abort.timed.out.transaction.cleanup.interval.ms=500".to_owned(),
         "replica.lag.time.max.ms=1500".to_owned(),
         "leader.imbalance.check.interval.seconds=3".to_owned(),
     ]

@@ -1,4 +1,4 @@
-//! Within one leader epoch, the high watermark that a leader tells never goes back.
+//! Within one leader epoch, a leader's high watermark and last stable offset never go back.
 
 use std::collections::BTreeMap;
 
@@ -6,19 +6,21 @@ use odradek_broker::simulation::PartitionOffsets;
 
 use super::PartitionId;
 
-/// The leader epoch and the high watermark that were last seen at each partition's leader.
+/// The leader epoch and the two offsets that were last seen at each partition's leader.
 #[derive(Debug, Default)]
-pub(crate) struct HighWatermarks(BTreeMap<PartitionId, (i32, i64)>);
+pub(crate) struct HighWatermarks(BTreeMap<PartitionId, (i32, [i64; 2])>);
 
 impl HighWatermarks {
     /// A broker says what it has.
     pub(crate) fn check(&mut self, partitions: &[PartitionOffsets]) -> Result<(), String> {
         for partition in partitions.iter().filter(|partition| partition.is_leader) {
-            let (epoch, now) = (partition.leader_epoch, partition.high_watermark);
+            let epoch = partition.leader_epoch;
+            let now = [partition.high_watermark, partition.last_stable];
             let last = self.0.entry(PartitionId::of(partition)).or_default();
-            if last.0 == epoch && now < last.1 {
+            if last.0 == epoch && now.iter().zip(&last.1).any(|(now, last)| now < last) {
                 return Err(format!(
-                    "the high watermark of {}-{} goes back from {} to {now} in epoch {epoch}",
+                    "high watermark and last stable offset of {}-{} go from {:?} to {now:?} \
+                     in epoch {epoch}",
                     partition.topic, partition.partition, last.1
                 ));
             }

@@ -9,6 +9,7 @@ pub(crate) mod offset_order;
 pub(crate) mod one_leader;
 pub(crate) mod read_limits;
 pub(crate) mod safe_leaders;
+pub(crate) mod transactions;
 
 use std::fmt;
 

@@ -1,0 +1,210 @@
+//! A transactional producer of either protocol. It commits, aborts, restarts in the middle of a
+//! transaction, and sends requests late. When the trouble ends, it leaves its transaction open.
+//!
+//! - [`requests`]: the steps of a transaction on the wire.
+
+mod requests;
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+use odradek_protocol::ErrorCode;
+
+use self::requests::{Identity, Session, Step};
+use super::{Client, World, administrator};
+use crate::{
+    faults::Event,
+    invariants::transactions::{Commit, TOPIC},
+};
+
+const TRANSACTIONS_TOPIC: &str = "__transaction_state";
+const OFFSETS_TOPIC: &str = "__consumer_offsets";
+
+/// The pause before a refused request is sent again.
+const BACKOFF_MS: u64 = 30;
+
+/// See the module's documentation.
+#[derive(Debug)]
+pub(crate) struct Transactor {
+    session: Session,
+    steps: VecDeque<Step>,
+    asked: Option<Asked>,
+    /// The identity with which the last transaction was ended, and whether that was a commit.
+    last_end: Option<(Identity, bool)>,
+    not_before_ms: u64,
+    has_stopped: bool,
+    destination: Option<usize>,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Asked {
+    /// The creation of a topic. The metadata shows the result.
+    Creation,
+    Step(Step),
+}
+
+impl Transactor {
+    /// `name` is the transactional id and the group. `is_newer` chooses the protocol of KIP-890.
+    pub(crate) fn new(name: char, is_newer: bool) -> Self {
+        Self {
+            session: Session::new(name, is_newer),
+            steps: [Step::Init].into(),
+            asked: None,
+            last_end: None,
+            not_before_ms: 0,
+            has_stopped: false,
+            destination: None,
+        }
+    }
+
+    fn plan_transaction(&mut self, world: &mut World) {
+        self.session.number = world.ledger.begin(self.session.name);
+        let is_commit = world.random.u32(..4) > 0;
+        let is_late = world.random.u32(..3) == 0;
+        let steps = &mut self.steps;
+        if !self.session.is_newer {
+            steps.extend([Step::AddPartitions, Step::AddOffsets]);
+        }
+        steps.push_back(Step::Produce(0));
+        // The older protocol cannot tell a late end from the end of this transaction.
+        if let Some((identity, is_commit)) = self.last_end
+            && is_late
+            && self.session.is_newer
+        {
+            steps.push_back(Step::LateEnd {
+                identity,
+                is_commit,
+            });
+        }
+        steps.extend([
+            Step::Produce(1),
+            Step::CommitOffset,
+            Step::End { is_commit },
+        ]);
+        if is_late && !is_commit && !self.session.is_newer {
+            steps.extend([Step::FetchOffset, Step::LateProduce, Step::Init]);
+        } else if world.random.u32(..10) == 0 {
+            steps.truncate(world.random.usize(..steps.len()));
+            steps.extend([Step::Init, Step::FetchOffset]);
+        } else if world.random.bool() {
+            steps.push_back(Step::FetchOffset);
+        }
+    }
+
+    fn restart(&mut self) {
+        self.steps = [Step::Init, Step::FetchOffset].into();
+    }
+
+    /// The request that creates a missing topic.
+    fn creation(&self, world: &World) -> Option<Bytes> {
+        if world.metadata.topic(TOPIC).is_none() {
+            return Some(administrator::create(
+                TOPIC,
+                false,
+                world.replication_factor,
+            ));
+        }
+        let is_missing = world.metadata.topic(TRANSACTIONS_TOPIC).is_none();
+        is_missing.then(|| self.session.find_coordinator())
+    }
+
+    fn host_for(&self, step: Step, world: &World) -> Option<usize> {
+        let topic = match step {
+            Step::Produce(partition) => return world.leader_of(TOPIC, partition),
+            Step::LateProduce => return world.leader_of(TOPIC, 0),
+            Step::CommitOffset | Step::FetchOffset => OFFSETS_TOPIC,
+            _ => TRANSACTIONS_TOPIC,
+        };
+        // Java's hash of a string of one character is the code of that character.
+        let partitions = world.metadata.topic(topic)?.partitions.len();
+        world.leader_of(topic, self.session.name as i32 % partitions as i32)
+    }
+}
+
+impl Client for Transactor {
+    fn next_request(&mut self, world: &mut World) -> Option<Bytes> {
+        if self.asked.is_some() || world.now_ms < self.not_before_ms {
+            return None;
+        }
+        if let Some(creation) = self.creation(world).filter(|_| !world.is_healing) {
+            self.asked = Some(Asked::Creation);
+            self.not_before_ms = world.now_ms + BACKOFF_MS;
+            return Some(creation);
+        }
+        if world.is_healing && !self.has_stopped {
+            self.has_stopped = true;
+            self.steps = [Step::FetchOffset].into();
+        }
+        if self.steps.is_empty() && !self.has_stopped {
+            self.plan_transaction(world);
+        }
+        let step = *self.steps.front()?;
+        let host = self.host_for(step, world)?;
+        if host != world.asked {
+            self.destination = Some(host);
+            return None;
+        }
+        if let Step::End { is_commit: true } = step {
+            world.ledger.note_commit(self.session.number, Commit::Sent);
+        }
+        self.asked = Some(Asked::Step(step));
+        Some(self.session.request(step, world.now_ms))
+    }
+
+    fn take_answer(&mut self, answer: &Bytes, world: &mut World) -> Result<(), String> {
+        let Asked::Step(step) = self.asked.take().ok_or("nothing was asked")? else {
+            return Ok(());
+        };
+        let identity = self.session.identity;
+        let code = self.session.take_answer(step, answer, &mut world.ledger)?;
+        match (step, code) {
+            (Step::LateEnd { .. } | Step::LateProduce, _) => world.count(Event::LateRequest),
+            (Step::End { is_commit }, ErrorCode::None) => {
+                self.last_end = Some((identity, is_commit));
+                if is_commit {
+                    world
+                        .ledger
+                        .note_commit(self.session.number, Commit::Acknowledged);
+                }
+                world.count(if is_commit {
+                    Event::Commit
+                } else {
+                    Event::Abort
+                });
+            }
+            (_, ErrorCode::None) => {}
+            (Step::Produce(_), ErrorCode::InvalidTxnState) if self.session.is_newer => {
+                return Err(format!(
+                    "a correct batch got a fatal error: {:?}",
+                    self.session
+                ));
+            }
+            _ => {
+                self.not_before_ms = world.now_ms + BACKOFF_MS;
+                if !code.retriable() {
+                    self.restart();
+                }
+                return Ok(());
+            }
+        }
+        self.steps.pop_front();
+        Ok(())
+    }
+
+    fn lose_connection(&mut self, world: &mut World) {
+        let Some(Asked::Step(step)) = self.asked.take() else {
+            return;
+        };
+        if let Step::End { .. } = step {
+            world.count(Event::UnansweredEnd);
+        }
+        // In the older protocol only a new epoch keeps the request from the next transaction.
+        if !self.session.is_newer && !self.has_stopped {
+            self.restart();
+        }
+    }
+
+    fn destination(&mut self) -> Option<usize> {
+        self.destination.take()
+    }
+}

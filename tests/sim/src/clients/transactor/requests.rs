@@ -1,0 +1,259 @@
+//! The requests of a transactional producer, and what their answers change.
+
+use bytes::Bytes;
+use odradek_protocol::{
+    ErrorCode,
+    messages::{
+        add_offsets_to_txn::AddOffsetsToTxnRequest,
+        add_partitions_to_txn::{AddPartitionsToTxnRequest, AddPartitionsToTxnTopic},
+        end_txn::EndTxnRequest,
+        find_coordinator::FindCoordinatorRequest,
+        init_producer_id::InitProducerIdRequest,
+        offset_fetch::{OffsetFetchRequest, OffsetFetchRequestTopic},
+        produce::{PartitionProduceData, ProduceRequest, TopicProduceData},
+        txn_offset_commit::{
+            TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
+        },
+    },
+    records::BatchBuilder,
+};
+
+use crate::{
+    clients::{decode, encode},
+    history::PARTITIONS,
+    host::EPOCH_MS,
+    invariants::transactions::{Ledger, TOPIC},
+};
+
+/// `transaction.timeout.ms`, and the time-out of a produce request.
+const TIMEOUT_MS: i32 = 3000;
+
+/// Producer id and epoch.
+pub(super) type Identity = (i64, i16);
+
+/// One request.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Step {
+    Init,
+    AddPartitions,
+    AddOffsets,
+    /// A record for this partition.
+    Produce(i32),
+    CommitOffset,
+    End {
+        is_commit: bool,
+    },
+    FetchOffset,
+    /// A delayed copy of the end of an earlier transaction.
+    LateEnd {
+        identity: Identity,
+        is_commit: bool,
+    },
+    /// A record for partition 0 that arrives after the abort of its transaction.
+    LateProduce,
+}
+
+/// What a producer puts into its requests.
+#[derive(Debug, Default)]
+pub(super) struct Session {
+    pub(super) name: char,
+    pub(super) is_newer: bool,
+    pub(super) identity: Identity,
+    /// The number of the present transaction.
+    pub(super) number: usize,
+    sequences: [i32; PARTITIONS as usize],
+}
+
+impl Session {
+    pub(super) fn new(name: char, is_newer: bool) -> Self {
+        Self {
+            name,
+            is_newer,
+            ..Self::default()
+        }
+    }
+
+    fn version(&self, step: Step) -> i16 {
+        let (older, newer) = match step {
+            Step::Produce(_) | Step::LateProduce => (11, 12),
+            Step::FetchOffset => (7, 7),
+            _ => (3, 5),
+        };
+        if self.is_newer { newer } else { older }
+    }
+
+    pub(super) fn find_coordinator(&self) -> Bytes {
+        let request = FindCoordinatorRequest {
+            key: self.name.into(),
+            key_type: 1,
+            ..Default::default()
+        };
+        encode(&request, 3)
+    }
+
+    pub(super) fn request(&self, step: Step, now_ms: u64) -> Bytes {
+        let version = self.version(step);
+        match step {
+            Step::Init => encode(&self.init(), version),
+            Step::AddPartitions => encode(&self.add_partitions(), version),
+            Step::AddOffsets => encode(&self.add_offsets(), version),
+            Step::Produce(partition) => encode(&self.produce(partition, now_ms), version),
+            Step::LateProduce => encode(&self.produce(0, now_ms), version),
+            Step::CommitOffset => encode(&self.commit_offset(), version),
+            Step::End { is_commit } => encode(&self.end(self.identity, is_commit), version),
+            Step::LateEnd {
+                identity,
+                is_commit,
+            } => encode(&self.end(identity, is_commit), version),
+            Step::FetchOffset => encode(&self.fetch_offset(), version),
+        }
+    }
+
+    /// Applies the answer if it is a success, and returns its error code.
+    pub(super) fn take_answer(
+        &mut self,
+        step: Step,
+        answer: &Bytes,
+        ledger: &mut Ledger,
+    ) -> Result<ErrorCode, String> {
+        let version = self.version(step);
+        Ok(match step {
+            Step::Init => {
+                let answer = decode::<InitProducerIdRequest>(answer, version)?;
+                self.adopt((answer.producer_id, answer.producer_epoch));
+                answer.error_code
+            }
+            Step::AddPartitions => {
+                let answer = decode::<AddPartitionsToTxnRequest>(answer, version)?;
+                answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
+            }
+            Step::AddOffsets => decode::<AddOffsetsToTxnRequest>(answer, version)?.error_code,
+            Step::Produce(_) | Step::LateProduce => {
+                let answer = decode::<ProduceRequest>(answer, version)?;
+                let partition = &answer.responses[0].partition_responses[0];
+                if !partition.error_code.is_error() {
+                    self.sequences[partition.index as usize] += 1;
+                }
+                partition.error_code
+            }
+            Step::CommitOffset => {
+                let answer = decode::<TxnOffsetCommitRequest>(answer, version)?;
+                answer.topics[0].partitions[0].error_code
+            }
+            Step::End { .. } => {
+                let answer = decode::<EndTxnRequest>(answer, version)?;
+                self.adopt((answer.producer_id, answer.producer_epoch));
+                answer.error_code
+            }
+            Step::LateEnd { .. } => decode::<EndTxnRequest>(answer, version)?.error_code,
+            Step::FetchOffset => {
+                let answer = decode::<OffsetFetchRequest>(answer, version)?;
+                if answer.error_code.is_error() {
+                    return Ok(answer.error_code);
+                }
+                let partition = &answer.topics[0].partitions[0];
+                if !partition.error_code.is_error() {
+                    ledger.note_offset(self.name, partition.committed_offset);
+                }
+                partition.error_code
+            }
+        })
+    }
+
+    /// Takes the identity from an answer. Errors and old versions have the producer id -1.
+    fn adopt(&mut self, identity: Identity) {
+        if 0 <= identity.0 && identity != self.identity {
+            self.identity = identity;
+            self.sequences.fill(0);
+        }
+    }
+
+    fn init(&self) -> InitProducerIdRequest {
+        InitProducerIdRequest {
+            transactional_id: Some(self.name.into()),
+            transaction_timeout_ms: TIMEOUT_MS,
+            ..Default::default()
+        }
+    }
+
+    fn add_partitions(&self) -> AddPartitionsToTxnRequest {
+        AddPartitionsToTxnRequest {
+            v3_and_below_transactional_id: self.name.into(),
+            v3_and_below_producer_id: self.identity.0,
+            v3_and_below_producer_epoch: self.identity.1,
+            v3_and_below_topics: vec![AddPartitionsToTxnTopic {
+                name: TOPIC.to_owned(),
+                partitions: (0..PARTITIONS).collect(),
+            }],
+            ..Default::default()
+        }
+    }
+
+    fn add_offsets(&self) -> AddOffsetsToTxnRequest {
+        AddOffsetsToTxnRequest {
+            transactional_id: self.name.into(),
+            producer_id: self.identity.0,
+            producer_epoch: self.identity.1,
+            group_id: self.name.into(),
+        }
+    }
+
+    fn produce(&self, index: i32, now_ms: u64) -> ProduceRequest {
+        let (id, epoch) = self.identity;
+        let value = self.number.to_be_bytes();
+        let batch = BatchBuilder::new()
+            .producer(id, epoch, self.sequences[index as usize])
+            .transactional()
+            .record(EPOCH_MS + now_ms as i64, None, Some(&value));
+        let records = Some(batch.build().to_bytes());
+        ProduceRequest {
+            transactional_id: Some(self.name.into()),
+            acks: -1,
+            timeout_ms: TIMEOUT_MS,
+            topic_data: vec![TopicProduceData {
+                name: TOPIC.to_owned(),
+                partition_data: vec![PartitionProduceData { index, records }],
+                ..Default::default()
+            }],
+        }
+    }
+
+    fn commit_offset(&self) -> TxnOffsetCommitRequest {
+        let partition = TxnOffsetCommitRequestPartition {
+            committed_offset: self.number as i64,
+            ..Default::default()
+        };
+        TxnOffsetCommitRequest {
+            transactional_id: self.name.into(),
+            group_id: self.name.into(),
+            producer_id: self.identity.0,
+            producer_epoch: self.identity.1,
+            topics: vec![TxnOffsetCommitRequestTopic {
+                name: TOPIC.to_owned(),
+                partitions: vec![partition],
+            }],
+            ..Default::default()
+        }
+    }
+
+    fn end(&self, (producer_id, producer_epoch): Identity, committed: bool) -> EndTxnRequest {
+        EndTxnRequest {
+            transactional_id: self.name.into(),
+            producer_id,
+            producer_epoch,
+            committed,
+        }
+    }
+
+    fn fetch_offset(&self) -> OffsetFetchRequest {
+        OffsetFetchRequest {
+            group_id: self.name.into(),
+            topics: Some(vec![OffsetFetchRequestTopic {
+                name: TOPIC.to_owned(),
+                partition_indexes: vec![0],
+            }]),
+            require_stable: true,
+            ..Default::default()
+        }
+    }
+}

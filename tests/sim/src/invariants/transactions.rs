@@ -1,0 +1,118 @@
+//! Transactions are isolated and atomic, commit their offsets with their records, and end.
+//!
+//! Each transaction has a number. It writes this number to every partition of [`TOPIC`], and
+//! commits it as the offset of its producer's group.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::history::PARTITIONS;
+
+/// The topic to which transactions write.
+pub(crate) const TOPIC: &str = "ledger";
+
+/// What producers did, and what a `read_committed` consumer saw.
+#[derive(Debug, Default)]
+pub(crate) struct Ledger {
+    /// By their numbers.
+    transactions: Vec<Transaction>,
+    /// The stable offset of a producer's group, by producer and number of transactions so far.
+    offsets: BTreeMap<(char, usize), i64>,
+    /// Producers that have begun a transaction since their group last told a stable offset.
+    unchecked_groups: BTreeSet<char>,
+    /// Partitions that the consumer has read up to their high watermarks.
+    drained: BTreeSet<i32>,
+}
+
+#[derive(Debug)]
+struct Transaction {
+    producer: char,
+    commit: Commit,
+    visible_in: BTreeSet<i32>,
+}
+
+/// How far the commit of a transaction has come, for its producer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Commit {
+    NotSent,
+    Sent,
+    Acknowledged,
+}
+
+impl Ledger {
+    /// Returns the number of the new transaction.
+    pub(crate) fn begin(&mut self, producer: char) -> usize {
+        self.unchecked_groups.insert(producer);
+        self.transactions.push(Transaction {
+            producer,
+            commit: Commit::NotSent,
+            visible_in: BTreeSet::new(),
+        });
+        self.transactions.len() - 1
+    }
+
+    pub(crate) fn note_commit(&mut self, number: usize, commit: Commit) {
+        self.transactions[number].commit = commit;
+    }
+
+    /// The group of `producer` has told its offset to a request with `require_stable`.
+    pub(crate) fn note_offset(&mut self, producer: char, offset: i64) {
+        self.unchecked_groups.remove(&producer);
+        self.offsets
+            .insert((producer, self.transactions.len()), offset);
+    }
+
+    /// Whether the consumer has reached the high watermark of the partition.
+    pub(crate) fn note_drained(&mut self, partition: i32, is_drained: bool) {
+        if is_drained {
+            self.drained.insert(partition);
+        } else {
+            self.drained.remove(&partition);
+        }
+    }
+
+    /// The consumer got a record of this transaction.
+    pub(crate) fn check_read(&mut self, number: usize, partition: i32) -> Result<(), String> {
+        let transaction = &mut self.transactions[number];
+        if transaction.commit == Commit::NotSent {
+            return Err(format!("transaction {number} is visible without a commit"));
+        }
+        if !transaction.visible_in.insert(partition) {
+            return Err(format!(
+                "transaction {number} is twice in {TOPIC}-{partition}"
+            ));
+        }
+        Ok(())
+    }
+
+    /// This must succeed some time after the producers have stopped.
+    pub(crate) fn check_end(&self) -> Result<(), String> {
+        if self.transactions.is_empty() {
+            return Ok(());
+        }
+        if let Some(partition) = (0..PARTITIONS).find(|it| !self.drained.contains(it)) {
+            return Err(format!("a transaction hangs in {TOPIC}-{partition}"));
+        }
+        if let Some(group) = self.unchecked_groups.first() {
+            return Err(format!("a transaction hangs in group {group}"));
+        }
+        for (number, transaction) in self.transactions.iter().enumerate() {
+            let visible = transaction.visible_in.len();
+            let is_committed = 0 < visible || transaction.commit == Commit::Acknowledged;
+            if is_committed && visible < PARTITIONS as usize {
+                return Err(format!(
+                    "transaction {number} is torn or lost: {transaction:?}"
+                ));
+            }
+        }
+        for (&(group, count), &told) in &self.offsets {
+            let counts = |it: &Transaction| it.producer == group && !it.visible_in.is_empty();
+            let last = self.transactions[..count].iter().rposition(counts);
+            if told != last.map_or(-1, |number| number as i64) {
+                return Err(format!(
+                    "group {group} told offset {told} after the commit of {last:?}"
+                ));
+            }
+        }
+        Ok(())
+    }
+}
