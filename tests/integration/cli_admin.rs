@@ -135,10 +135,6 @@ fn configs_that_cannot_be_are_refused_with_the_reason() {
         ),
         ("--describe --broker x", "must be a valid integer broker id"),
         (
-            "--alter --user u --add-config producer_byte_rate=1",
-            "producer_byte_rate is not supported for users",
-        ),
-        (
             "--describe --entity-type nonsense",
             "Invalid entity type nonsense",
         ),

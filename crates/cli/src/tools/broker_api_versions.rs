@@ -180,7 +180,7 @@ mod tests {
             apis: [
                 (18, range(0, 4)),
                 (47, range(0, 0)),
-                (49, range(0, 1)),
+                (38, range(0, 1)),
                 (999, range(2, 3)),
             ]
             .into(),
@@ -191,7 +191,7 @@ mod tests {
         for expected in [
             "\tApiVersions(18): 0 to 4 [usable: 4]",
             "\tOffsetDelete(47): 0 [usable: 0]",
-            "\tAlterClientQuotas(49): 0 to 1 [unusable: not spoken by this client]",
+            "\tCreateDelegationToken(38): 0 to 1 [unusable: not spoken by this client]",
         ] {
             assert!(lines.iter().any(|line| line == expected), "{expected}");
         }
