@@ -34,7 +34,6 @@ use odradek_protocol::{
 use odradek_tests::{broker::Broker, port, wait};
 
 use crate::{
-    admin::status,
     cli::said,
     client::topic_id,
     fetch_raw::{self, asked, batches, only_partition},
@@ -101,11 +100,13 @@ impl Scene {
     }
 
     fn pose_as_broker(&self, wire: &mut Wire) -> ErrorCode {
+        let file = self.broker.log_dir().join("meta.properties");
+        let identity = std::fs::read_to_string(file).unwrap();
+        let cluster_id = identity
+            .lines()
+            .find_map(|it| it.strip_prefix("cluster.id="));
         let hello = PeerHelloRequest {
-            cluster_id: status(&self.broker)["cluster_id"]
-                .as_str()
-                .unwrap()
-                .to_owned(),
+            cluster_id: cluster_id.unwrap().to_owned(),
             node_id: 9,
             purpose: peer_hello::CONTROLLER,
             ..Default::default()
