@@ -23,6 +23,11 @@ pub(crate) fn check_start(
             let name = topic.name;
             let is_it = |it: &&PartitionOffsets| it.topic == name && it.partition == partition;
             let Some(found) = partitions.iter().find(is_it) else {
+                // A partition that was created on a full disk has no log until there is room. The
+                // last reading still has to find it.
+                if log.records.is_empty() {
+                    continue;
+                }
                 return Err(format!("{name}-{partition} is not there after a start"));
             };
             let is_promised = !power_failed || topic.is_flushed;
