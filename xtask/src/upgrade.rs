@@ -2,7 +2,7 @@
 //! back as long as the new features are not in use.
 //!
 //! 1. Each broker is stopped by SIGTERM and started with the new program, one after the other.
-//! 2. The same with the old program, and again with the new one.
+//! 2. The same with the old program, and twice with the new one.
 //! 3. The cluster raises `metadata.version` to the highest level.
 //! 4. Each broker restarts once more, now with metadata that only the new program can read.
 //!
@@ -105,6 +105,8 @@ impl Upgrade {
         self.roll("to this commit", new, witness)?;
         self.roll("back", old, witness)?;
         self.roll("to this commit again", new, witness)?;
+        // The first controllers did not record the features of a broker that registered with them.
+        self.roll("to register with a new controller", new, witness)?;
         finalise(tools, &self.cluster)?;
         self.roll("with all features", new, witness)
     }

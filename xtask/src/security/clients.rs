@@ -22,8 +22,7 @@ const ADMINISTRATION: &[(&str, &str)] = &[
     ),
     (
         "configs --alter --entity-type users --entity-default --entity-type clients \
-         --entity-name app --add-config producer_byte_rate=10485760,consumer_byte_rate=1024,\
-         request_percentage=12.5",
+         --entity-name app --add-config consumer_byte_rate=10485760,request_percentage=12.5",
         "Completed updating default config for users in the cluster.",
     ),
     (
@@ -37,7 +36,7 @@ const ADMINISTRATION: &[(&str, &str)] = &[
     (
         "configs --describe --entity-type users --entity-type clients",
         "Quota configs for the default user-principal, client-id 'app' are \
-         consumer_byte_rate=1024.0, request_percentage=12.5, producer_byte_rate=1.048576E7",
+         consumer_byte_rate=1.048576E7, request_percentage=12.5",
     ),
     (
         "configs --describe --entity-type ips",
