@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 #[derive(Debug, Default)]
 pub(super) struct Backlog {
     dirty_bytes: AtomicU64,
-    /// The dirty part of the log with the largest dirty part, in percent.
+    /// The highest dirty ratio of all logs, in percent.
     dirty_percent_max: AtomicU64,
     /// When a thread last went through all logs, in ms since the Unix epoch; 0: never.
     looked_at_ms: AtomicI64,
@@ -17,7 +17,7 @@ pub(super) struct Backlog {
 pub(crate) struct BacklogReport {
     /// Bytes that could be compacted now.
     pub(crate) dirty_bytes: u64,
-    /// The dirty part of the log with the largest dirty part, in percent.
+    /// The highest dirty ratio of all logs, in percent.
     pub(crate) dirty_percent_max: u64,
     /// Time since a thread last looked for work, in ms.
     pub(crate) since_last_look_ms: u64,

@@ -58,9 +58,9 @@ pub(crate) struct OfflinePartition {
     pub(crate) reason: String,
     /// Whether the disk was full. The log is opened when there is space again.
     pub(super) needs_space: bool,
-    /// The disk no longer has what was written to it.
+    /// Whether the disk has lost or changed data of the log.
     pub(super) is_damaged: bool,
-    /// What the checkpoint files said of it, to be kept.
+    /// The partition's offsets from the checkpoint files. They must stay in these files.
     pub(super) stored: StoredOffsets,
 }
 
@@ -89,7 +89,7 @@ impl Catalog {
     ) -> Result<Arc<Partition>, PartitionError> {
         match self.open(topic, index) {
             Some(partition) => Ok(partition),
-            // For the same reasons.
+            // `partition` returns the error for a log that is not open.
             None => self.partition(topic, index),
         }
     }

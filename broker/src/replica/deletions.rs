@@ -29,7 +29,7 @@ impl Deletions {
         pending.iter().map(|deletion| deletion.due_ms).min()
     }
 
-    /// Takes what may be removed.
+    /// Takes the files that are due.
     pub(super) fn take_due(&self, now_ms: i64) -> Vec<PendingDeletion> {
         let mut pending = self.pending.lock();
         pending

@@ -1,8 +1,8 @@
-//! Every operation of the file system fails once below a whole broker's partitions, each in turn.
+//! Runs a broker's partitions many times. In each run, another file system operation fails.
 //!
-//! Whatever fails: nothing hangs, nothing acknowledged is lost, the log directory goes offline when
-//! it must (after a failed sync) and not when the disk was only full; and then, with space again,
-//! everything works as before.
+//! After each failure, nothing hangs and no acknowledged record is lost. The log directory goes
+//! offline after a failed sync, but not for a full disk. When the disk has space again, everything
+//! works as before.
 #![allow(clippy::unwrap_used)]
 #![expect(
     clippy::print_stdout,
@@ -33,14 +33,14 @@ const HANGS_AFTER: Duration = Duration::from_mins(1);
 
 /// A topic that flushes before each acknowledgement.
 const CAREFUL: &str = "careful";
-/// One that loses its old segments to retention.
+/// A topic that loses its old segments to retention.
 const SHORT: &str = "short";
-/// One that is deleted, and created again under its name.
+/// A topic that is deleted, and created again with the same name.
 const PASSING: &str = "passing";
 /// The groups' offsets.
 const OFFSETS: &str = "__consumer_offsets";
 
-/// A broker that works although one operation fails, and what it promised.
+/// A broker with one failing disk operation, and the records that it has acknowledged.
 struct Run {
     broker: TestBroker,
     /// Values that were acknowledged, by the topic's id, the partition and the offset.
@@ -99,7 +99,7 @@ impl Run {
         results
     }
 
-    /// What a broker does in its life. Whatever fails is skipped.
+    /// Runs a broker's typical work. Steps that fail are skipped.
     async fn work(&mut self) {
         for round in 0..3 {
             self.broker.create(PASSING, 1, &[]).await;
@@ -148,7 +148,7 @@ impl Run {
         self.keep_house().await;
     }
 
-    /// Whether everything acknowledged that has to survive is found by a broker on `disk`.
+    /// Checks that a broker on `disk` finds all acknowledged records that must survive.
     async fn check_on(&self, disk: MemoryDisk, must_survive: impl Fn(&str) -> bool) {
         let disk = ProbedDisk::over(disk);
         let found = TestBroker::start(disk, Arc::clone(&self.broker.image), "").await;
@@ -199,7 +199,7 @@ fn value_at(partition: &Partition, offset: i64) -> Option<Bytes> {
     Some(Bytes::copy_from_slice(record.value?))
 }
 
-/// Says which operation failed when the test does.
+/// Prints the failed disk operation if the test fails.
 struct Where(io::ErrorKind, usize);
 
 impl Drop for Where {
@@ -210,7 +210,7 @@ impl Drop for Where {
     }
 }
 
-/// How one operation of a disk is made to fail: after so many others, in that way.
+/// Plans one disk failure: the number of operations before it, and the kind of error.
 type Fail = fn(&MemoryDisk, usize, io::ErrorKind);
 
 /// Makes each operation of the work fail in turn. Returns how many there are.
@@ -277,7 +277,7 @@ async fn a_disk_that_cannot_be_read_once_costs_nothing_that_was_acknowledged() {
     assert!(20 < looks, "{looks}");
 }
 
-/// The start itself: it may fail, and the next one finds everything.
+/// A start may fail. The next start must find all records.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_start_on_a_disk_that_fails_once_harms_nothing() {
     let failures: [(Fail, _); 3] = [

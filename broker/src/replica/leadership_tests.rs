@@ -115,7 +115,8 @@ async fn an_acknowledgement_is_due_only_in_the_epoch_of_its_records() {
     broker.elect("t", 0, OTHER, &[OTHER]);
     assert!(waiting.await.is_err(), "the other may not have the record");
 
-    // Back again, alone: the same offset is committed now, perhaps with another record.
+    // This broker leads again, alone. The same offset is committed now, perhaps with another
+    // record.
     broker.elect("t", 0, ME, &[ME]);
     assert_eq!(partition.high_watermark(), 1);
     let late = partition.committed(&in_log).expect("the epoch is over");
@@ -146,8 +147,8 @@ async fn a_change_within_an_epoch_disturbs_no_acknowledgement() {
     assert!(waiting.await.is_ok(), "everybody in sync has it");
 }
 
-/// The file of this broker asks for one replica in sync, that of the controller for two: so the
-/// controller may still elect the other replica.
+/// `min.insync.replicas` is 1 on this broker and 2 on the controller. So the controller may still
+/// elect the other replica.
 #[tokio::test]
 async fn nothing_is_committed_without_a_replica_that_may_still_be_elected() {
     let (mut broker, partition) = broker(&[]).await;
@@ -216,7 +217,7 @@ async fn an_epoch_that_this_replica_led_without_records_names_none_that_it_copie
     until(|| partition.may_be_followed()).await;
     assert_eq!(partition.view().latest_epoch(), Some(LeaderEpoch(1)));
 
-    // The other one has a second record of epoch 0.
+    // The other broker has a second record of epoch 0.
     broker.elect("t", 0, OTHER, &[OTHER]);
     let told = LeaderOffsets {
         high_watermark: 2,
@@ -339,7 +340,7 @@ async fn a_replica_that_is_reassigned_goes_and_comes_back_empty() {
     assert!(!online[0].is_leader());
 }
 
-/// As when a move is called off that has just begun, and then begun again.
+/// A move begins, is cancelled at once, and begins again.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_replica_that_is_reassigned_while_its_log_is_created_leaves_nothing() {
     for comes_back in [false, true] {

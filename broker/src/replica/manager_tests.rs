@@ -64,7 +64,7 @@ async fn a_topic_created_again_starts_empty_even_after_a_crash() {
     for _ in 0..10 {
         append(&broker, "t", 0, "old").await;
     }
-    // The checkpoint files speak of ten records from here on.
+    // The checkpoint files now have offset 10.
     let mut broker = broker.restart().await;
     broker.delete("t").await;
     broker.create("t", 1, &[]).await;
@@ -82,8 +82,8 @@ async fn start_with(broker: TestBroker, image: Arc<MetadataImage>) -> TestBroker
     TestBroker::start(disk, image, "").await
 }
 
-/// Ten records in `t-0`, of which the checkpoint files speak, all deleted but the last; and a
-/// second topic, `bad`, whose log will not open.
+/// Writes ten records to `t-0`, deletes all but the last, and writes the checkpoint files. Also
+/// creates the topic `bad`, whose log will not open.
 async fn with_checkpoints_and_a_bad_log() -> TestBroker {
     let mut broker = TestBroker::new().await;
     broker.create("bad", 1, &[]).await;
@@ -122,7 +122,7 @@ async fn a_topic_deleted_while_the_broker_was_down_leaves_nothing_to_the_next_of
             .any(|name| name.ends_with("-stray"))
     );
 
-    // A new topic of that name, and death before the next checkpoint.
+    // A topic with the same name is created, and the broker dies before the next checkpoint.
     broker.create("t", 1, &[]).await;
     assert_eq!(append(&broker, "t", 0, "new").await, 0);
     let broker = broker.crash().await;
@@ -148,7 +148,7 @@ async fn a_disk_that_is_full_during_a_deletion_does_not_harm_the_next_topic_of_t
         broker.create("t", 1, &[]).await;
         let is_served = |broker: &TestBroker| broker.replicas().partition("t", 0).is_ok();
         if !is_served(&broker) {
-            // It waits until the checkpoint files could be written.
+            // The new log waits until the checkpoint files are written.
             broker.has_space_again().await;
         }
         // A failed sync takes the directory offline, whatever it failed for.
@@ -350,7 +350,7 @@ async fn a_log_that_the_disk_has_damaged_is_copied_anew_once_another_replica_lea
     broker.disk.memory.corrupt(segment, 65, 0xff).unwrap();
     let mut broker = broker.crash().await;
     assert_eq!(broker.replicas().offline().len(), 1);
-    // It may have the only copy.
+    // This broker may have the only copy.
     broker.elect("t", 0, -1, &[1]);
     broker.settle_logs().await;
     assert_eq!(broker.replicas().offline().len(), 1);
@@ -396,7 +396,7 @@ async fn after_a_failed_sync_a_leader_keeps_its_records_when_it_follows_later() 
     }
 }
 
-/// The kernel may have dropped what it could not write, and take the rest for written.
+/// The kernel may have dropped pages that it could not write, or marked them as written.
 #[tokio::test]
 async fn after_a_failed_sync_a_follower_believes_only_what_was_synced_before() {
     let mut broker = with_a_failed_sync().await;

@@ -47,7 +47,7 @@ use crate::{
 #[derive(Debug)]
 pub(crate) struct Replicas {
     pub(super) config: Arc<Config>,
-    /// The same, with the changes that clients have made. Only [`apply`](super::apply) updates it.
+    /// `config` with the changes of clients. Only [`apply`](super::apply) updates it.
     pub(super) live_config: Arc<LiveConfig>,
     pub(super) logs: Logs,
     pub(super) services: PartitionServices,
@@ -132,7 +132,7 @@ impl Replicas {
         catalog.partition(name, index)
     }
 
-    /// The replica here of the partition of that topic and index, whoever leads it.
+    /// This broker's replica of a partition, as leader or as follower.
     pub(crate) fn replica(
         &self,
         topic: &str,
@@ -141,7 +141,7 @@ impl Replicas {
         self.catalog.read().replica(topic, index)
     }
 
-    /// The same for the topic with that id.
+    /// Like [`replica`](Self::replica), but by topic id.
     pub(crate) fn replica_by_id(
         &self,
         topic_id: Uuid,

@@ -85,8 +85,8 @@ impl TestBroker {
         Self::start(ProbedDisk::default(), Arc::new(registered()), "").await
     }
 
-    /// A broker on this disk that finds `image`, with these lines in its configuration, by which it
-    /// may also be another broker than number 1.
+    /// Starts a broker on this disk with `image` and these configuration lines. The lines may set a
+    /// node id other than 1.
     pub(crate) async fn start(disk: ProbedDisk, image: Arc<MetadataImage>, config: &str) -> Self {
         Self::try_start(disk, image, config).await.unwrap()
     }
@@ -161,7 +161,7 @@ impl TestBroker {
         self.start_again().await
     }
 
-    /// Follows the metadata, flushes and keeps house, until the returned guard is dropped.
+    /// Applies the metadata and does the background work until the returned guard is dropped.
     pub(crate) fn run(&self) -> Running {
         let (images, watch) = watch::channel(Arc::clone(&self.image));
         let stop = CancellationToken::new();
@@ -275,7 +275,7 @@ impl TestBroker {
         self.take_over(vec![record.into()]);
     }
 
-    /// Changes the metadata, and what follows from it in memory, but touches no file.
+    /// Applies a change of the metadata in memory only.
     pub(crate) fn take_over(&mut self, records: Vec<Record>) {
         let mut image = MetadataImage::clone(&self.image);
         image.applied_index += 1;
@@ -429,7 +429,7 @@ struct Probe {
 }
 
 impl ProbedDisk {
-    /// One that has this below it.
+    /// Wraps the given disk.
     pub(crate) fn over(memory: MemoryDisk) -> Self {
         let probe = Arc::default();
         Self { memory, probe }

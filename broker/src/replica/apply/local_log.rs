@@ -59,7 +59,7 @@ pub(super) enum OpenLogError {
 }
 
 impl OpenLogError {
-    /// Whether the disk no longer has what was written to it: the log will never open.
+    /// Whether the disk has lost or changed data, so that the log will never open.
     pub(super) fn is_damage(&self) -> bool {
         let is_malformed =
             |error: &CheckpointError| matches!(error, CheckpointError::Malformed { .. });

@@ -7,9 +7,9 @@
 //!   deletions, including the entries in the checkpoint files. Then it creates logs and applies new
 //!   configurations. So a topic that is deleted and created again starts with an empty log.
 //!
-//! A log that cannot be opened takes only its own partition offline. If its disk has damaged it and
-//! another replica leads, it is copied anew; if only space was lacking, it is opened when there is
-//! some; otherwise it stays so until the broker is started again.
+//! A log that cannot be opened takes only its own partition offline. A damaged log is copied again
+//! if another replica leads. A log that lacked disk space is opened when there is space. Every
+//! other such log stays offline until the next start.
 //!
 //! - [`changes`]: the differences between two images, for this broker.
 //! - [`local_log`]: opens, creates and deletes one log directory.
@@ -71,8 +71,8 @@ struct State {
     image: Arc<MetadataImage>,
     /// Changes of logs that this image needs and that are not done yet.
     logs: LogWork,
-    /// Logs that were deleted because they were damaged, by topic id and partition. One that cannot
-    /// be opened after that either is left alone.
+    /// Logs that were deleted because they were damaged, by topic id and partition. If the new log
+    /// cannot be opened either, it is not deleted again.
     replaced: BTreeSet<(Uuid, i32)>,
 }
 
@@ -202,9 +202,9 @@ impl Applier {
         self.work.notify_one();
     }
 
-    /// Has a log deleted that the disk has damaged so that it cannot be opened, and copied anew, if
-    /// another replica leads. Nothing is lost: this one is not in sync and not eligible, so others
-    /// have every committed record.
+    /// Schedules the deletion and a new copy of a damaged log that cannot be opened, if another
+    /// replica leads. No committed record is lost, because this replica is neither in sync nor
+    /// eligible.
     fn replace_damaged(&self, state: &mut State, place: &Place) {
         let (topic, index) = (&place.topic, place.index);
         let slot = self.replicas.catalog.read().slot(&topic.name, index);
@@ -232,8 +232,8 @@ impl Applier {
         }
     }
 
-    /// Other brokers may join in-sync sets than before, or lead what cannot be opened here,
-    /// although no partition has changed.
+    /// Updates led and offline partitions after the brokers have changed. Another broker may now
+    /// join an in-sync set, or take over a partition that is offline here.
     fn tell_leaders(&self, image: &MetadataImage) {
         let online = self.replicas.online().into_iter().filter(|partition| {
             let counts = partition.replica_counts();
@@ -252,8 +252,8 @@ impl Applier {
         }
     }
 
-    /// Tells a partition its role, if it is open. If its log cannot be opened, others should go on
-    /// without it.
+    /// Gives an open partition its role. A replica whose log cannot be opened asks to leave the
+    /// in-sync set.
     fn assign(&self, image: &MetadataImage, place: &Place) {
         let Place { topic, index } = place;
         let slot = self.replicas.catalog.read().slot(&topic.name, *index);
@@ -273,7 +273,7 @@ impl Applier {
         }
     }
 
-    /// Which limits hold for copies of a partition.
+    /// The replication throttles that apply to a partition.
     fn limited(&self, image: &MetadataImage, place: &Place) -> Limited {
         let configs = image.configs.of_topic(&place.topic.name);
         let me = self.replicas.config.node_id.0;
@@ -434,9 +434,9 @@ impl Applier {
         })
     }
 
-    /// Makes an opened partition known to requests, in its latest role. One that was deleted or
-    /// reassigned while its log was opened has to go, even if it has come back since: the log to
-    /// come is another one.
+    /// Makes an opened partition known to requests, in its latest role. If the partition was
+    /// deleted or moved away meanwhile, its log is deleted. A partition that has come back since
+    /// gets a new log.
     fn put_into_catalog(&self, place: &Place, slot: Slot) {
         let Place { topic, index } = place;
         let state = &mut *self.state.lock();

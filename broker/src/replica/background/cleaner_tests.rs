@@ -97,7 +97,7 @@ async fn a_log_that_fails_is_tried_again_less_and_less_often_and_holds_up_no_oth
         broker.now_ms.store(now_ms, Ordering::SeqCst);
         until(|| attempts() == attempt + 1).await;
     }
-    // Repaired, it is compacted, and nothing is reported any more.
+    // After the repair, the log is compacted and no failure is reported.
     broker.disk.memory.corrupt(segment, 100, 1).unwrap();
     broker.now_ms.store(now_ms + 1_000, Ordering::SeqCst);
     let damaged = broker.partition("damaged", 0);

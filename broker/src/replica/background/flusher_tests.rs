@@ -97,7 +97,7 @@ async fn the_recovery_point_reaches_the_end_although_a_batch_came_just_as_a_sync
     let view = partition.view();
     assert_eq!((view.recovery_point(), view.unflushed_bytes()), (1, 0));
     assert!(view.has_unflushed());
-    // Nothing comes any more; the next round must not take the partition for flushed.
+    // No more appends come. The next round must still flush the partition.
     flush(broker.replicas(), Arc::clone(&partition)).await;
     assert_eq!(view.recovery_point(), 2);
     flush(broker.replicas(), partition).await;
@@ -139,7 +139,7 @@ async fn while_the_disk_takes_its_time_unflushed_bytes_are_bounded_and_appends_w
     let replies: Vec<_> = waiting.into_iter().chain(more).collect();
     until(|| unflushed.parked() == 2).await;
     assert_eq!(unflushed.bytes(), bytes, "those that wait are not written");
-    // The disk threads are free, whoever waits.
+    // Waiting appends hold no disk thread.
     broker.pool.run(|| ()).await.unwrap();
     broker.disk.hold_syncs(false);
     for reply in replies {

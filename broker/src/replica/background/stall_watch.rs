@@ -1,8 +1,8 @@
-//! Notices a disk that does not answer, and lets other replicas go on without those here.
+//! Detects a disk that hangs, and takes this broker's replicas out of the in-sync sets.
 //!
-//! A disk can hang without an error: its controller is gone, or the network behind it. Whoever
-//! writes then simply waits. A follower on such a disk lags and leaves the in-sync sets for that. A
-//! leader has as much time (`replica.lag.time.max.ms`) to finish what it was asked for.
+//! A disk can hang without an error, for example when its network fails. A follower on such a disk
+//! lags, so its leader removes it from the in-sync set. A leader resigns if its writes make no
+//! progress for the same time (`replica.lag.time.max.ms`).
 
 use std::sync::Arc;
 
@@ -11,11 +11,11 @@ use tokio_util::sync::CancellationToken;
 
 use crate::replica::replicas::Replicas;
 
-/// So many looks fall into the time that a leader has. Two in a row must find that it is over: if
-/// this process stood still, nothing could be finished.
+/// The number of checks in `replica.lag.time.max.ms`. Two checks in a row must find a stall,
+/// because the first one may only show that this process was paused.
 const LOOKS: u32 = 4;
 
-/// Looks until `shutdown`.
+/// Checks the disk until `shutdown`.
 pub(super) async fn run(replicas: &Arc<Replicas>, shutdown: &CancellationToken) {
     tokio::select! {
         () = shutdown.cancelled() => {}

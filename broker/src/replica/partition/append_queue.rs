@@ -78,8 +78,8 @@ pub(super) struct AppendQueue {
 #[derive(Debug, Default)]
 struct State {
     pending: Vec<PendingAppend>,
-    /// A drain is scheduled or running: it will see whatever is pushed. Since when it has made no
-    /// progress.
+    /// The time of the drain's last progress; `None` if no drain is scheduled or running. A drain
+    /// sees every append that is pushed.
     draining: Option<Instant>,
     /// The drain has something to do even if nothing is pushed.
     called: bool,
@@ -108,7 +108,7 @@ impl AppendQueue {
         state.begin_drain()
     }
 
-    /// Since when nothing that was asked for has been finished; `None` while nobody waits.
+    /// The time of the drain's last progress; `None` if there is no drain.
     pub(super) fn stuck_since(&self) -> Option<Instant> {
         let state = self.state.lock();
         state.draining.filter(|_| state.closed.is_none())
@@ -179,7 +179,7 @@ impl AppendQueue {
 }
 
 impl State {
-    /// Whether there is no drain yet that will see what has just come.
+    /// Returns whether the caller must schedule a drain.
     fn begin_drain(&mut self) -> bool {
         let begins = self.draining.is_none();
         self.draining.get_or_insert_with(Instant::now);

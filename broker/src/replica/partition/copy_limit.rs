@@ -1,11 +1,10 @@
-//! How fast replicas that are far behind are copied (KIP-73): one rate for what this broker sends
-//! to them, and one for what it receives.
+//! Replication throttles (KIP-73): one rate for the bytes that this broker sends to replicas that
+//! are far behind, and one for the bytes that its own such replicas receive.
 //!
-//! A topic names the replicas for which the rates hold. Only a replica that lacks committed records
-//! is held up, so no commit ever waits for a rate.
+//! A topic's configuration lists the throttled replicas. Only a replica that lacks committed
+//! records is delayed, so no commit waits for a throttle.
 //!
-//! **Invariant:** after [`PAUSE_MAX`] something goes through, however low the rate is: a copy may
-//! be slow, but never stands still.
+//! **Invariant:** no pause is longer than [`PAUSE_MAX`], so a copy makes progress at any rate.
 
 use std::{
     sync::atomic::{AtomicU64, Ordering},
@@ -17,7 +16,7 @@ use tokio::time::Instant;
 
 use crate::config::Replication;
 
-/// Kafka measures rates over about as long.
+/// The longest pause. Kafka measures rates over a window of about this length.
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// The limits of one broker, over all its partitions.
@@ -29,16 +28,16 @@ pub(crate) struct CopyLimits {
     pub(crate) received: CopyLimit,
 }
 
-/// Which of the limits hold for one partition on this broker.
+/// The throttles that apply to one replica on this broker.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Limited {
-    /// `leader.replication.throttled.replicas` names it.
+    /// Whether the replica is in `leader.replication.throttled.replicas`.
     pub(crate) sent: bool,
-    /// `follower.replication.throttled.replicas` names it.
+    /// Whether the replica is in `follower.replication.throttled.replicas`.
     pub(crate) received: bool,
 }
 
-/// A rate, and what was copied under it.
+/// A rate limit, and the bytes that count against it.
 #[derive(Debug)]
 pub(crate) struct CopyLimit {
     bytes_per_second: AtomicU64,
@@ -47,7 +46,7 @@ pub(crate) struct CopyLimit {
 
 #[derive(Debug, Clone, Copy)]
 struct Copied {
-    /// Bytes for which the rate has not made up at that time.
+    /// Bytes that were copied ahead of the rate, at the time `at`.
     bytes: f64,
     at: Instant,
 }
@@ -60,7 +59,7 @@ impl CopyLimits {
         }
     }
 
-    /// Takes over other rates, at once.
+    /// Applies new rates at once.
     pub(crate) fn configure(&self, config: &Replication) {
         self.sent.set(config.sent_bytes_per_second_max);
         self.received.set(config.received_bytes_per_second_max);
@@ -84,12 +83,12 @@ impl CopyLimit {
             .store(bytes_per_second, Ordering::Relaxed);
     }
 
-    /// How long nothing more may be copied.
+    /// The time to wait before the next copy.
     pub(crate) fn pause(&self, now: Instant) -> Duration {
         self.pause_after(*self.copied.lock(), now)
     }
 
-    /// Notes that so much was copied.
+    /// Counts `bytes` as copied.
     pub(crate) fn spend(&self, bytes: u64, now: Instant) {
         let copied = &mut *self.copied.lock();
         let is_over = self.pause_after(*copied, now).is_zero();
@@ -119,7 +118,7 @@ impl CopyLimit {
     }
 }
 
-/// Whether a topic's list of replicas, `*` or `partition:broker,…`, names this one.
+/// Whether `list` (`*` or `partition:broker,…`) contains the replica of `partition` on `broker`.
 pub(crate) fn names(list: &str, partition: i32, broker: i32) -> bool {
     let replica = format!("{partition}:{broker}");
     list == "*" || list.split(',').any(|named| named.trim() == replica)
@@ -139,11 +138,11 @@ mod tests {
         assert_eq!(limit.pause(start), Duration::ZERO);
         limit.spend(300, start);
         assert_eq!(limit.pause(start), seconds(3));
-        // Two answers at once: both are made up for.
+        // Two responses come at the same time, and the pause covers both.
         limit.spend(100, start + seconds(1));
         assert_eq!(limit.pause(start + seconds(1)), seconds(3));
         assert_eq!(limit.pause(start + seconds(4)), Duration::ZERO);
-        // Nothing is saved up while nobody copies.
+        // Idle time gives no credit for later copies.
         limit.spend(100, start + seconds(60));
         assert_eq!(limit.pause(start + seconds(60)), seconds(1));
     }

@@ -39,8 +39,8 @@ pub(crate) struct FollowerLog {
     pub(crate) end: i64,
 }
 
-/// A follower that fetches so often from the same place, although there are records, cannot append
-/// them. Answers that were lost do not explain it.
+/// After this many repeated fetches of the same records, the leader assumes that the follower
+/// cannot append them. Lost responses do not explain so many.
 const REPEATS_OF_STUCK: u32 = 4;
 
 /// See the module's documentation.
@@ -57,7 +57,7 @@ pub(super) struct Follower {
     pub(super) keeps_up: bool,
     /// Whether the follower has left the in-sync set and has not had all records since.
     pub(super) has_left: bool,
-    /// How often in a row it has asked for what it had been sent already.
+    /// How many times in a row the follower has fetched the same records again.
     repeats: u32,
 }
 
@@ -121,7 +121,8 @@ impl Follower {
         self.repeats = self.repeats.saturating_sub(1);
     }
 
-    /// Whether its last fetch was one too many from the same place. Then again after twice as many.
+    /// Whether the last fetch reached the limit of repeated fetches. True again each time their
+    /// number doubles.
     pub(super) const fn is_stuck(&self) -> bool {
         REPEATS_OF_STUCK <= self.repeats && self.repeats.is_power_of_two()
     }
@@ -281,7 +282,7 @@ mod tests {
         assert!((0..9).all(|_| !fetch(7, 7)), "there is nothing more");
         let stuck = (0..9).map(|_| fetch(7, 8));
         let stuck: Vec<_> = stuck.collect();
-        // The first of these was told of the new record, the next ones were sent it.
+        // The first fetch learns of the new record, and the next fetches get it.
         let expected = [false, false, false, false, true, false, false, false, true];
         assert_eq!(stuck, expected);
         assert!(!fetch(8, 9));

@@ -83,7 +83,7 @@ impl Partition {
         self.standing.lag()
     }
 
-    /// How long nothing more should be asked for, if this replica is far behind.
+    /// How long the throttle delays the next fetch, if this replica is far behind.
     pub(crate) fn pause_of_receiving(&self) -> Duration {
         if self.limited.lock().received {
             self.services.copy_limits.received.pause(Instant::now())
@@ -92,7 +92,7 @@ impl Partition {
         }
     }
 
-    /// So much came for this replica.
+    /// Counts received bytes for the throttle.
     pub(crate) fn receives(&self, bytes: usize) {
         if self.limited.lock().received && 0 < self.replica_lag() {
             let limit = &self.services.copy_limits.received;
@@ -121,7 +121,7 @@ impl Partition {
         let log_end = self.view.log_end_offset();
         let committed = self.high_watermark();
         self.standing.followed(epoch, told.high_watermark, log_end);
-        // Nobody may ask a follower for long: it forgets which ends are committed now.
+        // This frees the memory of ended transactions. A follower may get no fetch that does it.
         self.last_stable();
         if committed < self.high_watermark() {
             // Consumers may read here.

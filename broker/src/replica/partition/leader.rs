@@ -179,8 +179,8 @@ impl Leader {
             && self.may_join(&follower, high_watermark))
     }
 
-    /// Whether a follower has asked for the same records so often that they may be damaged here. To
-    /// be asked after each of its fetches: it is less and less often so.
+    /// Whether a follower has fetched the same records so often that they may be damaged here. Call
+    /// it after each fetch. It returns true at growing intervals.
     pub(super) fn is_stuck(&self, broker: BrokerId) -> bool {
         let mut followers = self.followers.iter();
         followers.any(|follower| follower.replica.broker == broker && follower.is_stuck())
@@ -194,8 +194,7 @@ impl Leader {
         }
     }
 
-    /// The follower on one of `brokers` that is in sync, has the record at `offset`, and lacks
-    /// least.
+    /// The in-sync follower with the longest log that is on one of `brokers` and has `offset`.
     pub(super) fn nearest(&self, brokers: &[BrokerId], offset: i64) -> Option<BrokerId> {
         let followers = self.followers.iter();
         let near = followers
@@ -238,14 +237,14 @@ impl Leader {
         current.max(committed)
     }
 
-    /// Whether commits wait for what this broker's replica lacks.
+    /// Whether commits wait for the follower on `broker`.
     pub(super) fn waits_for(&self, broker: BrokerId) -> bool {
         let mut followers = self.followers.iter();
         followers.any(|it| it.replica.broker == broker && self.counts(it))
     }
 
-    /// Whether the high watermark waits for a follower. One that keeps up and may join holds it
-    /// too: under load it would run ahead of that follower forever otherwise.
+    /// Whether the high watermark waits for a follower. It also waits for a follower that keeps up
+    /// and may join. Otherwise that follower could never reach it under load.
     fn counts(&self, follower: &Follower) -> bool {
         follower.replica.in_sync
             || self.is_proposed(follower.replica.broker)

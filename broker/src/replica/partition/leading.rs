@@ -17,9 +17,9 @@ use super::{
 };
 
 impl Partition {
-    /// A follower fetches from where its log ends. Its log was found to agree with this one in
-    /// `epoch`. Whoever waits for a commit is told before this returns. Returns whether commits
-    /// wait for what the follower lacks.
+    /// Notes a follower's fetch from the end of its log. The caller has checked in `epoch` that
+    /// both logs agree. Releases the requests whose records are now committed. Returns whether
+    /// commits wait for this follower.
     pub(crate) fn follower_fetched(
         self: &Arc<Self>,
         epoch: LeaderEpoch,
@@ -46,17 +46,17 @@ impl Partition {
         self.standing.held_back(follower.broker);
     }
 
-    /// Since when nothing that was to be appended is finished; `None` while nothing is.
+    /// The time of the writer's last progress; `None` while the writer has no work.
     pub(crate) fn stuck_since(&self) -> Option<Instant> {
         self.queue.stuck_since()
     }
 
-    /// Takes over which limits hold for copies, here and at followers.
+    /// Sets the replication throttles that apply to this partition.
     pub(in crate::replica) fn limit_copies(&self, limited: Limited) {
         *self.limited.lock() = limited;
     }
 
-    /// How long nothing may be sent to a follower that lacks committed records.
+    /// How long the throttle delays records for a follower that lacks committed records.
     pub(crate) fn pause_of_sending(&self) -> Duration {
         if self.limited.lock().sent {
             self.services.copy_limits.sent.pause(Instant::now())
@@ -65,7 +65,7 @@ impl Partition {
         }
     }
 
-    /// So much is sent to a follower that lacks committed records.
+    /// Counts bytes for the throttle. They were sent to a follower that lacks committed records.
     pub(crate) fn sends(&self, bytes: u32) {
         if self.limited.lock().sent {
             let limit = &self.services.copy_limits.sent;

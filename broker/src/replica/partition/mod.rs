@@ -118,8 +118,7 @@ pub(crate) struct PartitionServices {
 }
 
 impl PartitionServices {
-    /// The replica of a partition here cannot take records, whoever leads it. Asks to take it out
-    /// of the in-sync set.
+    /// Asks to take this broker's replica out of the in-sync set, because it cannot take records.
     pub(crate) fn resign(&self, partition: &PartitionIdentity) {
         let (topic_id, index) = (partition.topic_id, partition.index);
         self.resigning
@@ -144,7 +143,7 @@ pub(crate) struct Partition {
     watchers: Watchers,
     queue: AppendQueue,
     deleted: AtomicBool,
-    /// Which limits hold for copies of it.
+    /// The replication throttles that apply to this partition.
     limited: Mutex<Limited>,
     /// A truncation that is about to happen.
     cut: Mutex<Option<Cut>>,
@@ -197,7 +196,7 @@ impl Partition {
         Ok(partition)
     }
 
-    /// Which partition this is, for the logs.
+    /// The topic and the number of this partition, for log lines.
     pub(crate) fn identity(&self) -> &PartitionIdentity {
         &self.identity
     }
@@ -237,16 +236,16 @@ impl Partition {
         self.standing.high_watermark()
     }
 
-    /// The first offset that belongs to a transaction which is not decided for everybody, or the
-    /// high watermark: below it, whoever reads committed records only may read.
+    /// The last stable offset, where `read_committed` consumers stop: the first offset of the
+    /// oldest transaction without a committed marker, or else the high watermark.
     pub(crate) fn last_stable(&self) -> i64 {
         self.last_stable_below(self.high_watermark())
     }
 
-    /// The same for a high watermark that was read before.
+    /// The last stable offset for a high watermark that the caller has read.
     pub(crate) fn last_stable_below(&self, high_watermark: i64) -> i64 {
         let unstable = self.view.first_unstable_offset(high_watermark);
-        // Records of a transaction may be gone, and the transaction still open.
+        // The first records of an open transaction may be deleted already.
         let stable = unstable.map_or(high_watermark, |it| it.min(high_watermark));
         stable.max(self.log_start())
     }
@@ -330,7 +329,7 @@ impl Partition {
         self.enqueue(request, self.standing.accept(acks))
     }
 
-    /// The same, but only if this replica leads in `epoch`.
+    /// Enqueues records only if this replica leads in `epoch`.
     pub(crate) fn enqueue_append_in(
         self: &Arc<Self>,
         epoch: LeaderEpoch,

@@ -129,8 +129,8 @@ impl DiskSpace {
         {
             let mut state = space.state.lock();
             space.look(&mut state, now);
-            // The last process may have refused produce requests. Between the two limits, this is
-            // assumed.
+            // The last process may have refused produce requests. So a broker that starts between
+            // the two limits refuses them, too.
             if state.low.is_none() && !space.has_room_again(&state) {
                 space.begin_refusing(&mut state, now, LOW_MIN);
             }

@@ -189,7 +189,7 @@ async fn a_broker_whose_disk_fills_up_refuses_produces_and_goes_on_when_a_topic_
     broker.create("other", 1, &[]).await;
     let other = broker.partition("other", 0);
     assert!(enqueue(&other, records(&["x"])).await.unwrap().is_err());
-    // The delay of the deletion, a minute, is not waited for.
+    // The files are removed at once, not after the usual minute.
     broker.delete("t").await;
     let _running = broker.run();
     until(|| !broker.replicas().space().is_low()).await;

@@ -188,10 +188,10 @@ impl LaneTask<'_> {
         }
     }
 
-    /// Asks for a partition that is far behind no sooner than limits allow: the leader's, which
-    /// held records back for so long, and ours.
+    /// Delays the next fetch of a partition that is far behind, for the leader's throttle
+    /// (`held_back`) or for this broker's throttle.
     ///
-    /// One that lacks less than it has just got is about to keep up, and then commits wait for it.
+    /// A replica that lacks no more than it has just got is not delayed: commits soon wait for it.
     fn keep_to_limits(&mut self, key: Key, has_changed: bool, held_back: Duration, now: Instant) {
         let Some(followed) = self.session.get(key) else {
             return;

@@ -1,9 +1,9 @@
 //! Takes replicas on this broker out of the in-sync set if they cannot take records, because the
 //! disk is nearly full or the log is broken.
 //!
-//! Another replica leads then, and no commit waits for this one. It comes back as every follower
-//! does: once it has what its leader has. A replica whose log is damaged or cannot be opened has
-//! lost records ([`RECOVERING`]), so it is not eligible either.
+//! Another replica then leads, and no commit waits for the resigned replica. The replica joins
+//! again when it has caught up. A replica whose log is damaged or cannot be opened has lost records
+//! ([`RECOVERING`]), so it is not eligible either.
 //!
 //! **Invariant:** the last replica that is known to have every record never resigns.
 
@@ -104,8 +104,8 @@ async fn carry_all(
     }
 }
 
-/// Asks for the in-sync set of a partition without `me`, which may have lost its log; `None` if
-/// that is not for the controller to change.
+/// Builds the request for an in-sync set without `me`. Returns `None` if `me` has left already, or
+/// is the last replica with all records.
 fn without(
     image: &MetadataImage,
     partition_index: i32,

@@ -58,7 +58,7 @@ pub(super) struct FetchSession {
     changed: BTreeSet<Key>,
     /// Partitions that must leave the leader's session.
     forgotten: BTreeSet<Key>,
-    /// When partitions are asked for again that had errors or were copied too fast.
+    /// The time of the next fetch for partitions that had errors or are throttled.
     paused: BTreeMap<Key, Instant>,
 }
 
@@ -128,7 +128,7 @@ impl FetchSession {
         }
     }
 
-    /// Leaves the partition alone for a while, after an error.
+    /// Pauses the fetches of a partition after an error.
     pub(super) fn failed(&mut self, key: Key, now: Instant, pause_max: Duration) {
         if let Some(followed) = self.followed.get_mut(&key) {
             followed.failures += 1;
@@ -137,7 +137,7 @@ impl FetchSession {
         }
     }
 
-    /// Leaves the partition alone until then.
+    /// Pauses the fetches of a partition until the given time.
     pub(super) fn rest(&mut self, key: Key, until: Instant) {
         if self.followed.contains_key(&key) {
             self.paused.insert(key, until);
