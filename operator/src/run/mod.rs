@@ -4,9 +4,11 @@
 //! - [`topics`]: topics, those of a cluster together
 //! - [`users`]: users, in the same way
 //! - [`agenda`]: which cluster's topics or users are next
+//! - [`mod@attempt`]: what all reconciliations share
 //! - [`pulse`]: what happens among brokers without an event in Kubernetes
 
 mod agenda;
+mod attempt;
 mod pulse;
 mod topics;
 mod users;
@@ -31,11 +33,12 @@ use kube::{
         watcher,
     },
 };
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::sleep;
 
+use self::attempt::{Failed, attempt};
 use crate::{
     brokers::Brokers,
-    cluster::{self, Context, ReconcileError, names::CLUSTER},
+    cluster::{self, Context, names::CLUSTER},
     crd::cluster::KafkaCluster,
     telemetry::Metrics,
 };
@@ -44,8 +47,6 @@ use crate::{
 const DEBOUNCE: Duration = Duration::from_millis(100);
 /// The most clusters that are reconciled at the same time.
 const CONCURRENCY: u16 = 4;
-/// The time limit of a reconciliation. If it takes longer, an answer was lost, and it starts again.
-const RECONCILIATION_MAX: Duration = Duration::from_mins(1);
 /// The pause before a failed reconciliation is repeated.
 const RETRY: Duration = Duration::from_secs(10);
 /// How often the conditions of clusters are copied into the metrics.
@@ -71,15 +72,6 @@ impl Scope {
             Self::Namespace(namespace) => Api::namespaced(client.clone(), namespace),
         }
     }
-}
-
-/// Why a reconciliation failed.
-#[derive(Debug, thiserror::Error)]
-enum Failure {
-    #[error(transparent)]
-    Reconcile(#[from] ReconcileError),
-    #[error("no end within {} s", RECONCILIATION_MAX.as_secs())]
-    TookTooLong,
 }
 
 /// Reconciles clusters, their topics and their users. Runs until it is dropped.
@@ -164,19 +156,8 @@ async fn reconcile<B: Brokers>(
     cluster: Arc<KafkaCluster>,
     context: Arc<Context<B>>,
     metrics: Metrics,
-) -> Result<Action, Failure> {
-    let name = cluster.name_any();
-    let namespace = cluster.namespace().unwrap_or_default();
-    let began = Instant::now();
-    let work = cluster::reconcile(&name, &namespace, &context);
-    let result = match timeout(RECONCILIATION_MAX, work).await {
-        Ok(result) => result.map_err(Failure::from),
-        Err(_) => Err(Failure::TookTooLong),
-    };
-    if let Err(error) = &result {
-        tracing::warn!(cluster = name, namespace, "reconcile: {error}");
-    }
-    let resource = format!("{namespace}/{name}");
-    metrics.reconciled("KafkaCluster", resource, began.elapsed(), result.is_err());
-    result
+) -> Result<Action, Failed> {
+    let key = (cluster.namespace().unwrap_or_default(), cluster.name_any());
+    let work = Box::pin(cluster::reconcile(&key.1, &key.0, &context));
+    attempt("KafkaCluster", &key, &metrics, work).await
 }

@@ -13,9 +13,13 @@ use kube::{
         watcher,
     },
 };
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until};
 
-use super::{DEBOUNCE, RECONCILIATION_MAX, Scope, agenda::Agenda};
+use super::{
+    DEBOUNCE, Scope,
+    agenda::Agenda,
+    attempt::{attempt, waiting_for_brokers, waiting_for_cluster},
+};
 use crate::{
     brokers::Brokers,
     cluster::Context,
@@ -123,30 +127,14 @@ impl Look {
     }
 
     async fn run<B: Brokers>(self, context: &Context<B>, metrics: &Metrics) -> (Self, Outcome) {
-        let began = Instant::now();
-        let result = timeout(RECONCILIATION_MAX, self.sync(context)).await;
+        let work = Box::pin(self.sync(context));
+        let outcome = attempt("KafkaTopic", &self.key, metrics, work).await;
         let (namespace, name) = &self.key;
-        let warn = |error: &dyn std::fmt::Display| {
-            tracing::warn!(cluster = name, namespace, "look after topics: {error}");
-        };
-        let outcome = match result {
-            Ok(Ok(outcome)) => Some(outcome),
-            Ok(Err(error)) => {
-                warn(&error);
-                None
-            }
-            Err(_) => {
-                warn(&format!("no end within {} s", RECONCILIATION_MAX.as_secs()));
-                None
-            }
-        };
         let statuses = self.topics.iter().filter_map(|topic| topic.status.as_ref());
         let stalled = statuses
             .flat_map(|status| &status.conditions)
             .filter(|it| it.type_ == STALLED && it.status == ConditionStatus::True);
         metrics.show_stalled_topics(namespace, name, stalled.count());
-        let resource = format!("{namespace}/{name}");
-        metrics.reconciled("KafkaTopic", resource, began.elapsed(), outcome.is_none());
         (self, outcome.unwrap_or(Outcome::Waiting))
     }
 
@@ -160,16 +148,10 @@ impl Look {
         };
         let topics: Vec<&KafkaTopic> = self.topics.iter().map(Arc::as_ref).collect();
         let name = &self.key.1;
-        let (reason, message) = match self.cluster.as_deref() {
-            None => (
-                "WaitingForCluster",
-                format!("there is no KafkaCluster {name} in this namespace"),
-            ),
+        let progress = match self.cluster.as_deref() {
+            None => waiting_for_cluster(name),
             Some(cluster) if cluster.spec.paused => return Ok(Outcome::Paused),
-            Some(cluster) if !is_serving(cluster, &topics) => (
-                "WaitingForBrokers",
-                format!("the brokers of the KafkaCluster {name} are not ready"),
-            ),
+            Some(cluster) if !is_serving(cluster, &topics) => waiting_for_brokers(name),
             // The operator has just started, and has not read the cluster's Secrets yet.
             Some(_) if access.is_none() => return Ok(Outcome::Waiting),
             Some(cluster) => match sync.run(cluster, &topics, &self.gone).await {
@@ -189,7 +171,6 @@ impl Look {
                 Err(error) => return Err(error),
             },
         };
-        let progress = Progress::Underway { reason, message };
         sync.tell_all(&topics, &progress).await?;
         Ok(Outcome::Waiting)
     }

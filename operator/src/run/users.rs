@@ -21,16 +21,20 @@ use kube::{
         watcher,
     },
 };
-use tokio::time::{Instant, interval, timeout};
+use tokio::time::{Instant, interval};
 
-use super::{RECONCILIATION_MAX, RETRY, Scope, agenda::Agenda};
+use super::{
+    RETRY, Scope,
+    agenda::Agenda,
+    attempt::{attempt, waiting_for_brokers, waiting_for_cluster},
+};
 use crate::{
     access::Access,
     brokers::Brokers,
     cluster::Context,
     crd::{
         cluster::KafkaCluster,
-        conditions::{ConditionStatus, Progress, READY},
+        conditions::{ConditionStatus, READY},
         user::KafkaUser,
     },
     telemetry::Metrics,
@@ -156,16 +160,8 @@ impl Group {
         context: &Context<B>,
         metrics: &Metrics,
     ) -> (Key, Duration) {
-        let (began, (namespace, name)) = (Instant::now(), &key);
-        let result = match timeout(RECONCILIATION_MAX, self.reconcile(name, context)).await {
-            Ok(result) => result.map_err(|error| error.to_string()),
-            Err(_) => Err(format!("no end within {} s", RECONCILIATION_MAX.as_secs())),
-        };
-        if let Err(error) = &result {
-            tracing::warn!(cluster = name, namespace, "reconcile users: {error}");
-        }
-        let resource = format!("{namespace}/{name}");
-        metrics.reconciled("KafkaUser", resource, began.elapsed(), result.is_err());
+        let work = Box::pin(self.reconcile(&key.1, context));
+        let result = attempt("KafkaUser", &key, metrics, work).await;
         (key, result.unwrap_or(RETRY))
     }
 
@@ -174,12 +170,8 @@ impl Group {
         name: &str,
         context: &Context<B>,
     ) -> Result<Duration, UserError> {
-        let waiting = |reason, message| (Progress::Underway { reason, message }, Ok(user::REFRESH));
         let (progress, result) = match (&self.cluster, &self.access) {
-            (None, _) => waiting(
-                "WaitingForCluster",
-                format!("there is no KafkaCluster {name} in this namespace"),
-            ),
+            (None, _) => (waiting_for_cluster(name), Ok(user::REFRESH)),
             (Some(cluster), _) if cluster.spec.paused => return Ok(user::REFRESH),
             (Some(cluster), Some(access)) if self.is_serving() => {
                 let context = context.for_cluster(cluster);
@@ -188,10 +180,7 @@ impl Group {
                     Err(error) => (error.progress(), Err(error)),
                 }
             }
-            (Some(_), _) => waiting(
-                "WaitingForBrokers",
-                format!("the brokers of the KafkaCluster {name} are not ready"),
-            ),
+            (Some(_), _) => (waiting_for_brokers(name), Ok(user::REFRESH)),
         };
         for user in &self.users {
             // The credentials of a user stay valid while brokers are away.
