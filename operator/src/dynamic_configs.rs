@@ -8,34 +8,53 @@ use odradek_client::{
     admin::configs::{ConfigChange, ConfigDetail, ConfigResource, ConfigSource},
 };
 
-/// The keys of `spec.config` that the operator changes without a restart.
-const DYNAMIC_KEYS: &[&str] = &[
-    "log.cleaner.backoff.ms",
-    "log.cleaner.dedupe.buffer.size",
-    "log.cleaner.delete.retention.ms",
-    "log.cleaner.io.buffer.load.factor",
-    "log.cleaner.io.max.bytes.per.second",
-    "log.cleaner.max.compaction.lag.ms",
-    "log.cleaner.min.cleanable.ratio",
-    "log.cleaner.min.compaction.lag.ms",
-    "log.cleanup.policy",
-    "log.flush.interval.messages",
-    "log.flush.interval.ms",
-    "log.index.interval.bytes",
-    "log.index.size.max.bytes",
-    "log.message.timestamp.after.max.ms",
-    "log.message.timestamp.before.max.ms",
-    "log.message.timestamp.type",
-    "log.retention.bytes",
-    "log.retention.ms",
-    "log.roll.jitter.ms",
-    "log.roll.ms",
-    "log.segment.bytes",
-    "log.segment.delete.delay.ms",
-    "max.connections",
-    "max.connections.per.ip",
-    "message.max.bytes",
-    "num.recovery.threads.per.data.dir",
+use crate::crd::scalar::Scalar;
+
+/// The keys of `spec.config` that the operator changes without a restart, with their defaults.
+const DYNAMIC_KEYS: &[(&str, &str)] = &[
+    ("log.cleaner.backoff.ms", "15000"),
+    ("log.cleaner.dedupe.buffer.size", "134217728"),
+    ("log.cleaner.delete.retention.ms", "86400000"),
+    ("log.cleaner.io.buffer.load.factor", "0.9"),
+    (
+        "log.cleaner.io.max.bytes.per.second",
+        "1.7976931348623157E308",
+    ),
+    ("log.cleaner.max.compaction.lag.ms", "9223372036854775807"),
+    ("log.cleaner.min.cleanable.ratio", "0.5"),
+    ("log.cleaner.min.compaction.lag.ms", "0"),
+    ("log.cleanup.policy", "delete"),
+    ("log.flush.interval.messages", "9223372036854775807"),
+    ("log.flush.interval.ms", "9223372036854775807"),
+    ("log.index.interval.bytes", "4096"),
+    ("log.index.size.max.bytes", "10485760"),
+    ("log.message.timestamp.after.max.ms", "3600000"),
+    ("log.message.timestamp.before.max.ms", "9223372036854775807"),
+    ("log.message.timestamp.type", "CreateTime"),
+    ("log.retention.bytes", "-1"),
+    ("log.retention.ms", "604800000"),
+    ("log.roll.jitter.ms", "0"),
+    ("log.roll.ms", "604800000"),
+    ("log.segment.bytes", "1073741824"),
+    ("log.segment.delete.delay.ms", "60000"),
+    ("max.connections", "2147483647"),
+    ("max.connections.per.ip", "2147483647"),
+    ("message.max.bytes", "1048588"),
+    ("num.recovery.threads.per.data.dir", "2"),
+];
+
+/// A dynamic key, a key that counts while it is unset, and the unit of that key in milliseconds.
+/// An earlier row wins.
+const SYNONYMS: [(&str, &str, i64); 5] = [
+    (
+        "log.flush.interval.ms",
+        "log.flush.scheduler.interval.ms",
+        1,
+    ),
+    ("log.retention.ms", "log.retention.minutes", 60_000),
+    ("log.retention.ms", "log.retention.hours", 3_600_000),
+    ("log.roll.jitter.ms", "log.roll.jitter.hours", 3_600_000),
+    ("log.roll.ms", "log.roll.hours", 3_600_000),
 ];
 
 /// The keys of a topic that name its throttled replicas.
@@ -54,7 +73,19 @@ const RESOURCES_PER_REQUEST: usize = 500;
 
 /// Whether the operator changes this key of the brokers without a restart.
 pub(crate) fn is_dynamic(key: &str) -> bool {
-    DYNAMIC_KEYS.contains(&key)
+    DYNAMIC_KEYS.iter().any(|(name, _)| *name == key)
+}
+
+/// The value that a dynamic key has on a broker that starts with `config`, which lacks the key.
+pub(crate) fn value_when_unset(key: &str, config: &BTreeMap<String, Scalar>) -> Option<String> {
+    let (_, default) = DYNAMIC_KEYS.iter().find(|(name, _)| *name == key)?;
+    let mut synonyms = SYNONYMS.iter().filter(|(name, ..)| *name == key);
+    let derived = synonyms.find_map(|(_, synonym, unit_ms)| {
+        let number: i64 = config.get(*synonym)?.to_string().trim().parse().ok()?;
+        // -1 means for ever in every unit.
+        Some(number.saturating_mul(*unit_ms).max(-1).to_string())
+    });
+    Some(derived.unwrap_or_else(|| (*default).to_owned()))
 }
 
 /// Whether two values are equal for the brokers, which store them in another form: `compact,
@@ -139,12 +170,42 @@ mod tests {
 
     /// The document is generated from the broker's table of keys.
     #[test]
-    fn the_broker_can_change_every_dynamic_key_while_it_runs() {
+    fn every_dynamic_key_is_dynamic_in_the_broker_and_has_the_same_default() {
         let document = include_str!("../../docs/configuration.md");
-        for key in DYNAMIC_KEYS {
+        let says = |key: &str, text: &str| {
             let start = format!("| `{key}` |");
-            let mut rows = document.lines().filter(|row| row.starts_with(&start));
-            assert!(rows.any(|row| row.contains("*running*")), "{key}");
+            document
+                .lines()
+                .any(|row| row.starts_with(&start) && row.contains(text))
+        };
+        for (key, default) in DYNAMIC_KEYS {
+            assert!(says(key, "*running*"), "{key}");
+            let (key, default) = match SYNONYMS.iter().rfind(|(name, ..)| name == key) {
+                Some((_, synonym, unit_ms)) => (
+                    synonym,
+                    (default.parse::<i64>().unwrap() / unit_ms).to_string(),
+                ),
+                None => (key, (*default).to_owned()),
+            };
+            assert!(says(key, &format!("| `{default}`")), "{key}");
+        }
+    }
+
+    #[test]
+    fn an_unset_retention_follows_the_minutes_and_then_the_hours() {
+        for (config, expected) in [
+            ("log.retention.hours: -1", "-1"),
+            ("log.retention.hours: 2", "7200000"),
+            (
+                "{log.retention.hours: 2, log.retention.minutes: 1}",
+                "60000",
+            ),
+        ] {
+            let config = serde_yaml::from_str(config).unwrap();
+            assert_eq!(
+                value_when_unset("log.retention.ms", &config).unwrap(),
+                expected
+            );
         }
     }
 }

@@ -1,8 +1,9 @@
 //! Sets the dynamic keys of `spec.config` on the running brokers, as cluster-wide defaults.
 //!
-//! Invariant: the operator touches only keys that are or were in `spec.config`. It removes a key
-//! only after all brokers were restarted. Before that a broker would fall back to the file of its
-//! last start, which may have a shorter retention than both the old and the new specification.
+//! Invariant: the operator touches only keys that are or were in `spec.config`. A removed key is
+//! set to its default until all brokers were restarted for some other reason. Without a dynamic
+//! value a broker would fall back to the file of its last start, which may have a shorter retention
+//! than both the old and the new specification.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,7 @@ use super::{Context, observe::Observed, plan::startup, validate::ValidCluster};
 use crate::{
     brokers::Brokers,
     crd::cluster::KafkaCluster,
-    dynamic_configs::{is_dynamic, means_the_same},
+    dynamic_configs::{is_dynamic, means_the_same, value_when_unset},
     kubernetes::events::tell,
 };
 
@@ -53,11 +54,18 @@ pub(super) async fn reconfigure<B: Brokers>(
 /// The value of each key that the operator manages now; `None` for a key that must not be set.
 fn wanted(cluster: &ValidCluster, observed: &Observed) -> BTreeMap<String, Option<String>> {
     let startup = startup(cluster, observed);
-    let mut running = observed.pods.iter().map(|pod| pod.startup.as_ref());
-    let is_rolled = running.all(|it| it.is_some_and(|it| !startup.needs_restart_of(it)));
-    let removed = startup.chosen.removed_keys.iter().filter(|_| is_rolled);
+    let removed = startup.chosen.removed_keys.iter().map(|key| {
+        let mut running = observed.pods.iter().map(|pod| pod.startup.as_ref());
+        let is_rolled = running.all(|it| {
+            it.is_some_and(|it| {
+                it.chosen.removed_keys.contains(key) && !startup.needs_restart_of(it)
+            })
+        });
+        let value = value_when_unset(key, startup.config());
+        (key.clone(), value.filter(|_| !is_rolled))
+    });
     let set = startup.config().iter().filter(|(key, _)| is_dynamic(key));
     set.map(|(key, value)| (key.clone(), Some(value.to_string())))
-        .chain(removed.map(|key| (key.clone(), None)))
+        .chain(removed)
         .collect()
 }

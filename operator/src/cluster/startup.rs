@@ -123,8 +123,6 @@ impl Startup {
             || self.pod() != running.pod()
             || self.network().needs_restart_of(running.network())
             || self.static_config().ne(running.static_config())
-            // A running broker would fall back to the value in the file that it has read.
-            || !self.chosen.removed_keys.is_subset(&running.chosen.removed_keys)
             || numbers(self) != numbers(running)
             || restart_at.is_some() && *restart_at != running.specified.restart_at
     }

@@ -28,7 +28,7 @@ async fn features_are_finalized_only_after_the_roll_and_the_wait() {
 }
 
 #[tokio::test]
-async fn a_dynamic_key_is_set_without_a_roll_and_removed_only_after_one() {
+async fn a_dynamic_key_is_set_and_removed_without_a_roll() {
     let world = World::new(json!({})).await;
     let defaults = &world.brokers.defaults;
     defaults
@@ -37,12 +37,12 @@ async fn a_dynamic_key_is_set_without_a_roll_and_removed_only_after_one() {
     let set_by_hand = defaults.lock().clone();
     world.change(json!({ "config": { "log.retention.ms": -1 } }));
     assert!(world.settle().await.is_empty());
-
-    let config = json!({ "log.retention.ms": null });
-    world.change(json!({ "config": config, "rollout": { "paused": true } }));
-    assert!(world.settle().await.is_empty());
     assert_eq!(defaults.lock()["log.retention.ms"], "-1");
-    world.change(json!({ "rollout": null }));
+
+    world.change(json!({ "config": { "log.retention.ms": null } }));
+    assert!(world.settle().await.is_empty());
+    assert_eq!(defaults.lock()["log.retention.ms"], "604800000");
+    world.change(json!({ "image": "odradek:2" }));
     assert_eq!(world.settle().await.len(), 3);
     assert_eq!(*defaults.lock(), set_by_hand);
 }
