@@ -11,6 +11,7 @@ use super::{
     observe::Observed,
     plan::{Obstacle, Plan, layout},
     pods::BrokerPod,
+    volumes::largest_size,
 };
 use crate::crd::{
     cluster::{KafkaCluster, KafkaClusterStatus},
@@ -110,6 +111,7 @@ fn with_findings(sight: &Sight<'_>, mut findings: Vec<Finding>) -> KafkaClusterS
         observed_generation: generation,
         replicas: count(sight.observed.pods.len()),
         ready_replicas: count(sight.observed.ready()),
+        storage_size: largest_size(sight.observed),
         selector: Some(sight.names.selector_text()),
         zones: layout(sight.observed).map_or_else(Vec::new, |layout| layout.zones().to_vec()),
         conditions: conditions(&earlier.conditions, findings, generation, sight.now),

@@ -33,6 +33,12 @@ pub fn compare(cluster: &ValidCluster, observed: &Observed, zones: Vec<String>, 
     plan.obstacles.extend(obstacles.into_iter().flatten());
 }
 
+/// The largest size that Kubernetes has accepted for a claim with a volume.
+pub(super) fn largest_size(observed: &Observed) -> Option<String> {
+    let largest = observed.volumes().max_by_key(|it| thousandths(&it.size))?;
+    largest.size.as_str().map(str::to_owned)
+}
+
 fn obstacle(reason: &'static str, message: String) -> Obstacle {
     Obstacle {
         reason,

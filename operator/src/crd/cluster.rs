@@ -62,6 +62,12 @@ use super::{
         "self.metadata.name.matches('^[a-z]([-a-z0-9]{0,38}[a-z0-9])?$')",
         "metadata.name must be at most 40 lower case letters, digits and hyphens, begin with a letter \
          and not end with a hyphen: the names of Services are made of it"
+    ),
+    validation = (
+        "!has(oldSelf.status) || !has(oldSelf.status.storageSize) || \
+         !quantity(self.spec.storage.size).isLessThan(quantity(oldSelf.status.storageSize)) || \
+         !quantity(self.spec.storage.size).isLessThan(quantity(oldSelf.spec.storage.size))",
+        "spec.storage.size must not go below status.storageSize: a volume cannot shrink"
     )
 )]
 #[serde(rename_all = "camelCase")]
@@ -370,6 +376,10 @@ pub struct KafkaClusterStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub cluster_id: Option<String>,
+    /// The size of the largest volume claim. `spec.storage.size` cannot go below it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    pub storage_size: Option<String>,
     /// The progress of the partitions that move, while brokers are added or removed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub moves: Option<Moves>,

@@ -68,20 +68,6 @@ fn every_list_map_and_text_is_bounded() {
     });
 }
 
-/// A topic that existed before its resource must be described as it is. The API server cannot know
-/// how many partitions that are.
-#[test]
-fn no_rule_keeps_the_number_of_partitions_from_being_corrected() {
-    let (_, text) = manifests().unwrap().remove(1);
-    let document: Value = serde_yaml::from_str(&text).unwrap();
-    let schema = &document["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
-    let rules = schema["properties"]["spec"]["x-kubernetes-validations"].as_array();
-    for rule in rules.unwrap() {
-        let text = rule["rule"].as_str().unwrap();
-        assert!(!text.contains("oldSelf.partitions"), "{text}");
-    }
-}
-
 #[test]
 fn every_field_says_what_it_means() {
     schemas(&mut |path, schema| {

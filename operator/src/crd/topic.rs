@@ -65,6 +65,12 @@ use super::{cluster::DeletionPolicy, conditions::Condition, scalar::Scalar};
         type_ = "string",
         json_path = ".status.conditions[?(@.type==\"Ready\")].message",
         priority = 1
+    ),
+    validation = (
+        "!has(self.spec.partitions) || !has(oldSelf.status) || !has(oldSelf.status.partitions) || \
+         self.spec.partitions >= oldSelf.status.partitions || \
+         has(oldSelf.spec.partitions) && self.spec.partitions >= oldSelf.spec.partitions",
+        "spec.partitions must not go below status.partitions: Kafka cannot remove partitions"
     )
 )]
 #[serde(rename_all = "camelCase")]
@@ -97,8 +103,7 @@ pub struct KafkaTopicSpec {
     ))]
     pub topic_name: Option<String>,
     /// Number of partitions. Without it a new topic gets what the cluster's `topicDefaults` say,
-    /// and an existing one keeps what it has. A topic never loses partitions: if there are more, a
-    /// condition says so.
+    /// and an existing one keeps what it has. The number cannot go below `status.partitions`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 10_000))]
     pub partitions: Option<i32>,
