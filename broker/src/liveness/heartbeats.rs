@@ -137,18 +137,14 @@ impl Heartbeats {
         let me = image.brokers.get(&self.me.node_id);
         let me = me.filter(|me| me.incarnation_id == self.me.incarnation_id);
         let me = me.ok_or("another process has taken this broker's place")?;
-        let others_serve = image
-            .brokers
-            .values()
-            .any(|it| it.id != me.id && it.is_active());
         let beat = Heartbeat {
             broker: me.id,
             broker_epoch: me.broker_epoch,
             acted_index,
             wants: match wants {
-                // Other brokers can accept writes for its partitions. If this broker is the only
-                // one, it stays unfenced, because its records can still be read.
-                Wish::Serve if self.health.offline().is_some() && others_serve => Wish::BeFenced,
+                Wish::Serve if self.health.offline().is_some() && !is_needed(&image, me.id) => {
+                    Wish::BeFenced
+                }
                 wants => wants,
             },
         };
@@ -166,6 +162,14 @@ impl Heartbeats {
             code => Err(code.to_string()),
         }
     }
+}
+
+/// Whether no other broker serves, or `me` is the only in-sync replica of a partition. Such a
+/// broker stays unfenced when its disk has failed, because its records can still be read.
+fn is_needed(image: &MetadataImage, me: BrokerId) -> bool {
+    let mut brokers = image.brokers.values();
+    let mut partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
+    !brokers.any(|it| it.id != me && it.is_active()) || partitions.any(|it| it.isr == [me])
 }
 
 fn to_wire(beat: Heartbeat) -> BrokerHeartbeatRequest {

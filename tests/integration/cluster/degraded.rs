@@ -160,3 +160,38 @@ async fn a_leader_whose_sync_fails_is_replaced_and_comes_back_without_help() {
     cluster.wait_for("synced", |it| it.isr.len() == 3).await;
     check_all_are_there(cluster.broker(2), "synced", count);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_whose_sync_fails_keeps_only_partitions_without_another_replica_in_sync() {
+    let mut cluster = Cluster::start();
+    create(&cluster, "synced", &[1]).await;
+    create(&cluster, "unsynced", &NODES).await;
+    let flush = "configs --alter --topic synced --add-config flush.messages=1";
+    assert_eq!(said_by(&cluster.broker(1).bootstrap(), flush, "").0, 0);
+    let id = cluster.topic("synced").await.id;
+    let produce = |broker: &Broker| {
+        produce_raw::produce(&mut Wire::connect(broker), id, 0, batch_of(1, 10)).ok()
+    };
+    wait::until("a record is committed", || produce(cluster.broker(1)));
+    let log = log_file(cluster.broker(1), "synced");
+    let Some(failing) = Trace::fail_syncs_of(cluster.broker(1), &log) else {
+        return;
+    };
+    cluster.broker_mut(1).expect_error("synced-0");
+    assert_eq!(produce(cluster.broker(1)), None);
+    failing.end();
+
+    cluster.wait_for("unsynced", |it| it.isr == [2, 3]).await;
+    let request = fetch_raw::request(id, vec![fetch_raw::asked(0, 0)]);
+    let answer: FetchResponse = Wire::connect(cluster.broker(1)).call(fetch_raw::VERSION, &request);
+    let read = &answer.responses[0].partitions[0];
+    assert_eq!((read.error_code, read.high_watermark), (ErrorCode::None, 1));
+
+    wait::until("the broker has repaired itself", || {
+        let (status, _) = http::get(cluster.broker(1).admin_port(), "/readyz").ok()?;
+        (status == 200).then_some(())
+    });
+    cluster.wait_for("unsynced", |it| it.isr.len() == 3).await;
+    let offset = wait::until("records are accepted again", || produce(cluster.broker(1)));
+    assert_eq!(offset, 2, "both batches verify, so the log keeps them");
+}

@@ -248,7 +248,10 @@ impl Leader {
     fn counts(&self, follower: &Follower) -> bool {
         follower.replica.in_sync
             || self.is_proposed(follower.replica.broker)
-            || self.proposal != Proposal::Refused && follower.keeps_up && follower.is_eligible()
+            || self.proposal != Proposal::Refused
+                && follower.keeps_up
+                && !follower.has_left
+                && follower.is_eligible()
     }
 
     /// The followers that should be in sync, if they differ from the in-sync set, or if a proposal

@@ -253,3 +253,24 @@ fn records_are_gone_when_every_live_replica_has_dropped_them() {
     case.leader.update(&others, 1, case.now);
     assert_eq!(case.leader.low_watermark(5), 5);
 }
+
+#[test]
+fn no_commit_waits_for_an_idle_follower_that_has_resigned_and_fetches_no_more() {
+    let (broker, now) = (BrokerId(2), Instant::now());
+    let replica = |in_sync| OtherReplica {
+        broker,
+        in_sync,
+        is_arriving: false,
+        live_epoch: Some(1),
+    };
+    let mut leader = Leader::new(&[replica(true)], 1, now);
+    let identity = FollowerIdentity {
+        broker,
+        broker_epoch: Some(1),
+    };
+    let log = FollowerLog { start: 0, end: 5 };
+    assert_eq!(leader.follower_fetched(identity, log, 5, 5, now), Ok(false));
+    leader.update(&[replica(false)], 1, now);
+    assert_eq!(leader.propose(5, 5, now, Duration::from_secs(30)), None);
+    assert_eq!(leader.high_watermark(5, 6), 6);
+}

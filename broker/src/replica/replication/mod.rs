@@ -30,7 +30,7 @@ mod session;
 use std::sync::Arc;
 
 use odradek_metadata::MetadataImage;
-use tokio::sync::watch;
+use tokio::{sync::watch, time::sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::replicas::Replicas;
@@ -44,8 +44,38 @@ pub(super) async fn run(
     shutdown: &CancellationToken,
 ) {
     tokio::join!(
-        followers::run(replicas, &endpoints.leaders, shutdown),
+        follow_until_disk_fails(replicas, endpoints, shutdown),
         isr::run(replicas, &*endpoints.controller, shutdown),
         resignation::run(replicas, &*endpoints.controller, images, shutdown),
     );
+}
+
+/// Copies partitions until `shutdown`. When the disk has failed, every replica resigns. The fetches
+/// end first, because a fetch would bring an idle replica back into its in-sync set.
+async fn follow_until_disk_fails(
+    replicas: &Arc<Replicas>,
+    endpoints: &Endpoints,
+    shutdown: &CancellationToken,
+) {
+    let interval = replicas.config.liveness.heartbeat_interval;
+    let failure = async {
+        while replicas.logs.dir.health().offline().is_none() {
+            sleep(interval).await;
+        }
+    };
+    tokio::select! {
+        biased; // Shutdown first.
+        () = followers::run(replicas, &endpoints.leaders, shutdown) => return,
+        () = failure => {}
+    }
+    // The last in-sync replica cannot resign, so it tries again until another one has caught up.
+    let resign = async {
+        loop {
+            for partition in replicas.online() {
+                replicas.services.resign(partition.identity());
+            }
+            sleep(interval).await;
+        }
+    };
+    shutdown.run_until_cancelled(resign).await;
 }
