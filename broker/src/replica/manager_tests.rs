@@ -164,36 +164,52 @@ async fn a_disk_that_is_full_during_a_deletion_does_not_harm_the_next_topic_of_t
     }
 }
 
-#[tokio::test]
-async fn a_partition_that_is_reassigned_while_the_broker_is_down_is_set_aside() {
-    let mut broker = TestBroker::new().await;
-    broker.create("t", 2, &[]).await;
-    for index in 0..2 {
-        append(&broker, "t", index, "x").await;
-    }
+/// Stops the broker, moves `t`-1 to brokers 7 and 8, and starts the broker again.
+async fn move_away(broker: TestBroker, isr: &[i32]) -> TestBroker {
     let mut image = MetadataImage::clone(&broker.image);
     let elsewhere = PartitionRecord {
         topic_id: image.topic("t").unwrap().id,
         partition: 1,
-        replicas: vec![7],
-        isr: vec![7],
+        replicas: vec![7, 8],
+        isr: isr.to_vec(),
         leader: 7,
         leader_epoch: 1,
+        partition_epoch: isr.len() as i32,
         ..Default::default()
     };
     image.apply(elsewhere.into(), 9).unwrap();
     broker.manager.stop().await;
     let broker = start_with(broker, Arc::new(image)).await;
-    let found = broker.directories();
-    assert!(
-        matches!(&found[..], [kept, aside] if kept == "t-0" && aside.ends_with("-stray")),
-        "{found:?}"
-    );
-    assert_eq!(
-        broker.replicas().partition("t", 1).unwrap_err(),
-        PartitionError::NotLeader
-    );
-    assert_eq!(append(&broker, "t", 0, "y").await, 1);
+    for deletion in broker.replicas().deletions.take_due(i64::MAX) {
+        housekeeping::remove(broker.replicas(), deletion).await;
+    }
+    broker
+}
+
+#[tokio::test]
+async fn a_replica_that_moved_while_the_broker_was_down_is_deleted_once_the_others_are_in_sync() {
+    for lags_at_first in [false, true] {
+        let mut broker = TestBroker::new().await;
+        broker.create("t", 2, &[]).await;
+        for index in 0..2 {
+            append(&broker, "t", index, "x").await;
+        }
+        if lags_at_first {
+            broker = move_away(broker, &[7]).await;
+            let found = broker.directories();
+            assert!(
+                matches!(&found[..], [kept, aside] if kept == "t-0" && aside.ends_with("-stray")),
+                "{found:?}"
+            );
+        }
+        let broker = move_away(broker, &[7, 8]).await;
+        assert_eq!(broker.directories(), ["t-0"]);
+        assert_eq!(
+            broker.replicas().partition("t", 1).unwrap_err(),
+            PartitionError::NotLeader
+        );
+        assert_eq!(append(&broker, "t", 0, "y").await, 1);
+    }
 }
 
 #[tokio::test]

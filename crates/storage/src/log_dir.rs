@@ -231,6 +231,11 @@ impl PartitionDir {
         retired_name(partition, unique, STRAY_SUFFIX)
     }
 
+    /// The partition in a [`stray_name`](Self::stray_name). A long topic name lacks its end.
+    pub fn partition_of_stray(name: &str) -> Option<TopicPartition> {
+        partition_of(name.rsplit_once('.')?.0)
+    }
+
     /// `None` for a name that no log has, such as `lost+found`.
     fn from_name(name: String) -> Option<Self> {
         if name.ends_with(DELETED_SUFFIX) {

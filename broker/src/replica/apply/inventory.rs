@@ -2,13 +2,13 @@
 //!
 //! **Invariants:**
 //! - A directory that the metadata does not know (a stray) is renamed, not removed: a person
-//!   decides about it.
+//!   decides about it. The exception is a replica that has moved away: see [`is_spare`].
 //! - The metadata must contain the registration of this start of the broker. Older metadata may
 //!   lack topics that this broker has.
 //!
 //! Every function here blocks and runs on the disk pool.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, path::PathBuf};
 
 use odradek_metadata::MetadataImage;
 use odradek_protocol::{BrokerId, TopicPartition};
@@ -19,7 +19,7 @@ use odradek_storage::{
 };
 use uuid::Uuid;
 
-use super::local_log::{SetAsideError, set_aside};
+use super::local_log::{SetAsideError, delete_unopened, set_aside};
 use crate::replica::log_dirs::Logs;
 
 /// A start of this broker, as the metadata knows it.
@@ -60,17 +60,31 @@ pub(in crate::replica) fn take_inventory(
         paths: Vec::new(),
         bytes: 0,
     };
+    let may_go = |name: &str, partition: &TopicPartition| {
+        is_spare(log_dir, name, partition.partition, image, me.node_id)
+    };
     for found in log_dir.partitions()? {
         match found {
             PartitionDir::Deleted(name) => leftovers.paths.push(log_dir.path().join(name)),
             PartitionDir::Live(partition) => match claim(log_dir, &partition, image, me.node_id) {
+                Claim::Stray if may_go(&partition.to_string(), &partition) => {
+                    let deleted = delete_unopened(logs, &partition, now_ms)?;
+                    leftovers
+                        .paths
+                        .extend(deleted.into_iter().flat_map(|it| it.paths));
+                }
                 Claim::Stray => set_aside(logs, &partition)?,
                 Claim::Known => {
                     known.insert(partition);
                 }
                 Claim::Unfinished => {}
             },
-            PartitionDir::Stray(_) => {}
+            PartitionDir::Stray(name) => {
+                let spare = PartitionDir::partition_of_stray(&name).filter(|it| may_go(&name, it));
+                leftovers
+                    .paths
+                    .extend(spare.and_then(|it| delete_stray(logs, &name, &it)));
+            }
         }
     }
     Ok(Inventory {
@@ -78,6 +92,35 @@ pub(in crate::replica) fn take_inventory(
         known,
         leftovers,
     })
+}
+
+/// Whether other brokers have every committed record of the stray in the directory `name`. The
+/// topic id must match, another broker must lead, and all other replicas must be in sync.
+fn is_spare(log_dir: &LogDir, name: &str, index: i32, image: &MetadataImage, me: BrokerId) -> bool {
+    let stored = PartitionMetadata::read(&**log_dir.disk(), &log_dir.path().join(name));
+    let topic = stored
+        .ok()
+        .flatten()
+        .and_then(|it| image.topic_by_id(it.topic_id));
+    let Some(partition) = topic.and_then(|it| it.partition(index)) else {
+        return false;
+    };
+    let mut others = partition.replicas.iter().filter(|id| **id != me);
+    partition.leader.is_some_and(|leader| leader != me)
+        && !partition.is_recovering
+        && others.all(|id| partition.isr.contains(id))
+}
+
+/// Gives a stray the name of a deleted log, so that a start can finish an interrupted removal.
+/// Returns the new path. After a failure the next start tries again.
+fn delete_stray(logs: &Logs, name: &str, partition: &TopicPartition) -> Option<PathBuf> {
+    let folder = logs.dir.path();
+    let to = folder.join(PartitionDir::deleted_name(partition, logs.random.uuid()));
+    if let Err(error) = logs.dir.disk().rename(&folder.join(name), &to) {
+        tracing::warn!(name, %error, "cannot delete a replica that has moved away");
+        return None;
+    }
+    Some(to)
 }
 
 /// Why the log directory could not be compared with the metadata.
