@@ -265,6 +265,18 @@ impl SimulatedBroker {
         Some(images.collect())
     }
 
+    /// The node ids of the voters, if this broker is the active controller. During a change there
+    /// are two sets: the old voters, then the new ones.
+    pub fn voter_sets(&self) -> Option<Vec<Vec<i32>>> {
+        let view = self.node.services.metadata.voter()?.view();
+        view.active_epoch()?;
+        let sets = view.voter_sets().into_iter();
+        Some(
+            sets.map(|set| set.iter().map(|key| key.node_id).collect())
+                .collect(),
+        )
+    }
+
     /// Bytes that this start cut off the ends of logs, because a crash had left them unfinished.
     pub fn bytes_truncated(&self) -> u64 {
         let report = self.node.services.replicas.start_report();

@@ -43,6 +43,8 @@ pub(crate) enum Event {
     Drain,
     /// A broker was to leave the cluster.
     Removal,
+    /// A controller began to add or remove a voter.
+    VoterChange,
     /// A disk answered nothing for a while.
     HangingDisk,
     /// Every machine lost its power at the same time.
@@ -94,6 +96,8 @@ impl Event {
         Self::NewController,
         Self::IsrChange,
         Self::Drain,
+        Self::Removal,
+        Self::VoterChange,
         Self::FullDisk,
         Self::HangingDisk,
         Self::Blackout,
@@ -130,6 +134,7 @@ impl fmt::Display for Event {
             Self::IsrChange => "changes of in-sync replicas",
             Self::Drain => "drained brokers",
             Self::Removal => "brokers that were to leave",
+            Self::VoterChange => "changes of the voters",
             Self::HangingDisk => "disks that answered nothing for a while",
             Self::Blackout => "power losses of all machines at once",
             Self::Move => "partitions that were moved",

@@ -52,6 +52,9 @@ use trace::Trace;
 /// From so many seeds on, each event must have happened.
 const MANY_SEEDS: u64 = 50;
 
+/// From so many seeds on, the removal of one of five brokers must have been accepted.
+const FEW_SEEDS: u64 = 5;
+
 /// Runs seeds until one breaks a promise.
 #[derive(Debug, Parser)]
 struct Arguments {
@@ -148,9 +151,15 @@ fn check_events(brokers: usize, seeds: u64, events: &BTreeMap<Event, u64>) -> an
     for event in expected {
         println!("{:>10}  {event}", events.get(event).unwrap_or(&0));
     }
-    if let Some(event) = expected.iter().find(|event| !events.contains_key(*event)) {
+    for event in expected.iter().filter(|event| !events.contains_key(*event)) {
+        let seeds_needed = match (*event, brokers) {
+            // The controller refuses the removal while a partition has a replica on every broker.
+            (Event::Removal, 3) => continue,
+            (Event::Removal, _) => FEW_SEEDS,
+            _ => MANY_SEEDS,
+        };
         ensure!(
-            seeds < MANY_SEEDS,
+            seeds < seeds_needed,
             "it never happened, so the run means little: {event}"
         );
     }

@@ -132,6 +132,12 @@ impl Network {
         self.0.lock().cuts.insert((from, to));
     }
 
+    /// Whether the two hosts hear each other.
+    pub(crate) fn connects(&self, one: usize, other: usize) -> bool {
+        let state = self.0.lock();
+        !state.is_cut(one, other) && !state.is_cut(other, one)
+    }
+
     /// Everything arrives again.
     pub(crate) fn mend(&self) {
         self.0.lock().cuts.clear();

@@ -10,10 +10,10 @@ use crate::{
     host::Host,
     invariants::{
         Start, committed_logs::CommittedLogs, enough_in_sync, high_watermarks::HighWatermarks,
-        metadata_images::MetadataImages, offset_order, one_leader::OneLeader, safe_leaders,
-        transactions,
+        metadata_images::MetadataImages, offset_order, one_leader::OneLeader,
+        quorum_majority::QuorumMajority, safe_leaders, transactions,
     },
-    network,
+    network::{self, Network},
 };
 
 /// The promises that are checked at every moment. See the module's documentation.
@@ -23,11 +23,18 @@ pub(crate) struct Checks {
     high_watermarks: HighWatermarks,
     logs: CommittedLogs,
     images: MetadataImages,
+    majority: QuorumMajority,
 }
 
 impl Checks {
     /// Looks at every broker that serves.
-    pub(crate) fn look(&mut self, hosts: &[Host], world: &mut World) -> Result<(), String> {
+    pub(crate) fn look(
+        &mut self,
+        hosts: &[Host],
+        network: &Network,
+        world: &mut World,
+    ) -> Result<(), String> {
+        self.majority.check(hosts, network, world)?;
         for (index, host) in hosts.iter().enumerate() {
             let Some(broker) = host.broker() else {
                 continue;

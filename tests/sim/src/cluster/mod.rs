@@ -193,7 +193,8 @@ impl Cluster {
             self.world.count(event);
         }
         self.serve_clients()?;
-        self.checks.look(&self.hosts, &mut self.world)
+        self.checks
+            .look(&self.hosts, &self.network, &mut self.world)
     }
 
     /// Causes trouble, or sees whether it is over.

@@ -7,6 +7,7 @@ pub(crate) mod high_watermarks;
 pub(crate) mod metadata_images;
 pub(crate) mod offset_order;
 pub(crate) mod one_leader;
+pub(crate) mod quorum_majority;
 pub(crate) mod read_limits;
 pub(crate) mod safe_leaders;
 pub(crate) mod transactions;
