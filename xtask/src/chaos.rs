@@ -6,6 +6,7 @@
 //! The proof is the [`Witness`]'s. Data and logs of the brokers stay in `target/chaos` for whoever
 //! has to find out what went wrong.
 
+mod metadata_log;
 mod operate;
 mod transactions;
 

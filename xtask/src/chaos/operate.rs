@@ -3,8 +3,8 @@
 //!
 //! Apache Kafka's own tools move the partitions. `odradek` does what Kafka has no tool for. A step
 //! ends when the cluster is whole again. In a step without a kill, no tool may fail, and no
-//! partition may fall below `min.insync.replicas`. This is not sampled: the controller checks every
-//! entry that it writes to the metadata log, and logs a warning, which is counted here.
+//! partition may fall below `min.insync.replicas`. This is not sampled: every entry that the step
+//! has added to the metadata log is read from the files of the voters.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,7 +18,7 @@ use std::{
 use anyhow::{Context, ensure};
 use serde_json::json;
 
-use super::Arguments;
+use super::{Arguments, metadata_log::Mark};
 use crate::{
     cluster::Cluster,
     layout::Layout,
@@ -36,8 +36,8 @@ const REPLICAS: usize = 3;
 /// A broker is killed in one of so many steps.
 const STEPS_PER_KILL: u32 = 3;
 
-/// What the controller says when it writes that a partition has too few replicas in sync.
-const SHORTAGE: &str = "too few replicas are in sync";
+/// `min.insync.replicas` of every topic.
+const MIN_IN_SYNC: usize = 2;
 
 /// How long a command may be repeated while a broker is away.
 const PATIENCE: Duration = Duration::from_mins(2);
@@ -90,6 +90,11 @@ pub(super) fn run(
     cluster: &mut Cluster,
     witness: &mut Witness,
 ) -> anyhow::Result<String> {
+    // The first brokers are the voters, and stay.
+    let log_of = |id| Ok(cluster.data(id)?.join("__quorum"));
+    let logs = cluster.ids().into_iter().map(log_of);
+    let logs = logs.collect::<anyhow::Result<Vec<_>>>()?;
+    let mut states = 0;
     let mut operator = Operator {
         random: fastrand::Rng::with_seed(arguments.seed),
         load,
@@ -110,16 +115,13 @@ pub(super) fn run(
         let brokers = operator.cluster.ids();
         let and_kill = if is_killing { ", and a kill" } else { "" };
         println!("{seconds:6.1} s: step {step}: {verb:?}{and_kill}; brokers {brokers:?}");
-        let before = operator.cluster.count_in_logs(SHORTAGE)?;
+        let mark = Mark::set(logs.clone())?;
         let done = operator.step(verb, is_killing);
         done.with_context(|| format!("{verb:?}"))?;
         if !is_killing {
             Layout::heal(load, operator.cluster)?;
-            let after = operator.cluster.count_in_logs(SHORTAGE)?;
-            ensure!(
-                after <= before,
-                "{verb:?} took a partition below its minimum"
-            );
+            let checked = mark.check_in_sync(MIN_IN_SYNC);
+            states += checked.with_context(|| format!("{verb:?}"))?;
         }
         *operator.done.entry(verb).or_default() += 1;
     }
@@ -129,6 +131,7 @@ pub(super) fn run(
         "not every verb had its turn: {:?}",
         operator.done
     );
+    println!("steps without a kill wrote {states} states of partitions, none below min ISR");
     let Operator { done, kills, .. } = operator;
     Ok(format!("{done:?} and {kills} kills"))
 }
