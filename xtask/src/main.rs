@@ -11,6 +11,7 @@
 //! - [`exactly_once`]: Kafka's transactional copier and Kafka Streams under kills.
 //! - [`compat`]: every client, every case, on both brokers.
 //! - [`security`]: TLS, logins, ACLs and quotas, here and on Apache Kafka.
+//! - [`operations`]: the commands of docs/operations.md, as printed.
 //! - [`cluster`]: several brokers of one cluster on this machine.
 //! - [`image`]: the container image, without a container engine.
 //! - [`e2e`]: the operator on a real Kubernetes, scenario by scenario.
@@ -50,6 +51,7 @@ mod image;
 mod kubernetes;
 mod layout;
 mod mutants;
+mod operations;
 mod other_commit;
 mod peer;
 mod process;
@@ -100,6 +102,8 @@ enum Command {
     Compat(compat::Arguments),
     /// Checks docs/security.md, and compares logins and ACLs with Apache Kafka.
     Security(security::Arguments),
+    /// Adds, drains, removes and replaces brokers with the commands of docs/operations.md.
+    Operations,
     /// Runs a cluster of several brokers on this machine: `cluster up`.
     Cluster(cluster::Arguments),
     /// Builds the container image into target/image: a root folder and an OCI archive.
@@ -140,6 +144,7 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::Upgrade(arguments) => upgrade::run(&arguments),
         Command::Compat(arguments) => compat::run(&arguments),
         Command::Security(arguments) => security::run(&arguments),
+        Command::Operations => operations::run(),
         Command::Cluster(arguments) => cluster::run(&arguments),
         Command::Image(arguments) => image::run(&arguments),
         Command::E2e(arguments) => e2e::run(&arguments),
