@@ -53,6 +53,8 @@ pub(crate) enum Lane {
     Markers(i32),
     /// From a leader: does this partition belong to the transaction?
     Partitions(i32),
+    /// From the admin port of a leader: which transactional id has this producer id?
+    Names,
 }
 
 /// See the module's documentation.
@@ -190,42 +192,40 @@ impl Markers {
 
 impl Decided {
     /// Sends markers until every partition has one.
-    async fn mark(&self, mut left: BTreeSet<TopicPartition>) {
+    async fn mark(&self, partitions: BTreeSet<TopicPartition>) {
         let _counted = self.markers.unmarked.token();
+        repeat_until_marked(partitions, |left| self.mark_once(left)).await;
+    }
+
+    /// Sends each partition its marker. Returns the partitions that still need one.
+    async fn mark_once(&self, mut left: BTreeSet<TopicPartition>) -> BTreeSet<TopicPartition> {
         let lane = Lane::Markers(self.shard.partition());
-        let [mut pause, pause_max] = PAUSES;
-        loop {
-            let image = self.markers.metadata.image();
-            // The image is at least as new as the one that had the partition when it was added:
-            // what it lacks was deleted since.
-            let leader_of =
-                |it: &TopicPartition| Some(image.topic(&it.topic)?.partition(it.partition)?.leader);
-            let mut by_leader: BTreeMap<BrokerId, Vec<TopicPartition>> = BTreeMap::new();
-            left.retain(|partition| match leader_of(partition) {
-                None => false,
-                Some(leader) => {
-                    if let Some(leader) = leader {
-                        by_leader.entry(leader).or_default().push(partition.clone());
-                    }
-                    true
+        let image = self.markers.metadata.image();
+        // The image is at least as new as the one that had the partition when it was added:
+        // what it lacks was deleted since.
+        let leader_of =
+            |it: &TopicPartition| Some(image.topic(&it.topic)?.partition(it.partition)?.leader);
+        let mut by_leader: BTreeMap<BrokerId, Vec<TopicPartition>> = BTreeMap::new();
+        left.retain(|partition| match leader_of(partition) {
+            None => false,
+            Some(leader) => {
+                if let Some(leader) = leader {
+                    by_leader.entry(leader).or_default().push(partition.clone());
                 }
-            });
-            let mut asking = JoinSet::new();
-            for (leader, partitions) in by_leader {
-                let markers = Arc::clone(&self.markers);
-                asking.spawn(markers.mark_at(leader, lane, partitions, self.end));
+                true
             }
-            while let Some(marked) = asking.join_next().await {
-                for partition in marked.unwrap_or_default() {
-                    left.remove(&partition);
-                }
-            }
-            if left.is_empty() {
-                return;
-            }
-            sleep(pause).await;
-            pause = (2 * pause).min(pause_max);
+        });
+        let mut asking = JoinSet::new();
+        for (leader, partitions) in by_leader {
+            let markers = Arc::clone(&self.markers);
+            asking.spawn(markers.mark_at(leader, lane, partitions, self.end));
         }
+        while let Some(marked) = asking.join_next().await {
+            for partition in marked.unwrap_or_default() {
+                left.remove(&partition);
+            }
+        }
+        left
     }
 
     /// Writes down that every partition has its marker.
@@ -256,8 +256,41 @@ impl Decided {
     }
 }
 
+/// Repeats `attempt` with the partitions that it returns, until it returns none.
+async fn repeat_until_marked<F: Future<Output = BTreeSet<TopicPartition>>>(
+    mut left: BTreeSet<TopicPartition>,
+    mut attempt: impl FnMut(BTreeSet<TopicPartition>) -> F,
+) {
+    let [mut pause, pause_max] = PAUSES;
+    loop {
+        left = attempt(left).await;
+        if left.is_empty() {
+            return;
+        }
+        sleep(pause).await;
+        pause = (2 * pause).min(pause_max);
+    }
+}
+
 /// Whether a partition needs no marker any more: it knows a newer epoch of the producer, which
 /// there is only after this transaction.
 fn is_outdated(refusal: &LogTransactionError) -> bool {
     matches!(refusal, LogTransactionError::InvalidProducerEpoch { .. })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn markers_are_sent_again_until_every_partition_has_one() {
+        let partitions = [0, 1, 2].map(|index| TopicPartition::new("t", index));
+        let mut marked = Vec::new();
+        let one_leader_answers = |mut left: BTreeSet<TopicPartition>| {
+            marked.extend(left.pop_first());
+            std::future::ready(left)
+        };
+        repeat_until_marked(partitions.clone().into(), one_leader_answers).await;
+        assert_eq!(marked, partitions);
+    }
 }
