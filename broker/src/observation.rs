@@ -4,8 +4,8 @@
 //! has the single values of `/metrics`, [`cluster`] the document behind `/v1/cluster`,
 //! [`restart_safety`] the one behind `/v1/restart-safety`. [`brokers`] answers for `/v1/brokers`:
 //! [`duties`] and [`recovery`] have its documents.
-//! [`transactions`] says what several of them show of transactions. [`why_denied`] explains the
-//! decisions of the authorizer.
+//! [`transactions`] says what several of them show of transactions, and [`transaction_names`] asks
+//! their coordinators. [`why_denied`] explains the decisions of the authorizer.
 
 mod brokers;
 mod cluster;
@@ -13,6 +13,7 @@ mod duties;
 mod gauges;
 mod recovery;
 mod restart_safety;
+mod transaction_names;
 mod transactions;
 mod why_denied;
 
@@ -21,7 +22,7 @@ use std::{fmt, io, net::SocketAddr, sync::Arc, time::Instant};
 use odradek_quorum::QuorumHealth;
 use odradek_storage::{log_dir::LogDir, uuid_text};
 use prometheus_client::registry::Registry;
-use tokio::runtime::Handle;
+use tokio::{runtime::Handle, sync::watch};
 
 use self::gauges::Gauges;
 use crate::{
@@ -34,7 +35,7 @@ use crate::{
     telemetry::{
         admin_http::{self, Admin, AdminServer, GroupDocument},
         admin_port::{AdminPort, Site},
-        broker_routes,
+        broker_routes::{self, Soon},
         cluster_status::ClusterStatus,
         health::{Readiness, Watchdog},
         membership::{self, Cluster, Membership},
@@ -68,7 +69,7 @@ pub(crate) struct Observed {
     /// The way to other brokers.
     pub(crate) dialler: Dialler,
     pub(crate) readiness: Arc<Readiness>,
-    pub(crate) addresses: Vec<ListenerAddress>,
+    pub(crate) addresses: watch::Receiver<Vec<ListenerAddress>>,
     /// The start time of the process.
     pub(crate) began: Instant,
 }
@@ -98,7 +99,8 @@ impl Observed {
         let (services, permission) = (Arc::clone(&observed.services), port.permission.clone());
         let membership = membership::routes(permission.clone(), observed.membership(), None);
         let brokers = brokers::answers(&observed, permission, runtime);
-        let status = Box::new(move || observed.status());
+        let runtime = runtime.clone();
+        let status = Box::new(move || observed.status_with_names(runtime.clone()));
         let admin = Admin {
             watchdog,
             readiness,
@@ -128,6 +130,7 @@ impl Observed {
         Membership {
             node_id: identity.node_id.0,
             directory_id: uuid_text::encode(identity.directory_id),
+            is_broker_only: self.services.metadata.voter().is_none(),
             cluster: Some(Cluster {
                 cluster_id: identity.cluster_id.clone(),
                 voters: voters.map_or_else(String::new, |voters| voters.to_string()),
@@ -214,9 +217,18 @@ impl Observed {
             .collect()
     }
 
+    fn status_with_names(&self, runtime: Handle) -> Soon<BrokerStatus> {
+        let (mut status, services) = (self.status(), Arc::clone(&self.services));
+        Box::pin(async move {
+            transaction_names::add(&mut status.held_back_partitions, &services, &runtime).await;
+            status
+        })
+    }
+
     fn status(&self) -> BrokerStatus {
         let identity = self.dir.identity();
-        let listeners = self.addresses.iter().map(|address| ListenerStatus {
+        let addresses = self.addresses.borrow().clone();
+        let listeners = addresses.iter().map(|address| ListenerStatus {
             name: address.name.clone(),
             bound: address.bound.to_string(),
             advertised: address.advertised.to_string(),

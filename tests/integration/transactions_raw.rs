@@ -88,10 +88,12 @@ impl Producer {
 
     /// Sends one record in version 12, or in another one.
     fn produce(&mut self, version: i16, topic: &str, id: Uuid, sequence: i32) -> ErrorCode {
+        // With an old timestamp the metrics count an open transaction as late.
+        let an_hour_ago = produce_raw::now_ms() - 3_600_000;
         let batch = BatchBuilder::new()
             .producer(self.id, self.epoch, sequence)
             .transactional()
-            .record(produce_raw::now_ms(), None, Some(b"x"));
+            .record(an_hour_ago, None, Some(b"x"));
         let mut request = produce_raw::request(id, 0, batch.build().to_bytes());
         request.transactional_id = Some(self.transactional_id.to_owned());
         topic.clone_into(&mut request.topic_data[0].name);
@@ -172,7 +174,7 @@ impl Producer {
 
 /// High watermark, last stable offset and the aborted transactions, for readers of committed
 /// records.
-fn read_committed(wire: &mut Wire, id: Uuid) -> (i64, i64, usize) {
+pub(crate) fn read_committed(wire: &mut Wire, id: Uuid) -> (i64, i64, usize) {
     let mut request = fetch_raw::request(id, vec![fetch_raw::asked(0, 0)]);
     request.isolation_level = 1;
     let answer: FetchResponse = wire.call(fetch_raw::VERSION, &request);
@@ -391,6 +393,22 @@ async fn a_marker_of_the_newer_protocol_can_be_sent_in_the_older_version() {
     assert_eq!(read_committed(&mut producer.wire, id), (2, 2, 1));
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn every_request_of_a_replaced_producer_gets_kafkas_code() {
+    let (broker, id, mut zombie) = start(&[]).await;
+    assert_eq!(zombie.produce(12, "t", id, 0), ErrorCode::None);
+    let successor = Producer::begin(&broker, "p");
+    assert_eq!((successor.id, successor.epoch), (zombie.id, 2));
+    for (produce, end) in [(9, 3), (12, 5)] {
+        let refused = zombie.produce(produce, "t", id, 1);
+        assert_eq!(refused, ErrorCode::InvalidProducerEpoch);
+        assert_eq!(zombie.end(end, true).error_code, ErrorCode::ProducerFenced);
+    }
+    assert_eq!(zombie.add("t", 0), ErrorCode::ProducerFenced);
+    assert_eq!(zombie.init(1000).error_code, ErrorCode::ProducerFenced);
+    assert_eq!(read_committed(&mut zombie.wire, id), (2, 2, 1));
+}
+
 /// KAFKA-19367.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_producer_that_renews_its_epoch_aborts_its_transaction_and_is_not_fenced() {
@@ -517,15 +535,21 @@ async fn a_hanging_transaction_is_found_and_aborted() {
     assert_eq!(hanging(), 0);
     let page = |path| http::get(broker.admin_port(), path).unwrap().1;
     assert!(page("/metrics").contains("\nodradek_transactions_open 1"));
-    let status: serde_json::Value = serde_json::from_str(&page("/v1/broker")).unwrap();
-    assert_eq!(
-        status["held_back_partitions"][0]["producer_id"],
-        producer.id
-    );
+    let held_back = || {
+        let status: serde_json::Value = serde_json::from_str(&page("/v1/broker")).unwrap();
+        status["held_back_partitions"][0].clone()
+    };
+    assert_eq!(held_back()["transactional_id"], "p");
+    assert_eq!(held_back()["state"], "Ongoing");
 
     // The coordinator forgets the transaction.
     delete_topic(&broker, "__transaction_state").await;
     wait::until("the transaction hangs", || (hanging() == 1).then_some(()));
+    wait::until("no coordinator knows it", || {
+        held_back()["state"].is_null().then_some(())
+    });
+    assert_eq!(held_back()["producer_id"], producer.id);
+    assert!(page("/metrics").contains("_partitionswithlatetransactionscount 1"));
     tool("abort --topic t --partition 0 --start-offset 0");
     assert_eq!(read_committed(&mut producer.wire, id), (2, 2, 1));
 }

@@ -41,7 +41,8 @@ pub(super) async fn handle(
     }
 }
 
-fn describe(transaction: &Transaction) -> TransactionState {
+/// The description of a transaction, without its transactional id.
+pub(crate) fn describe(transaction: &Transaction) -> TransactionState {
     let topics = by_topic(&transaction.partitions).into_iter();
     let topics = topics.map(|(topic, partitions)| TopicData {
         topic: topic.to_owned(),

@@ -48,7 +48,7 @@ mod describe_log_dirs;
 mod describe_producers;
 mod describe_quorum;
 mod describe_topic_partitions;
-mod describe_transactions;
+pub(crate) mod describe_transactions;
 mod effective_config;
 mod elect_leaders;
 mod end_txn;
@@ -74,6 +74,7 @@ mod offset_commit;
 mod offset_delete;
 mod offset_fetch;
 mod offset_for_leader_epoch;
+mod own_listeners;
 mod peer_hello;
 mod produce;
 mod quorum_message;
@@ -202,6 +203,9 @@ pub(crate) fn start(
         !services.metadata.is_active_controller() || forward::may_outlast_controller(key);
     if !is_broker && forward::is_for_controller(key) && is_for_others {
         let ctx = context(services, connection, request);
+        if own_listeners::are_refused(&ctx, request)? {
+            return start_here(services, connection, request);
+        }
         let frame = request.frame.clone();
         return Ok(Box::pin(
             async move { forward::forward(&ctx, key, frame).await },

@@ -75,6 +75,9 @@ fn all_held_back(broker: &Observed) -> Vec<HeldBackPartition> {
             high_watermark,
             producer_id: first.producer_id,
             producer_epoch: first.epoch,
+            transactional_id: None,
+            state: None,
+            age_ms: None,
             idle_ms: now_ms.saturating_sub(first.last_timestamp).max(0) as u64,
         })
     });

@@ -22,6 +22,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     admin_port::{AdminPort, Site},
+    broker_routes::Soon,
     cluster_status::ClusterStatus,
     exposition::Format,
     health::{Readiness, Stage, Watchdog},
@@ -40,7 +41,7 @@ pub(crate) struct Admin {
     /// For `/metrics`.
     pub(crate) registry: Registry,
     /// For `/v1/broker`; must not block.
-    pub(crate) status: Box<dyn Fn() -> BrokerStatus + Send + Sync>,
+    pub(crate) status: Box<dyn Fn() -> Soon<BrokerStatus> + Send + Sync>,
     /// For `/v1/cluster`; must not block.
     pub(crate) cluster: Box<dyn Fn() -> ClusterStatus + Send + Sync>,
     /// For `/v1/restart-safety`; must not block.
@@ -173,7 +174,7 @@ async fn metrics(State(admin): State<Arc<Admin>>, headers: HeaderMap) -> Respons
 }
 
 async fn broker(State(admin): State<Arc<Admin>>) -> Json<BrokerStatus> {
-    Json((admin.status)())
+    Json((admin.status)().await)
 }
 
 async fn cluster(State(admin): State<Arc<Admin>>) -> Json<ClusterStatus> {
@@ -248,7 +249,7 @@ mod tests {
             readiness: Arc::clone(readiness),
             failure: Box::new(failure),
             registry: Registry::default(),
-            status: Box::new(status),
+            status: Box::new(move || Box::pin(std::future::ready(status()))),
             cluster: Box::new(ClusterStatus::default),
             restart_safety: Box::new(|brokers| RestartSafety {
                 brokers,

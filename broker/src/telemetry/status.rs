@@ -102,7 +102,13 @@ pub(crate) struct HeldBackPartition {
     pub(crate) producer_id: i64,
     /// The producer's epoch.
     pub(crate) producer_epoch: i16,
-    /// How long ago the transaction wrote its last record here, in ms.
+    /// The producer's transactional id. `None` if no coordinator knows it, or answers in time.
+    pub(crate) transactional_id: Option<String>,
+    /// The state of the transaction. `None` also if the coordinator does not list this partition.
+    pub(crate) state: Option<String>,
+    /// How long ago the transaction began, in ms. `None` if `state` is `None`.
+    pub(crate) age_ms: Option<u64>,
+    /// The age of the timestamp of the transaction's last record here, in ms.
     pub(crate) idle_ms: u64,
 }
 

@@ -14,7 +14,7 @@ use odradek_protocol::messages::{
     find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse},
     init_producer_id::{InitProducerIdRequest, InitProducerIdResponse},
 };
-use odradek_tests::wait;
+use odradek_tests::{http, wait};
 use rdkafka::{
     Message, Offset, TopicPartitionList,
     consumer::{BaseConsumer, Consumer},
@@ -323,4 +323,26 @@ fn producer_ids_are_not_given_out_again_after_a_change_of_controller() {
         cluster.broker_mut(victim).start_again();
         ask_all(&cluster);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_names_the_open_transaction_that_another_broker_coordinates() {
+    let cluster = Cluster::start();
+    cluster.create_topic("held").await;
+    let leader = cluster.leader("held").await;
+    let mut ids = ["a", "b", "c"].into_iter();
+    let id = ids.find(|id| coordinator(&cluster, id) != leader).unwrap();
+    let before = std::time::Instant::now();
+    let writer = transactional(&cluster, id);
+    writer.begin_transaction().unwrap();
+    send_all(&writer, "held", Some(0), &values("open", 1)).await;
+    let held = wait::until("the transaction has an age", || {
+        let (_, page) = http::get(cluster.broker(leader).admin_port(), "/v1/broker").unwrap();
+        let status: serde_json::Value = serde_json::from_str(&page).unwrap();
+        let held = &status["held_back_partitions"][0];
+        (0 < held["age_ms"].as_u64()?).then(|| held.clone())
+    });
+    assert_eq!(held["transactional_id"], id);
+    assert_eq!(held["state"], "Ongoing");
+    assert!(Duration::from_millis(held["age_ms"].as_u64().unwrap()) <= before.elapsed());
 }
