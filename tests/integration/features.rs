@@ -129,3 +129,24 @@ fn the_metadata_of_an_older_cluster_is_upgraded_once_every_broker_can_read_it() 
     );
     assert!(code == 1 && said.contains("would be lost"), "{said}");
 }
+
+#[test]
+fn a_new_cluster_has_the_newer_transactions_and_an_older_one_gets_them_by_an_upgrade() {
+    let has_newer = |broker: &Broker| {
+        let (_, described, _) = tool(broker, "features", "describe");
+        let line = described
+            .lines()
+            .find(|it| it.contains("transaction.version"));
+        line.unwrap().contains("FinalizedVersionLevel: 2")
+    };
+    assert!(has_newer(&Broker::start()));
+    let older = Setup::default().start_on(golden::restore);
+    assert!(!has_newer(&older));
+    let (code, _, error) = tool(
+        &older,
+        "features",
+        "upgrade --feature transaction.version=2",
+    );
+    assert_eq!(code, 0, "{error}");
+    assert!(has_newer(&older));
+}

@@ -50,6 +50,7 @@ mod security;
 mod topics;
 mod trace;
 mod transactions;
+mod transactions_example;
 mod transactions_raw;
 mod unconfigured;
 mod versions;

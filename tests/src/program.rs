@@ -20,13 +20,23 @@ pub(crate) fn find(variable: &str, binary: &str) -> PathBuf {
     if let Some(path) = env::var_os(variable) {
         return PathBuf::from(path);
     }
+    build("--bin", binary).join(binary)
+}
+
+/// An example of the workspace, built with the same profile as this test.
+pub fn example(name: &str) -> PathBuf {
+    build("--example", name).join("examples").join(name)
+}
+
+/// Builds a program of that kind, and returns the folder of the profile.
+fn build(kind: &str, binary: &str) -> PathBuf {
     let test = env::current_exe().expect("a running program knows its file");
     let profile_dir = test
         .ancestors()
         .find(|dir| dir.ends_with("debug") || dir.ends_with("release"))
         .expect("tests run inside the target directory");
     let mut build = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    build.args(["build", "--quiet", "--workspace", "--bin", binary]);
+    build.args(["build", "--quiet", "--workspace", kind, binary]);
     if profile_dir.ends_with("release") {
         build.arg("--release");
     }
@@ -35,7 +45,7 @@ pub(crate) fn find(variable: &str, binary: &str) -> PathBuf {
         built.is_ok_and(|status| status.success()),
         "{binary} cannot be built"
     );
-    profile_dir.join(binary)
+    profile_dir.to_owned()
 }
 
 /// The command-line tools: the binary that `ODRADEK_CLI` names, or else the workspace's own.

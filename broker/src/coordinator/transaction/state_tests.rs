@@ -253,3 +253,25 @@ fn a_producer_may_go_on_after_a_time_out_but_not_after_a_commit_that_it_missed()
     );
     assert_eq!(renew(&ended(Outcome::Commit, Newer)), Err(Refusal::Fenced));
 }
+
+/// KAFKA-20090.
+#[test]
+fn a_time_out_a_new_producer_and_a_late_abort_in_the_last_epoch_leave_nothing_stuck() {
+    for version in [Older, Newer] {
+        let open = ongoing(EPOCH_MAX, version);
+        let late_abort =
+            |state: &Transaction| state.end(open.producer, Outcome::Abort, version, None, 21);
+        let by_time_out = open.abandon(FRESH, 20).unwrap();
+        let (by_new_producer, _) = written(open.renew(None, 1000, FRESH, 20));
+        for aborting in [by_time_out, by_new_producer] {
+            assert_eq!(aborting.producer, producer(7, i16::MAX));
+            assert_eq!(aborting.abandon(FRESH, 21), Err(Refusal::InvalidState));
+            assert_eq!(aborting.renew(None, 1, FRESH, 21), Err(Refusal::Concurrent));
+            assert_eq!(late_abort(&aborting), Err(Refusal::Concurrent));
+            let aborted = aborting.complete(22).unwrap();
+            let (renewed, answer) = written(aborted.renew(None, 1000, None, 23));
+            assert_eq!(answer, Some(producer(900, 1)));
+            assert_eq!(late_abort(&renewed), Err(Refusal::UnknownProducer));
+        }
+    }
+}
