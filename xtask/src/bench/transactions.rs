@@ -1,5 +1,8 @@
 //! Transactions per second, their latency and their cost for the broker. One Java producer commits
 //! one transaction after the other, in the newer protocol (KIP-890).
+//!
+//! Every step is bound by time: 36 s of load for each broker in each run. Many producers warm the
+//! broker up, because Java compiles code by the number of its calls, and one producer mostly waits.
 
 use serde::Deserialize;
 
@@ -21,8 +24,11 @@ const SIZES: [(&str, &str); 3] = [
     ("1000", "transactions of 1 000 records"),
 ];
 
-/// The duration of the warm-up, and of the measurement.
-const SECONDS: &str = "10";
+/// The duration of the warm-up, which has transactions of all sizes.
+const WARM_UP_SECONDS: &str = "18";
+
+/// The duration of the measurement of one size.
+const SECONDS: &str = "6";
 
 #[derive(Debug, Deserialize)]
 struct Report {
@@ -44,12 +50,13 @@ pub(super) fn run(bench: &Bench, runs: u32, figures: &mut Figures) -> anyhow::Re
             warm()?;
             let (running, _) = broker.start(&bench.log(&broker))?;
             create_topic(bench, &broker, "transactions", 6)?;
-            for (records, row) in SIZES {
+            let mut java = peer.client(TOOL_HEAP, "Transactions")?;
+            java.args([&broker.address(), "transactions", WARM_UP_SECONDS, SECONDS]);
+            let mut client = Dialogue::start(java.args(SIZES.map(|(records, _)| records)))?;
+            let warm_up: u64 = client.ask()?;
+            println!("{} is warmed up by {warm_up} transactions", broker.name());
+            for (_, row) in SIZES {
                 println!("{row} run {run} {}", broker.name());
-                let mut java = peer.client(TOOL_HEAP, "Transactions")?;
-                java.args([&broker.address(), "transactions", records, SECONDS]);
-                let mut client = Dialogue::start(&mut java)?;
-                let _warm_up: Report = client.ask()?;
                 let (cpu, busy) = (running.cpu()?, machine_busy_seconds()?);
                 let report: Report = client.ask()?;
                 let spent = running.cpu()?.since(cpu).total();
@@ -67,6 +74,7 @@ pub(super) fn run(bench: &Bench, runs: u32, figures: &mut Figures) -> anyhow::Re
                     figures.add(Table::Products, row, figure, broker.name(), value);
                 }
             }
+            drop(client);
             running.terminate(STOP_LIMIT)?;
         }
     }
