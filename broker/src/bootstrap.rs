@@ -32,7 +32,7 @@ use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 use uuid::Uuid;
 
 use crate::{
-    config::Config,
+    config::{Config, QuorumRole},
     format::{self, FormatOptions},
     shutdown::StopSignals,
     telemetry::{
@@ -120,6 +120,7 @@ fn routes(
     let membership = Membership {
         node_id: config.node_id.0,
         directory_id: uuid_text::encode(directory_id),
+        is_broker_only: matches!(config.quorum, QuorumRole::Follower(_)),
         cluster: None,
     };
     let not_ready = (

@@ -22,6 +22,9 @@ use crate::{
 pub struct Membership {
     /// The identity of the folder, which a wiped one does not keep.
     pub directory_id: String,
+    /// Whether the process must restart as a controller before it can vote.
+    #[serde(default)]
+    pub is_broker_only: bool,
     /// The cluster that it belongs to. A new one belongs to none.
     #[serde(flatten)]
     pub quorum: Option<Quorum>,

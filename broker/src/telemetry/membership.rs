@@ -1,7 +1,8 @@
 //! `/v1/bootstrap` on the admin port: shows and sets the cluster of a node.
 //!
 //! ```text
-//! GET   {"node_id": 0, "directory_id": "…", "cluster_id": "…", "voters": "…"}
+//! GET   {"node_id": 0, "directory_id": "…", "is_broker_only": false,
+//!        "cluster_id": "…", "voters": "…"}
 //! POST  {"cluster_id": "…", "voters": "0@host:9093:directory-id,1@…"}
 //! ```
 //! A node that waits to be told has no cluster id yet. The same answer may be given to a node as
@@ -27,6 +28,8 @@ pub(crate) struct Membership {
     pub(crate) node_id: i32,
     /// The directory id. A new data folder gets a new one.
     pub(crate) directory_id: String,
+    /// Whether this process cannot vote on the metadata (`process.roles=broker`).
+    pub(crate) is_broker_only: bool,
     /// Its cluster, if known.
     #[serde(flatten)]
     pub(crate) cluster: Option<Cluster>,

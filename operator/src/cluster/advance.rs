@@ -84,8 +84,7 @@ pub async fn advance<B: Brokers>(
             .await
             .map_err(|error| ReconcileError::Read(Box::new(error)))?,
     };
-    let mut plan = plan::plan(&valid, observed, &zones, &(context.new_token)());
-    volumes::compare(&valid, observed, zones, &mut plan);
+    let mut plan = plan_writes(context, &valid, observed, zones).await;
     let awaited = security.restrict(&valid.names, observed, &mut plan);
     if let Some(properties) = new_configuration(&plan) {
         let checked = context.brokers.check(properties).await;
@@ -132,6 +131,24 @@ pub async fn advance<B: Brokers>(
         features,
         refusal,
     })
+}
+
+/// Plans the objects and volumes, also of brokers beyond the specification that are not empty yet.
+async fn plan_writes<B: Brokers>(
+    context: &Context<B>,
+    cluster: &ValidCluster,
+    observed: &Observed,
+    zones: Vec<String>,
+) -> Plan {
+    let (held, obstacle) = scale::hold(context, cluster, observed).await.unzip();
+    let cluster = ValidCluster {
+        replicas: held.unwrap_or(cluster.replicas),
+        ..cluster.clone()
+    };
+    let mut plan = plan::plan(&cluster, observed, &zones, &(context.new_token)());
+    plan.obstacles.extend(obstacle);
+    volumes::compare(&cluster, observed, zones, &mut plan);
+    plan
 }
 
 /// The activity for the status. Work that is under way comes first. An awaited address or

@@ -65,6 +65,12 @@ impl<'a, B: Brokers> Orders<'a, B> {
         self.serving.iter().all(|witness| witness.id == broker)
     }
 
+    /// Whether all other brokers of a cluster of this size serve. The pod of a broker that has
+    /// left may still be ready, and does not count.
+    pub(super) fn all_serve_beside(&self, broker: usize, replicas: usize) -> bool {
+        (0..replicas).all(|id| id == broker || self.serving.iter().any(|it| it.id == id))
+    }
+
     /// Whom to ask about a broker.
     fn witness(&self, of: usize) -> Result<&Witness<'a>, Failure> {
         let witness = self.serving.iter().min_by_key(|witness| witness.id == of);

@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::{
     build,
     layout::{Layout, ZONES},
-    observe::{Claim, Observed},
+    observe::Observed,
     startup::{STARTUP, Startup},
     task::Task,
     validate::ValidCluster,
@@ -90,7 +90,7 @@ pub fn plan(cluster: &ValidCluster, observed: &Observed, zones: &[String], token
     let mut plan = Plan::default();
     let layout = layout(observed).unwrap_or_else(|| Layout::new(zones.to_vec()));
     let startup = startup(cluster, observed);
-    plan.replicas = replicas(cluster, observed, &layout, &mut plan);
+    plan.replicas = replicas(cluster, observed, &layout);
     let voters = Voters::wanted(observed.quorum().as_ref(), plan.replicas);
     let cluster = ValidCluster {
         replicas: plan.replicas,
@@ -164,40 +164,11 @@ pub fn template_startup(set: &Value) -> Option<Startup> {
 
 /// How many brokers there are to be. Those beyond the specification go once they have left the
 /// cluster (`scale`).
-fn replicas(
-    cluster: &ValidCluster,
-    observed: &Observed,
-    layout: &Layout,
-    plan: &mut Plan,
-) -> usize {
+fn replicas(cluster: &ValidCluster, observed: &Observed, layout: &Layout) -> usize {
     let members = observed.volumes();
     let members = members.filter(|claim| claim.task != Some(Task::Left));
-    let members = members.filter_map(|claim| {
-        let id = layout.broker_of(&cluster.names, &claim.pod)?;
-        Some((id, claim))
-    });
-    let last = members.max_by_key(|(id, _)| *id);
-    let present = last.as_ref().map_or(0, |(id, _)| id + 1);
-    let wanted = cluster.replicas.max(present);
-    // A broker becomes a controller when it starts for the first time, and the second of two is
-    // none.
-    let runs_without_vote = |(id, claim): (usize, &Claim)| {
-        let mut quorum = claim.quorum.iter();
-        quorum.any(|quorum| !Voters::of(quorum).contains(id)) && claim.task != Some(Task::Fill)
-    };
-    if present != 2 || wanted < 3 || !last.is_some_and(runs_without_vote) {
-        return wanted;
-    }
-    plan.obstacles.push(Obstacle {
-        reason: "ScaleUpNotSupported",
-        message: format!(
-            "spec.replicas is {}, and a cluster of {present} brokers cannot grow to three \
-             controllers: set spec.replicas to 1 first, and to {} once one broker is left",
-            cluster.replicas, cluster.replicas,
-        ),
-        passes: false,
-    });
-    present
+    let ids = members.filter_map(|claim| layout.broker_of(&cluster.names, &claim.pod));
+    ids.map(|id| id + 1).fold(cluster.replicas, usize::max)
 }
 
 fn annotation<'a>(object: &'a Value, name: &str) -> Option<&'a str> {

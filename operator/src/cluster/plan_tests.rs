@@ -4,6 +4,7 @@ use super::*;
 use crate::{
     brokers::Quorum,
     cluster::{
+        observe::Claim,
         pods::{BrokerPod, Stuck},
         validate::{Surroundings, validate},
     },
@@ -197,7 +198,7 @@ fn a_cluster_that_comes_back_takes_its_layout_and_all_its_brokers_from_the_volum
 }
 
 #[test]
-fn one_broker_becomes_three_controllers_and_two_do_not() {
+fn two_brokers_become_three_controllers() {
     let mut observed = created(json!({ "replicas": 2 }), None);
     observed.claims = ["demo-broker-0", "demo-broker-1"]
         .map(|it| claim(it, None))
@@ -205,23 +206,9 @@ fn one_broker_becomes_three_controllers_and_two_do_not() {
     for claim in &mut observed.claims {
         claim.quorum.as_mut().unwrap().voters = "0@a:1:x".to_owned();
     }
-    let two = plan(&cluster(json!({ "replicas": 3 })), &observed, &[], "t");
-    assert_eq!(
-        (two.replicas, reasons(&two)),
-        (2, vec!["ScaleUpNotSupported"])
-    );
-    // One that has only just started is a controller already.
-    observed.claims[1].task = Some(Task::Fill);
-    assert_eq!(replicas(json!({ "replicas": 3 }), &observed), 3);
-    observed.claims[1] = Claim {
-        quorum: None,
-        ..claim("demo-broker-1", None)
-    };
-    assert_eq!(replicas(json!({ "replicas": 3 }), &observed), 3);
-    observed.claims.pop();
-    let one = plan(&cluster(json!({ "replicas": 3 })), &observed, &[], "t");
-    assert_eq!((one.replicas, reasons(&one)), (3, vec![]));
-    let files = one.writes.iter().find_map(|write| match write {
+    let grown = plan(&cluster(json!({ "replicas": 3 })), &observed, &[], "t");
+    assert_eq!((grown.replicas, reasons(&grown)), (3, vec![]));
+    let files = grown.writes.iter().find_map(|write| match write {
         Write::Apply(it) if it.kind == Kind::ConfigMap => Some(it.document["data"].to_string()),
         _ => None,
     });

@@ -13,7 +13,7 @@ use super::{
     apply::WriteError,
     contact::admin_address,
     observe::Observed,
-    plan::Plan,
+    plan::{Plan, layout},
     restart::Restart,
     round::{Next, Round},
     validate::ValidCluster,
@@ -29,7 +29,8 @@ pub async fn roll<B: Brokers>(
     observed: &Observed,
     plan: &mut Plan,
 ) -> Result<Option<Activity>, WriteError> {
-    let Some(round) = Round::new(cluster, observed, plan.replicas) else {
+    let promoted = promoted(context, cluster, observed).await;
+    let Some(round) = Round::new(cluster, observed, plan.replicas, promoted) else {
         return Ok(None);
     };
     let controller = controller(context, &round).await;
@@ -54,6 +55,30 @@ pub async fn roll<B: Brokers>(
         is_silent,
         backlog: None,
     }))
+}
+
+/// The second broker of a cluster that had two, while it still runs without the role of a
+/// controller. The ConfigMap has that role as soon as it has a file for the third broker.
+async fn promoted<B: Brokers>(
+    context: &Context<B>,
+    cluster: &ValidCluster,
+    observed: &Observed,
+) -> Option<usize> {
+    const SECOND: usize = 1;
+    if cluster.replicas < 3 || observed.ready() < 3 {
+        return None;
+    }
+    let name = layout(observed)?.pods(&cluster.names, SECOND + 1).pop()?;
+    let pod = observed
+        .pods
+        .iter()
+        .find(|it| it.ready && it.name == name)?;
+    let membership = context
+        .brokers
+        .membership(&admin_address(pod)?)
+        .await
+        .ok()?;
+    membership.is_broker_only.then_some(SECOND)
 }
 
 /// The active controller, if a broker knows it. Without it only the order is different; the

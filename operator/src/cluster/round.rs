@@ -51,11 +51,12 @@ impl Broker<'_> {
 }
 
 impl<'a> Round<'a> {
-    /// None if no broker lacks anything.
+    /// None if no broker lacks anything. The broker `promoted` lacks the role of a controller.
     pub(super) fn new(
         cluster: &ValidCluster,
         observed: &'a Observed,
         replicas: usize,
+        promoted: Option<usize>,
     ) -> Option<Self> {
         let wanted = startup(cluster, observed);
         let is_outdated = |pod: &BrokerPod| {
@@ -72,7 +73,7 @@ impl<'a> Round<'a> {
             let pod = observed.pods.iter().find(|pod| pod.name == name);
             Broker {
                 id,
-                is_outdated: pod.is_some_and(is_outdated),
+                is_outdated: pod.is_some_and(is_outdated) || promoted == Some(id),
                 is_drained: observed.task(&name) == Some(Task::Restart),
                 pod,
                 name,

@@ -33,6 +33,7 @@ use crate::{
 };
 
 const REMOVING: &str = "RemovingBrokers";
+const CANNOT_REMOVE: &str = "CannotRemoveBroker";
 const MOVING: &str = "MovingPartitions";
 
 /// A broker with its volume claim.
@@ -90,6 +91,43 @@ pub async fn scale<B: Brokers>(
         return Ok(rebuilding);
     }
     scaling.fill(&new, plan).await
+}
+
+/// The last check before the StatefulSets shrink. Returns how many pods must stay, and why.
+///
+/// The claims alone are no proof: a broker whose claim is deleted still has replicas, and a broker
+/// that has left and was started again may have new ones. Such brokers are ordered to leave here.
+pub(super) async fn hold<B: Brokers>(
+    context: &Context<B>,
+    cluster: &ValidCluster,
+    observed: &Observed,
+) -> Option<(usize, Obstacle)> {
+    observed.quorum()?;
+    let orders = Orders::new(context, cluster, observed);
+    let pods = layout(observed)?.pods(&cluster.names, observed.replicas());
+    let mut held = None;
+    for (id, pod) in pods.iter().enumerate().skip(cluster.replicas) {
+        let keeps_pod = |claim: &Claim| claim.has_volume && claim.task != Some(Task::Left);
+        if observed.claim(pod).is_some_and(keeps_pod)
+            || orders.is_dispensable(id).await.unwrap_or(false)
+        {
+            continue;
+        }
+        let (message, passes) = match orders.give(id, Order::Remove).await {
+            Ok(_) => (format!("not all brokers confirm that {pod} is empty"), true),
+            Err(failure) => (failure.message, !failure.is_refusal),
+        };
+        let reason = if passes { REMOVING } else { CANNOT_REMOVE };
+        held = Some((
+            id + 1,
+            Obstacle {
+                reason,
+                message,
+                passes,
+            },
+        ));
+    }
+    held
 }
 
 impl<B: Brokers> Scaling<'_, B> {
@@ -238,7 +276,7 @@ impl<B: Brokers> Scaling<'_, B> {
         };
         if !passes {
             plan.obstacles.push(Obstacle {
-                reason: "CannotRemoveBroker",
+                reason: CANNOT_REMOVE,
                 message: format!("{message} Or set spec.replicas to {}", plan.replicas),
                 passes,
             });

@@ -81,9 +81,10 @@ async fn change<B: Brokers>(
         let Some(address) = pod.and_then(admin_address) else {
             continue;
         };
-        // One that was not told its cluster yet is no node of it.
+        // One that was not told its cluster yet is no node of it. `roll` restarts a broker that
+        // is no controller.
         let membership = brokers.membership(&address).await.ok();
-        let membership = membership.filter(|it| it.quorum.is_some());
+        let membership = membership.filter(|it| it.quorum.is_some() && !it.is_broker_only);
         let directory_id = membership.and_then(|it| parse_uuid(&it.directory_id));
         let (Some(directory_id), Ok(id_)) = (directory_id, i32::try_from(id)) else {
             continue;

@@ -195,7 +195,8 @@ impl<B: Brokers> Welcome<'_, B> {
     async fn objection(&self, newcomer: &Newcomer<'_>, replicas: usize) -> Option<Obstacle> {
         let name = &newcomer.pod.name;
         let others: Vec<_> = self.observed.pods.iter().filter(|pod| pod.ready).collect();
-        if others.is_empty() || others.len() + 1 < replicas {
+        let orders = Orders::new(self.context, self.cluster, self.observed);
+        if others.is_empty() || !orders.all_serve_beside(newcomer.id, replicas) {
             return Some(Obstacle {
                 reason: "VolumeLost",
                 message: format!(

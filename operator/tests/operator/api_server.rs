@@ -108,6 +108,13 @@ impl ApiServer {
             .expect("the cluster was created")
     }
 
+    /// The replicas of the StatefulSet of a cluster without zones.
+    pub(crate) fn wanted_pods(&self) -> u64 {
+        let set = self.get("/apis/apps/v1/namespaces/default/statefulsets/demo-broker");
+        let set = set.expect("the cluster was created");
+        set["spec"]["replicas"].as_u64().expect("a number")
+    }
+
     /// Changes an object by a merge patch.
     pub(crate) fn patch(&self, path: &str, patch: Value) {
         let mut state = self.state.lock();

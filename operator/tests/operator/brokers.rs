@@ -42,6 +42,10 @@ pub(crate) struct MemoryBrokers {
     pub(crate) known: Arc<Mutex<BTreeMap<String, Quorum>>>,
     /// Who votes on the metadata.
     pub(crate) voters: Arc<Mutex<Vec<Voter>>>,
+    /// Whether broker 1 of a cluster without zones runs with `process.roles=broker`.
+    pub(crate) second_is_broker_only: Arc<Mutex<bool>>,
+    /// Whether replicas stay on brokers that are ordered to leave.
+    pub(crate) moves_hang: Arc<Mutex<bool>>,
     /// The orders that brokers follow.
     pub(crate) orders: Arc<Mutex<BTreeMap<usize, Order>>>,
     /// The in-sync replicas of partitions with `min.insync.replicas=2`, for restart safety.
@@ -140,6 +144,7 @@ impl Brokers for MemoryBrokers {
         }
         Ok(Membership {
             directory_id: format!("folder of {address}"),
+            is_broker_only: *self.second_is_broker_only.lock() && address.contains(".1:"),
             quorum: self.known.lock().get(address).cloned(),
         })
     }
@@ -181,7 +186,7 @@ impl Brokers for MemoryBrokers {
         if earlier != Some(order) {
             self.history.lock().push((to, order));
         }
-        if order == Order::Remove {
+        if order == Order::Remove && !*self.moves_hang.lock() {
             let orders = self.orders.lock();
             let leaving = orders.iter().filter(|(_, order)| **order == Order::Remove);
             let leaving: Vec<i32> = leaving.map(|(id, _)| *id as i32).collect();

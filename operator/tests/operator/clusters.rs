@@ -254,6 +254,8 @@ async fn volumes_grow_and_a_class_that_forbids_it_is_told() {
     look(&server).await.unwrap_err();
     let cluster = server.cluster();
     assert_eq!(ready(&cluster), (&json!("True"), &json!("WriteRefused")));
+    // The API server lets the specification go back to this size.
+    assert_eq!(cluster["status"]["storageSize"], "2Gi");
 }
 
 #[tokio::test]
@@ -278,17 +280,16 @@ async fn a_cluster_whose_objects_were_orphaned_goes_on_with_them() {
 }
 
 #[tokio::test]
-async fn one_broker_becomes_three_and_two_do_not() {
-    for (first, expected) in [(1, "AllBrokersReady"), (2, "ScaleUpNotSupported")] {
+async fn one_or_two_brokers_become_three() {
+    for first in [1, 2] {
         let server = ApiServer::default();
         server.put_cluster(json!({ "replicas": first }));
         settle(&server).await;
         server.put_cluster(json!({ "replicas": 3 }));
         settle(&server).await;
         let cluster = server.cluster();
-        assert_eq!(ready(&cluster), (&json!("True"), &json!(expected)));
-        let replicas = if first == 1 { 3 } else { 2 };
-        assert_eq!(cluster["status"]["replicas"], replicas);
+        assert_eq!(ready(&cluster), (&json!("True"), &json!("AllBrokersReady")));
+        assert_eq!(cluster["status"]["replicas"], 3);
     }
 }
 

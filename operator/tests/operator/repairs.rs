@@ -26,18 +26,9 @@ async fn begin() -> World {
     world
 }
 
-fn make_unschedulable(world: &World) {
-    let condition = json!({ "type": "PodScheduled", "reason": "Unschedulable" });
-    let status = json!({ "conditions": [condition], "containerStatuses": [] });
-    world.server.patch(
-        &World::pod(1),
-        json!({ "spec": { "nodeName": null }, "status": status }),
-    );
-}
-
 async fn with_lost_volume() -> World {
     let world = begin().await;
-    make_unschedulable(&world);
+    world.make_unschedulable(1);
     world.server.delete(NODE);
     world
 }
@@ -61,7 +52,7 @@ async fn the_pod_of_a_silent_node_is_removed_only_with_proof() {
 #[tokio::test]
 async fn a_local_volume_is_retained_and_replaced_when_its_node_is_deleted() {
     let world = begin().await;
-    make_unschedulable(&world);
+    world.make_unschedulable(1);
     assert!(world.settle().await.is_empty(), "the node exists");
     world.server.delete(NODE);
     assert_eq!(world.settle().await, CLAIM_AND_POD);
@@ -174,4 +165,17 @@ async fn an_operator_killed_after_any_write_leaves_a_repair_that_its_successor_e
             return;
         }
     }
+}
+
+#[tokio::test]
+async fn the_pod_of_a_removed_broker_does_not_count_for_one_that_is_down() {
+    let world = World::new(json!({ "replicas": 4, "repair": { "afterSeconds": 0 } })).await;
+    world.change(json!({ "replicas": 3 }));
+    world.lose_volume(1);
+    world.make_unready(2);
+    for _ in 0..6 {
+        assert!(world.reconcile().await.is_empty());
+    }
+    assert_eq!(world.server.wanted_pods(), 3);
+    assert_eq!(world.reason("Stalled"), "VolumeLost");
 }

@@ -1,5 +1,6 @@
 //! Whatever state the operator finds, it stops no broker that a partition needs for
-//! `min.insync.replicas`, or that the quorum needs for its majority.
+//! `min.insync.replicas`, or that the quorum needs for its majority. This holds for rolls, scaling
+//! and repair.
 
 use proptest::{collection::vec, option, prelude::*, sample::subsequence};
 use serde_json::json;
@@ -77,12 +78,114 @@ async fn play(turns: Vec<Turn>) {
     assert_eq!(world.reason("Ready"), "AllBrokersReady");
 }
 
+/// What happens to a cluster that is scaled and repaired.
+#[derive(Debug, Clone)]
+enum Change {
+    Scale(usize),
+    Crash(usize),
+    NewPod(usize),
+    LostVolume(usize),
+    DeletedClaim(usize),
+    /// This broker is in no ISR.
+    Lag(Option<usize>),
+    MovesHang(bool),
+    Silence(bool),
+}
+
+fn change() -> impl Strategy<Value = Change> {
+    let broker = || 0..BROKERS.len();
+    prop_oneof![
+        4 => (VOTERS.len()..=BROKERS.len()).prop_map(Change::Scale),
+        1 => broker().prop_map(Change::Crash),
+        2 => broker().prop_map(Change::NewPod),
+        3 => broker().prop_map(Change::LostVolume),
+        2 => (VOTERS.len()..BROKERS.len()).prop_map(Change::DeletedClaim),
+        2 => option::of(broker()).prop_map(Change::Lag),
+        2 => any::<bool>().prop_map(Change::MovesHang),
+        1 => prop::bool::weighted(0.3).prop_map(Change::Silence),
+    ]
+}
+
+/// The replicas of each partition, without those on the broker `lagging`.
+fn replicas(world: &World, lagging: Option<usize>) -> Vec<Vec<usize>> {
+    let existing = world.brokers.existing.lock();
+    let lists = existing.partitions().map(|(_, partition)| {
+        let ids = partition.replicas.iter().map(|id| *id as usize);
+        ids.filter(|id| Some(*id) != lagging).collect()
+    });
+    lists.collect()
+}
+
+/// After each change the operator reconciles twice. The flag says whether pods start and end.
+async fn scale_and_repair(changes: Vec<(Change, bool)>) {
+    let world = World::new(json!({ "replicas": 5, "repair": { "afterSeconds": 0 } })).await;
+    let assignment = |first| (first..first + 3).map(|id| id % 5).collect();
+    world.brokers.put_orders((0..5).map(assignment).collect());
+    let exists = |id| {
+        [World::pod(id), World::claim(id)]
+            .iter()
+            .all(|it| world.server.get(it).is_some())
+    };
+    let mut lagging = None;
+    for (change, runs_pods) in changes {
+        match change {
+            Change::Scale(replicas) => world.change(json!({ "replicas": replicas })),
+            Change::Crash(id) if exists(id) => world.make_unready(id),
+            Change::NewPod(id) if exists(id) => world.server.delete(&World::pod(id)),
+            Change::LostVolume(id) if exists(id) => world.lose_volume(id),
+            Change::DeletedClaim(id) if exists(id) => world.server.delete(&World::claim(id)),
+            Change::Lag(id) => lagging = id,
+            Change::MovesHang(hang) => *world.brokers.moves_hang.lock() = hang,
+            Change::Silence(is_silent) => *world.brokers.silent.lock() = is_silent,
+            _ => {}
+        }
+        for _ in 0..2 {
+            assert_safe_step(&world, replicas(&world, lagging)).await;
+            if runs_pods {
+                world.server.run_pods();
+            }
+        }
+    }
+}
+
+async fn assert_safe_step(world: &World, mut groups: Vec<Vec<usize>>) {
+    world.brokers.in_sync.lock().clone_from(&groups);
+    groups.push(VOTERS.to_vec());
+    let before = serving(world);
+    let removed = world.reconcile().await;
+    assert_eq!(serving(world), before, "a broker that served was stopped");
+    let pods = world.server.wanted_pods() as usize;
+    for list in replicas(world, None) {
+        assert_eq!(list.len(), 3, "a move has changed the replication factor");
+        assert!(list.iter().all(|id| *id < pods), "{list:?} on {pods} pods");
+    }
+    let has_lost_claim = |id: &usize| removed.contains(&format!("data-demo-broker-{id}"));
+    for group in groups.iter().filter(|it| it.iter().any(has_lost_claim)) {
+        let left = group
+            .iter()
+            .filter(|id| before.contains(id) && !has_lost_claim(id));
+        assert!(2 <= left.count(), "{group:?} without {removed:?}");
+    }
+}
+
+fn run(test: impl Future<Output = ()>) {
+    let mut builder = tokio::runtime::Builder::new_current_thread();
+    let runtime = builder.enable_time().start_paused(true).build();
+    runtime.expect("it needs no resources").block_on(test);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(16))]
 
     #[test]
     fn no_step_takes_a_partition_or_the_quorum_below_its_minimum(turns in vec(turn(), 1..30)) {
-        let mut runtime = tokio::runtime::Builder::new_current_thread();
-        runtime.enable_time().start_paused(true).build().unwrap().block_on(play(turns));
+        run(play(turns));
+    }
+
+    #[test]
+    fn scaling_and_repair_take_no_needed_broker_or_volume(
+        changes in vec((change(), prop::bool::weighted(0.7)), 1..25),
+    ) {
+        run(scale_and_repair(changes));
     }
 }

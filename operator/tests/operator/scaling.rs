@@ -56,17 +56,11 @@ fn replicas(brokers: &MemoryBrokers) -> BTreeMap<i32, usize> {
     replicas
 }
 
-fn wanted(server: &ApiServer) -> u64 {
-    let set = server.get("/apis/apps/v1/namespaces/default/statefulsets/demo-broker");
-    let set = set.expect("the cluster was created");
-    set["spec"]["replicas"].as_u64().expect("a number")
-}
-
 fn assert_nobody_goes_with_replicas(server: &ApiServer, brokers: &MemoryBrokers) {
     let replicas = replicas(brokers);
     let last = replicas.keys().next_back().copied().unwrap_or(0);
     assert!(
-        (last as u64) < wanted(server),
+        (last as u64) < server.wanted_pods(),
         "the pod of a broker ends that has {replicas:?}"
     );
 }
@@ -88,7 +82,7 @@ async fn new_brokers_get_their_share_and_removed_ones_leave_nothing_behind() {
     settle(&server, &brokers).await;
     assert_eq!(ready(&server), (json!("True"), json!("AllBrokersReady")));
     assert_eq!(replicas(&brokers), (0..3).map(|id| (id, 30)).collect());
-    assert_eq!(wanted(&server), 3);
+    assert_eq!(server.wanted_pods(), 3);
     let claims = server.contents().into_keys();
     let claims = claims.filter(|path| path.contains("/persistentvolumeclaims/"));
     assert_eq!(claims.count(), 5, "volumes stay");
@@ -121,7 +115,7 @@ async fn a_broker_that_is_to_stay_after_all_is_told_so() {
     let told = brokers.history.lock().split_off(2);
     assert_eq!(told, [(3, Order::Undrain), (4, Order::Undrain)]);
     assert_eq!(replicas(&brokers), (0..5).map(|id| (id, 18)).collect());
-    assert_eq!(wanted(&server), 5);
+    assert_eq!(server.wanted_pods(), 5);
 }
 
 #[tokio::test]
@@ -132,10 +126,10 @@ async fn brokers_that_say_nothing_stay() {
     scale(&server, &brokers, 3);
     *brokers.silent.lock() = true;
     settle(&server, &brokers).await;
-    assert_eq!(wanted(&server), 5);
+    assert_eq!(server.wanted_pods(), 5);
     *brokers.silent.lock() = false;
     settle(&server, &brokers).await;
-    assert_eq!(wanted(&server), 3);
+    assert_eq!(server.wanted_pods(), 3);
 }
 
 #[tokio::test]
@@ -194,5 +188,41 @@ async fn a_dead_broker_can_be_removed_while_a_roll_waits_for_it() {
         json!({ "metadata": { "deletionTimestamp": "2026-01-01T00:00:00Z" } }),
     );
     assert_eq!(world.settle().await.len(), 3);
-    assert_eq!(wanted(&world.server), 3);
+    assert_eq!(world.server.wanted_pods(), 3);
+}
+
+#[tokio::test]
+async fn a_broker_with_replicas_stays_whatever_its_claim_says() {
+    for metadata in [
+        json!({ "deletionTimestamp": "2026-01-01T00:00:00Z" }),
+        json!({ "annotations": { "kafka.odradek.io/task": "Left" } }),
+    ] {
+        let world = World::new(json!({ "replicas": 4 })).await;
+        world.brokers.put_orders(vec![vec![3]]);
+        world
+            .server
+            .patch(&World::claim(3), json!({ "metadata": metadata }));
+        world.change(json!({ "replicas": 3 }));
+        for (moves_hang, pods) in [(true, 4), (false, 3)] {
+            *world.brokers.moves_hang.lock() = moves_hang;
+            settle(&world.server, &world.brokers).await;
+            assert_eq!(world.server.wanted_pods(), pods);
+        }
+    }
+}
+
+#[tokio::test]
+async fn only_the_second_of_two_brokers_restarts_to_become_a_controller() {
+    let world = World::new(json!({ "replicas": 2 })).await;
+    *world.brokers.second_is_broker_only.lock() = true;
+    assert!(world.settle().await.is_empty());
+    scale(&world.server, &world.brokers, 3);
+    let mut restarted = Vec::new();
+    for _ in 0..12 {
+        restarted.extend(world.reconcile().await);
+        *world.brokers.second_is_broker_only.lock() = restarted.is_empty();
+        world.server.run_pods();
+    }
+    assert_eq!(restarted, ["demo-broker-1"]);
+    assert_eq!(world.reason("Ready"), "AllBrokersReady");
 }

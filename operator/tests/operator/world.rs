@@ -31,6 +31,11 @@ impl World {
         format!("/api/v1/namespaces/default/pods/demo-broker-{id}")
     }
 
+    /// The path of a broker's volume claim, in a cluster without zones.
+    pub(crate) fn claim(id: usize) -> String {
+        format!("/api/v1/namespaces/default/persistentvolumeclaims/data-demo-broker-{id}")
+    }
+
     /// Merges these fields into the specification.
     pub(crate) fn change(&self, spec: Value) {
         self.server
@@ -41,6 +46,21 @@ impl World {
     pub(crate) fn make_unready(&self, id: usize) {
         self.server
             .patch(&Self::pod(id), json!({ "status": { "conditions": [] } }));
+    }
+
+    /// The pod of this broker finds no node.
+    pub(crate) fn make_unschedulable(&self, id: usize) {
+        let condition = json!({ "type": "PodScheduled", "reason": "Unschedulable" });
+        let status = json!({ "conditions": [condition], "containerStatuses": [] });
+        let patch = json!({ "spec": { "nodeName": null }, "status": status });
+        self.server.patch(&Self::pod(id), patch);
+    }
+
+    /// The PersistentVolume of this broker is deleted.
+    pub(crate) fn lose_volume(&self, id: usize) {
+        self.make_unschedulable(id);
+        self.server
+            .patch(&Self::claim(id), json!({ "status": { "phase": "Lost" } }));
     }
 
     /// Reconciles once. Returns the names of the objects that were evicted or deleted.

@@ -146,10 +146,10 @@ impl<B: Brokers> Repair<'_, B> {
         if replicas < 3 && self.id == 0 {
             return Some("no other broker votes on the metadata".to_owned());
         }
-        if self.observed.ready() + 1 < replicas {
+        let orders = Orders::new(self.context, self.cluster, self.observed);
+        if !orders.all_serve_beside(self.id, replicas) {
             return Some("another broker is down too".to_owned());
         }
-        let orders = Orders::new(self.context, self.cluster, self.observed);
         let need = orders.need_of_volume(self.id).await;
         need.unwrap_or_else(|failure| Some(failure.message))
     }
