@@ -154,8 +154,9 @@ impl Controller {
         }
         // If this broker is not the active controller, its image may be old. Then it may not even
         // refuse a request.
-        let index = if payloads.is_empty() && epoch.is_some() {
-            Ok(image.applied_index)
+        let index = if let Some(epoch) = epoch.filter(|_| payloads.is_empty()) {
+            let confirmed = self.quorum.proposer().confirm(epoch).await;
+            confirmed.map(|()| image.applied_index)
         } else {
             self.commit(payloads, epoch).await
         };

@@ -4,7 +4,7 @@
 //! time, and wait for it without blocking. The runtime starts the threads, and ends them when they
 //! are idle.
 
-#[cfg(feature = "simulation")]
+#[cfg(any(test, feature = "simulation"))]
 use std::{fmt, sync::Arc, time::Duration};
 
 use thiserror::Error;
@@ -16,7 +16,7 @@ pub(crate) enum Blocking {
     #[default]
     Threads,
     /// Uses the calling task, after a delay in virtual time. The seed decides the order.
-    #[cfg(feature = "simulation")]
+    #[cfg(any(test, feature = "simulation"))]
     Here(Delays),
 }
 
@@ -39,7 +39,7 @@ impl Blocking {
             Self::Threads => tokio::task::spawn_blocking(work)
                 .await
                 .map_err(|_| Panicked),
-            #[cfg(feature = "simulation")]
+            #[cfg(any(test, feature = "simulation"))]
             Self::Here(delays) => {
                 tokio::time::sleep(delays.next()).await;
                 Ok(work())
@@ -49,11 +49,13 @@ impl Blocking {
 }
 
 /// The delays of blocking work in the simulation. Clones share the source.
-#[cfg(feature = "simulation")]
+#[cfg(any(test, feature = "simulation"))]
 #[derive(Clone)]
+#[allow(unreachable_pub, reason = "only the simulation exports it")]
 pub struct Delays(Arc<dyn Fn() -> Duration + Send + Sync>);
 
-#[cfg(feature = "simulation")]
+#[cfg(any(test, feature = "simulation"))]
+#[allow(unreachable_pub, reason = "only the simulation exports it")]
 impl Delays {
     /// `next` returns the next delay.
     pub fn new(next: impl Fn() -> Duration + Send + Sync + 'static) -> Self {
@@ -66,7 +68,7 @@ impl Delays {
     }
 }
 
-#[cfg(feature = "simulation")]
+#[cfg(any(test, feature = "simulation"))]
 impl fmt::Debug for Delays {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Delays").finish_non_exhaustive()

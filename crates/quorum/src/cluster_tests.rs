@@ -92,6 +92,8 @@ async fn three_voters_agree_and_go_on_without_their_leader() {
     commit(&second.quorum, payloads(5..7)).await;
     assert!(epoch < second.quorum.view().active_epoch().unwrap());
     // The old leader still believes it leads, and knows better than to act on it.
+    let doubts = first.quorum.view().wait_for(|it| it.active_epoch.is_none());
+    timeout(SOON, doubts).await.unwrap();
     let refused = first
         .quorum
         .proposer()

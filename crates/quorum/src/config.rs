@@ -14,7 +14,7 @@ const SNAPSHOT_AFTER_BYTES: usize = 4 << 20;
 /// a moment.
 const SNAPSHOT_ENTRIES_KEPT: u64 = 200;
 
-/// The times that decide how fast a dead leader is replaced.
+/// The times that decide how fast a dead leader is replaced. Slow voters wait longer for answers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Timing {
     /// The time between two heartbeats of a leader.

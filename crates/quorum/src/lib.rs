@@ -13,7 +13,8 @@
 //! - `transport`, `message`: the messages between voters, and the trait that sends them
 //! - `state_machine`: gets the committed entries; `snapshots`: allow the log to drop old entries
 //! - `committed`: the log for brokers that do not vote; `view`: the leader and the state of all
-//!   members; `leader_contact`: the time of the last message from a leader
+//!   members
+//! - `timers`: starts heartbeats and elections; `patience`: how long a voter waits
 //! - `membership_change`: adds and removes voters
 //!
 //! The files of one voter:
@@ -33,7 +34,6 @@ mod committed;
 mod config;
 #[cfg(test)]
 mod crash_tests;
-mod election_pause;
 mod entry;
 mod error;
 #[cfg(test)]
@@ -41,13 +41,13 @@ mod fault_tests;
 #[cfg(test)]
 mod golden_tests;
 mod health;
-mod leader_contact;
 mod log;
 mod membership;
 mod membership_change;
 mod memory_log;
 mod message;
 mod new_file;
+mod patience;
 #[cfg(test)]
 mod power_loss;
 mod proposer;
@@ -57,6 +57,8 @@ mod room;
 mod segment;
 #[cfg(feature = "simulation")]
 pub mod simulation;
+#[cfg(test)]
+mod slow_tests;
 mod snapshot;
 mod snapshots;
 mod start;
@@ -65,6 +67,7 @@ mod state_machine;
 mod supervisor;
 #[cfg(test)]
 mod test_support;
+mod timers;
 mod transport;
 mod view;
 mod writer;

@@ -107,7 +107,8 @@ pub enum PeerResponse {
         vote: Vote,
         /// Whether the candidate gets this vote.
         is_granted: bool,
-        /// The last entry of the voter's log.
+        /// The last entry of the voter's log. `None` also if the voter refuses a pre-vote because
+        /// there is a leader or an election.
         last: Option<LogId>,
     },
     /// Answer to a part of a snapshot, except the last part.

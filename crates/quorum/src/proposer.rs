@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use openraft::{
+    ReadPolicy,
     error::{ClientWriteError, ForwardToLeader},
     raft::WriteResult,
 };
@@ -18,6 +19,7 @@ use crate::{
     raft::{Outcome, Payload, Raft, TypeConfig, convert::id_from_raft},
     room::{NoRoom, Room},
     state_file::ReplicaKey,
+    view::QuorumView,
 };
 
 /// Why a proposal failed.
@@ -62,6 +64,7 @@ pub struct Proposer {
     raft: Raft,
     room: Room,
     health: QuorumHealth,
+    view: QuorumView,
 }
 
 impl std::fmt::Debug for Proposer {
@@ -71,8 +74,18 @@ impl std::fmt::Debug for Proposer {
 }
 
 impl Proposer {
-    pub(crate) const fn new(raft: Raft, room: Room, health: QuorumHealth) -> Self {
-        Self { raft, room, health }
+    pub(crate) const fn new(
+        raft: Raft,
+        room: Room,
+        health: QuorumHealth,
+        view: QuorumView,
+    ) -> Self {
+        Self {
+            raft,
+            room,
+            health,
+            view,
+        }
     }
 
     /// Commits and applies the payloads, one entry each, in their order and without other entries
@@ -89,6 +102,12 @@ impl Proposer {
             return Err(ProposeError::TooLarge {
                 bytes,
                 limit: ENTRY_BYTES_MAX,
+            });
+        }
+        if self.view.is_followed() == Some(false) {
+            return Err(ProposeError::NotLeader {
+                epoch,
+                leader: None,
             });
         }
         self.make_room(sizes().map(|len| len + FRAME_HEADER_LEN + 7).sum())
@@ -110,6 +129,22 @@ impl Proposer {
             }
         }
         last
+    }
+
+    /// Asks the voters whether this one still leads in `epoch`, and writes nothing. After a success
+    /// the state machine has every entry that was committed before this call. Cancellation safe.
+    pub async fn confirm(&self, epoch: u64) -> Result<(), ProposeError> {
+        let is_confirmed = tokio::select! {
+            biased;
+            read = self.raft.ensure_linearizable(ReadPolicy::ReadIndex) => {
+                read.is_ok_and(|read| id_from_raft(read.log_id()).epoch == epoch)
+            }
+            _ = self.view.wait_for(|status| status.active_epoch != Some(epoch)) => false,
+        };
+        let leader = None;
+        is_confirmed
+            .then_some(())
+            .ok_or(ProposeError::NotLeader { epoch, leader })
     }
 
     async fn make_room(&self, bytes: usize) -> Result<(), ProposeError> {

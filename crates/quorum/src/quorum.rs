@@ -30,7 +30,6 @@ use crate::{
     committed::CommittedLog,
     config::QuorumConfig,
     health::QuorumHealth,
-    leader_contact::LeaderContact,
     membership_change::{self, BootstrapError, Change, ChangeVotersError, Changes},
     memory_log::MemoryLog,
     message::{PeerRequest, PeerResponse},
@@ -152,7 +151,8 @@ impl Quorum {
     /// Handles a message of another voter, also while this voter hands over before it stops. Works
     /// on any runtime. A cancelled call may still take effect.
     pub async fn handle(&self, request: PeerRequest) -> PeerResponse {
-        self.shared.receiver.handle(request).await
+        let leads = self.shared.view.is_followed() == Some(true);
+        self.shared.receiver.handle(request, leads).await
     }
 
     /// Creates a quorum of `voters`, each with its address. This voter must be one of them.
@@ -315,10 +315,10 @@ pub(crate) async fn open(
         room,
         is_stopping,
         health,
+        patience,
     } = parts;
     let (me, lease) = (config.key, config.timing.election_max);
-    let contact = LeaderContact::default();
-    let view = QuorumView::new(me, raft.metrics(), lease, contact.clone());
+    let view = QuorumView::new(me, raft.metrics(), patience.clone());
     if is_alone {
         let leads = lead_alone(&raft, &view, config, is_new).await;
         leads.ok_or_else(|| has_failed(&health))?;
@@ -339,10 +339,10 @@ pub(crate) async fn open(
     let (running, is_running) = watch::channel(());
     let (stop, stopped) = oneshot::channel();
     let (log, space) = (Arc::clone(&memory), room.clone());
-    let receiver = Receiver::new(raft.clone(), me, log, space, lease, contact);
+    let receiver = Receiver::new(raft.clone(), me, log, space, patience);
     let shared = Arc::new(Shared {
         receiver,
-        proposer: Proposer::new(raft.clone(), room, health.clone()),
+        proposer: Proposer::new(raft.clone(), room, health.clone(), view.clone()),
         view: view.clone(),
         health,
         committed: CommittedLog::new(Arc::clone(&memory), snapshots, is_running),

@@ -23,12 +23,14 @@ use crate::{
     membership::{Membership, MembershipError},
     membership_change::{self},
     memory_log::MemoryLog,
+    patience::Patience,
     raft::{Raft, Runtime, log_store::LogStore, machine::Machine, network::Network, settings},
     room::Room,
     snapshot::Snapshot,
     snapshots::Snapshots,
     state_file::ReplicaKey,
     state_machine::StateMachine,
+    timers::Timers,
     transport::Transport,
     view::QuorumView,
     writer::{self, Write},
@@ -86,6 +88,7 @@ pub(crate) struct Parts {
     pub(crate) room: Room,
     pub(crate) is_stopping: Arc<AtomicBool>,
     pub(crate) health: QuorumHealth,
+    pub(crate) patience: Patience,
 }
 
 pub(crate) fn find(disk: &Arc<dyn Disk>, config: &QuorumConfig) -> Result<Found, StartError> {
@@ -142,14 +145,24 @@ pub(crate) async fn start_raft(
         blocking,
         health.clone(),
     );
+    let (transport, patience) = (Arc::new(transport), Patience::new(config.timing));
+    let network = || Network::new(Arc::clone(&transport), config.key, patience.clone());
     let raft = Raft::new(
         config.key,
         settings::config(config),
-        Network::new(Arc::new(transport), config.key),
-        LogStore::new(Arc::clone(&found.memory), writes.clone()),
+        network(),
+        LogStore::new(Arc::clone(&found.memory), writes.clone(), patience.clone()),
         machine,
     );
     let raft = raft.await.map_err(|_| has_failed(&health))?;
+    let timers = Timers {
+        raft: raft.clone(),
+        me: config.key,
+        network: network(),
+        memory: Arc::clone(&found.memory),
+        patience: patience.clone(),
+    };
+    Runtime::spawn(timers.run());
     let parts = Parts {
         memory: found.memory,
         snapshots,
@@ -157,6 +170,7 @@ pub(crate) async fn start_raft(
         writes,
         is_stopping,
         health,
+        patience,
     };
     Ok((raft, parts))
 }

@@ -1,5 +1,4 @@
-//! Does what the library does not do: slows down repeated elections, finishes changes of voters,
-//! and reports failures.
+//! Does what the library does not do: finishes changes of voters, and reports failures.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -11,7 +10,6 @@ use openraft::{
 use tracing::{debug, error};
 
 use crate::{
-    election_pause::ElectionPause,
     health::QuorumHealth,
     membership_change::Changes,
     raft::{Raft, Runtime, TypeConfig, convert::id_from_raft},
@@ -34,10 +32,6 @@ impl Supervisor {
     /// Returns only if the library has ended by itself, which is a failure.
     pub(crate) async fn run(self) {
         let mut metrics = self.raft.metrics();
-        let elections_from = tokio::time::sleep(self.lease);
-        tokio::pin!(elections_from);
-        let mut may_elect = false;
-        let mut pause = ElectionPause::new(self.me, self.lease);
         loop {
             let state = metrics.borrow_and_update().clone();
             if let Err(fatal) = &state.running_state {
@@ -46,17 +40,6 @@ impl Supervisor {
             }
             self.tick_unless_alone(&state);
             self.finish_change(&state);
-            if state.current_leader.is_some() {
-                pause.elected();
-            } else if state.state == ServerState::Candidate
-                && let Some(pause) = pause.stands(state.current_term)
-            {
-                // The current election continues.
-                self.raft.runtime_config().elect(false);
-                may_elect = false;
-                let later = tokio::time::Instant::now() + pause;
-                elections_from.as_mut().reset(later);
-            }
             tokio::select! {
                 changed = metrics.changed() => if changed.is_err() {
                     // If the library's task panics, this channel closes.
@@ -66,10 +49,6 @@ impl Supervisor {
                 () = self.snapshots.taken() => {
                     // Errors are visible in the state.
                     let _ = self.raft.trigger().snapshot().await;
-                }
-                () = &mut elections_from, if !may_elect => {
-                    may_elect = true;
-                    self.raft.runtime_config().elect(true);
                 }
             }
         }

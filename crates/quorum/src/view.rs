@@ -1,6 +1,7 @@
 //! The state of the quorum for the rest of the process: the leader, and how far each member is.
 
 use std::{
+    collections::BTreeSet,
     fmt,
     sync::{
         Arc,
@@ -18,7 +19,7 @@ use openraft::{
 
 use crate::{
     entry::LogId,
-    leader_contact::LeaderContact,
+    patience::Patience,
     raft::{Metrics, Runtime, TypeConfig, convert::id_from_raft},
     state_file::ReplicaKey,
 };
@@ -28,13 +29,10 @@ use crate::{
 pub struct QuorumView {
     me: ReplicaKey,
     metrics: Metrics,
-    /// The lease: for this time after a heartbeat that a majority has answered, no other voter can
-    /// be elected.
-    lease: Duration,
     /// This voter does not act as a leader in epochs up to this one. It has asked another voter to
     /// take over, and that voter does not wait for the end of the lease.
     given_up: Arc<AtomicU64>,
-    contact: LeaderContact,
+    patience: Patience,
 }
 
 /// A hand-over in progress. While it exists, this voter does not act as a leader in any epoch. If
@@ -56,9 +54,10 @@ pub struct QuorumStatus {
     pub leader: Option<ReplicaKey>,
     /// The latest epoch that this voter knows. An epoch has at most one leader.
     pub epoch: u64,
-    /// The epoch in which this voter may make decisions. It is the leader, no other one can have
-    /// been elected, and its state machine has applied all entries of earlier epochs. Proposals
-    /// contain this epoch.
+    /// The epoch in which this voter may make decisions. It is the leader, most voters have
+    /// answered lately, and its state machine has applied all entries of earlier epochs. Another
+    /// leader may exist all the same: only a proposal in this epoch, or
+    /// [`crate::Proposer::confirm`], proves that a decision was valid.
     pub active_epoch: Option<u64>,
     /// The end of this voter's log: the index of its next entry.
     pub log_end: u64,
@@ -92,18 +91,12 @@ impl fmt::Debug for QuorumView {
 }
 
 impl QuorumView {
-    pub(crate) fn new(
-        me: ReplicaKey,
-        metrics: Metrics,
-        lease: Duration,
-        contact: LeaderContact,
-    ) -> Self {
+    pub(crate) fn new(me: ReplicaKey, metrics: Metrics, patience: Patience) -> Self {
         Self {
             me,
             metrics,
-            lease,
             given_up: Arc::default(),
-            contact,
+            patience,
         }
     }
 
@@ -133,6 +126,17 @@ impl QuorumView {
         }
     }
 
+    /// The voters in the newest entry of this log, committed or not. During a change there are two
+    /// sets: the old voters, then the new ones.
+    pub fn voter_sets(&self) -> Vec<BTreeSet<ReplicaKey>> {
+        let metrics = self.metrics.borrow_watched();
+        metrics
+            .membership_config
+            .membership()
+            .get_joint_config()
+            .clone()
+    }
+
     /// The epoch in which this voter may decide, see [`QuorumStatus::active_epoch`].
     pub fn active_epoch(&self) -> Option<u64> {
         self.active_epoch_in(&self.metrics.borrow_watched())
@@ -145,7 +149,15 @@ impl QuorumView {
         if metrics.state == ServerState::Leader {
             return metrics.running_state.is_ok() && self.holds_lease(&metrics);
         }
-        self.contact.is_within(time)
+        self.patience
+            .has_heard_leader(time + self.patience.allowance())
+    }
+
+    /// Whether most voters have answered this leader lately; `None` if this voter does not lead.
+    pub(crate) fn is_followed(&self) -> Option<bool> {
+        let metrics = self.metrics.borrow_watched();
+        let leads = metrics.running_state.is_ok() && metrics.state == ServerState::Leader;
+        leads.then(|| self.holds_lease(&metrics))
     }
 
     /// Waits until `condition` is true, and returns the status; `None` if the quorum stops first.
@@ -198,7 +210,8 @@ impl QuorumView {
             .last_quorum_acked
             .map(openraft::metrics::SerdeInstant::into_inner);
         let now = <Runtime as AsyncRuntime>::Instant::now();
-        acknowledged.is_some_and(|acknowledged| now < acknowledged + self.lease)
+        let lease = self.patience.timing.election_max + self.patience.allowance();
+        acknowledged.is_some_and(|acknowledged| now < acknowledged + lease)
     }
 
     fn members(&self, metrics: &RaftMetrics<TypeConfig>) -> Vec<Member> {

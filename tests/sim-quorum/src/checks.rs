@@ -81,10 +81,14 @@ impl Checks {
         }
     }
 
-    /// Whoever may decide has everything that was acknowledged before.
-    pub(crate) fn read(&self, who: ReplicaKey, last_applied: Option<u64>) {
+    /// The index of the last acknowledged value.
+    pub(crate) fn last_acknowledged(&self) -> Option<u64> {
+        self.0.lock().acknowledged.values().map(|id| id.index).max()
+    }
+
+    /// A confirmed leader has `last`, which was acknowledged before it asked for the confirmation.
+    pub(crate) fn read(&self, who: ReplicaKey, last_applied: Option<u64>, last: Option<u64>) {
         let mut seen = self.0.lock();
-        let last = seen.acknowledged.values().map(|id| id.index).max();
         if last_applied < last {
             seen.fail(format!(
                 "{who} may decide and has applied {last_applied:?}, while {last:?} was acknowledged"

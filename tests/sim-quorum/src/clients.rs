@@ -34,8 +34,12 @@ pub(crate) async fn run(
             continue;
         }
         around.checks.leads(epoch, who);
-        around.checks.read(who, process.ledger.last_index());
-        around.trace.event("linearizable read", who);
+        let last = around.checks.last_acknowledged();
+        // Not always: a leader that is cut off must get proposals, too.
+        if random.bool() && process.quorum.proposer().confirm(epoch).await.is_ok() {
+            around.checks.read(who, process.ledger.last_index(), last);
+            around.trace.event("linearizable read", who);
+        }
         // Sometimes the leader changes between decision and proposal.
         if random.u32(..20) == 0 {
             sleep(Duration::from_millis(random.u64(1..600))).await;

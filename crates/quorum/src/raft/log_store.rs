@@ -8,7 +8,10 @@ use openraft::{
     alias::{LogIdOf, VoteOf},
     storage::{IOFlushed, RaftLogReader, RaftLogStorage},
 };
-use tokio::sync::{mpsc, oneshot};
+use tokio::{
+    sync::{mpsc, oneshot},
+    time::Instant,
+};
 
 use super::{
     TypeConfig,
@@ -17,7 +20,7 @@ use super::{
         vote_to_raft,
     },
 };
-use crate::{error::LogError, memory_log::MemoryLog, writer::Write};
+use crate::{error::LogError, memory_log::MemoryLog, patience::Patience, writer::Write};
 
 /// The most payload bytes in one read, for one message to a follower or one step of applying.
 const READ_BYTES_MAX: usize = 1 << 20;
@@ -27,11 +30,20 @@ const READ_BYTES_MAX: usize = 1 << 20;
 pub(crate) struct LogStore {
     memory: Arc<MemoryLog>,
     writes: mpsc::Sender<Write>,
+    patience: Patience,
 }
 
 impl LogStore {
-    pub(crate) const fn new(memory: Arc<MemoryLog>, writes: mpsc::Sender<Write>) -> Self {
-        Self { memory, writes }
+    pub(crate) const fn new(
+        memory: Arc<MemoryLog>,
+        writes: mpsc::Sender<Write>,
+        patience: Patience,
+    ) -> Self {
+        Self {
+            memory,
+            writes,
+            patience,
+        }
     }
 
     async fn write(&self, write: Write) -> io::Result<()> {
@@ -102,6 +114,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     /// The only call that waits for the disk, because a vote is a promise.
     async fn save_vote(&mut self, vote: &VoteOf<TypeConfig>) -> io::Result<()> {
+        let (_writing, began) = (self.patience.writing(), Instant::now());
         let (saved, outcome) = oneshot::channel();
         let vote = vote_from_raft(vote);
         let done = Box::new(move |result| {
@@ -112,6 +125,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         self.write(Write::Vote { vote, done }).await?;
         to_io(outcome.await.map_err(io::Error::other)?)?;
         self.memory.set_vote(vote);
+        self.patience.note_delay(began.elapsed());
+        self.patience.note_vote();
         Ok(())
     }
 

@@ -1,7 +1,7 @@
 //! Implements the library's network trait: converts its messages, and sets a time limit for each
 //! call.
 //!
-//! The library has time limits for votes and heartbeats, but not for replication and snapshots.
+//! The library has long time limits for votes and heartbeats, and none for other calls.
 //! Without our own limit, one lost answer would stop the replication to a follower for ever,
 //! without an error.
 
@@ -10,6 +10,7 @@ use std::{future::Future, sync::Arc, time::Duration};
 use bytes::Bytes;
 use openraft::{
     alias::{SnapshotOf, VoteOf},
+    async_runtime::AsyncRuntime as _,
     error::{RPCError, ReplicationClosed, StreamingError, Unreachable},
     network::{RPCOption, RaftNetworkFactory, RaftNetworkV2},
     raft::{
@@ -17,15 +18,17 @@ use openraft::{
         TransferLeaderResponse, VoteRequest, VoteResponse,
     },
 };
+use tokio::time::{Instant, timeout};
 
 use super::{
-    TypeConfig,
+    Runtime, TypeConfig,
     convert::{
         entry_from_raft, id_from_raft, id_to_raft, meta_from_raft, vote_from_raft, vote_to_raft,
     },
 };
 use crate::{
     message::{Candidacy, PeerMessage, PeerRequest, PeerResponse, SnapshotChunk},
+    patience::{ALLOWANCE_MAX, Patience},
     state_file::ReplicaKey,
     transport::{Lane, Transport},
 };
@@ -44,12 +47,14 @@ const CHUNK_BYTES: usize = 1 << 20;
 pub(crate) struct Network<T> {
     transport: Arc<T>,
     me: ReplicaKey,
+    patience: Patience,
 }
 
 /// Sends to one member.
 pub(crate) struct Peer<T> {
     transport: Arc<T>,
     me: ReplicaKey,
+    patience: Patience,
     to: ReplicaKey,
     address: Bytes,
     replication: Lane,
@@ -59,14 +64,23 @@ pub(crate) struct Peer<T> {
 type Failed = Unreachable<TypeConfig>;
 
 impl<T: Transport> Network<T> {
-    pub(crate) const fn new(transport: Arc<T>, me: ReplicaKey) -> Self {
-        Self { transport, me }
+    pub(crate) const fn new(transport: Arc<T>, me: ReplicaKey, patience: Patience) -> Self {
+        Self {
+            transport,
+            me,
+            patience,
+        }
+    }
+
+    pub(crate) fn heartbeat_peer(&self, to: ReplicaKey, address: &Bytes) -> Peer<T> {
+        self.peer(to, address, Lane::Heartbeat)
     }
 
     fn peer(&self, to: ReplicaKey, address: &Bytes, replication: Lane) -> Peer<T> {
         Peer {
             transport: Arc::clone(&self.transport),
             me: self.me,
+            patience: self.patience.clone(),
             to,
             address: address.clone(),
             replication,
@@ -82,11 +96,12 @@ impl<T: Transport> RaftNetworkFactory<TypeConfig> for Network<T> {
     }
 
     async fn new_heartbeat_client(&mut self, to: ReplicaKey, address: &Bytes) -> Peer<T> {
-        self.peer(to, address, Lane::Heartbeat)
+        self.heartbeat_peer(to, address)
     }
 }
 
 impl<T: Transport> Peer<T> {
+    /// Waits for `time_max` and the allowance.
     async fn call(
         &self,
         lane: Lane,
@@ -98,18 +113,34 @@ impl<T: Transport> Peer<T> {
             to: self.to,
             message,
         };
-        let answer = self.transport.send(&self.address, lane, request);
-        match tokio::time::timeout(time_max, answer).await {
+        let (transport, address) = (Arc::clone(&self.transport), self.address.clone());
+        let (patience, sent) = (self.patience.clone(), Instant::now());
+        let mut answer = Box::pin(async move {
+            let answer = transport.send(&address, lane, request).await;
+            answer.inspect(|_| patience.note_delay(sent.elapsed()))
+        });
+        match timeout(time_max + self.patience.allowance(), &mut answer).await {
             Ok(Ok(PeerResponse::Refused(refusal))) => Err(Failed::new(&refusal)),
             Ok(answer) => answer.map_err(|error| Failed::new(&error)),
-            Err(elapsed) => Err(Failed::new(&elapsed)),
+            Err(elapsed) => {
+                // Only a late answer can show that the limit is too short. It is measured, and
+                // then dropped.
+                Runtime::spawn(timeout(ALLOWANCE_MAX, answer));
+                Err(Failed::new(&elapsed))
+            }
         }
+    }
+
+    /// `None` if the voter is gone, silent or not ready.
+    pub(crate) async fn ask_for_pre_vote(&self, candidacy: Candidacy) -> Option<PeerResponse> {
+        let message = PeerMessage::RequestPreVote(candidacy);
+        let time_max = self.patience.timing.election_min;
+        self.call(Lane::Heartbeat, message, time_max).await.ok()
     }
 
     async fn ask_for_vote(
         &self,
         rpc: VoteRequest<TypeConfig>,
-        message: impl FnOnce(Candidacy) -> PeerMessage,
         option: &RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         let candidacy = Candidacy {
@@ -119,7 +150,11 @@ impl<T: Transport> Peer<T> {
         };
         let time_max = option.soft_ttl();
         match self
-            .call(Lane::Heartbeat, message(candidacy), time_max)
+            .call(
+                Lane::Heartbeat,
+                PeerMessage::RequestVote(candidacy),
+                time_max,
+            )
             .await?
         {
             PeerResponse::Voted {
@@ -197,10 +232,12 @@ impl<T: Transport> RaftNetworkV2<TypeConfig> for Peer<T> {
             entries,
             committed: rpc.leader_commit.as_ref().map(id_from_raft),
         };
-        match self
-            .call(self.replication, message, time_for(bytes))
-            .await?
-        {
+        let time_max = if self.replication == Lane::Heartbeat {
+            self.patience.timing.heartbeat
+        } else {
+            time_for(bytes)
+        };
+        match self.call(self.replication, message, time_max).await? {
             PeerResponse::Appended => Ok(AppendEntriesResponse::Success),
             PeerResponse::AppendedUpTo(last) => {
                 Ok(AppendEntriesResponse::PartialSuccess(last.map(id_to_raft)))
@@ -219,17 +256,7 @@ impl<T: Transport> RaftNetworkV2<TypeConfig> for Peer<T> {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        self.ask_for_vote(rpc, PeerMessage::RequestVote, &option)
-            .await
-    }
-
-    async fn pre_vote(
-        &mut self,
-        rpc: VoteRequest<TypeConfig>,
-        option: RPCOption,
-    ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        self.ask_for_vote(rpc, PeerMessage::RequestPreVote, &option)
-            .await
+        self.ask_for_vote(rpc, &option).await
     }
 
     async fn full_snapshot(

@@ -1,11 +1,10 @@
 //! Handles messages of other voters: checks them, passes them to the library, and returns the
 //! answer.
 
-use std::time::Duration;
-
 use bytes::{Bytes, BytesMut};
 use openraft::{
     alias::SnapshotOf,
+    async_runtime::watch::WatchReceiver as _,
     raft::{
         AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest,
         VoteResponse,
@@ -13,7 +12,7 @@ use openraft::{
 };
 use parking_lot::Mutex;
 use std::sync::Arc;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::{
     Raft, TypeConfig,
@@ -24,10 +23,10 @@ use super::{
 };
 use crate::{
     entry::{Entry, LogId},
-    leader_contact::LeaderContact,
     log::ENTRY_BYTES_MAX,
     memory_log::MemoryLog,
     message::{Candidacy, PeerMessage, PeerRefusal, PeerRequest, PeerResponse, SnapshotChunk},
+    patience::Patience,
     room::{NoRoom, Room},
     snapshot::SnapshotMeta,
     state_file::{ReplicaKey, Vote},
@@ -39,7 +38,7 @@ pub(crate) struct Receiver {
     me: ReplicaKey,
     memory: Arc<MemoryLog>,
     room: Room,
-    contact: LeaderContact,
+    patience: Patience,
     /// This voter does not vote before this time, because it may have made a promise to a leader
     /// before its restart.
     votes_from: Instant,
@@ -56,28 +55,26 @@ struct IncomingSnapshot {
 type Answer = Result<PeerResponse, PeerRefusal>;
 
 impl Receiver {
-    /// `lease` is the time for which a leader may rely on the answer to a heartbeat.
     pub(crate) fn new(
         raft: Raft,
         me: ReplicaKey,
         memory: Arc<MemoryLog>,
         room: Room,
-        lease: Duration,
-        contact: LeaderContact,
+        patience: Patience,
     ) -> Self {
         Self {
             raft,
             me,
             memory,
             room,
-            contact,
-            votes_from: Instant::now() + lease,
+            votes_from: Instant::now() + patience.timing.election_max,
+            patience,
             incoming: Mutex::default(),
         }
     }
 
-    /// Handles a message, and returns the answer.
-    pub(crate) async fn handle(&self, request: PeerRequest) -> PeerResponse {
+    /// Handles a message, and returns the answer. `leads`: most voters follow this one.
+    pub(crate) async fn handle(&self, request: PeerRequest, leads: bool) -> PeerResponse {
         if request.to != self.me {
             return PeerResponse::Refused(PeerRefusal::OtherReceiver);
         }
@@ -88,8 +85,8 @@ impl Receiver {
                 entries,
                 committed,
             } => self.append(vote, previous, entries, committed).await,
-            PeerMessage::RequestVote(candidacy) => self.vote(candidacy).await,
-            PeerMessage::RequestPreVote(candidacy) => self.pre_vote(candidacy).await,
+            PeerMessage::RequestVote(candidacy) => self.vote(candidacy, leads).await,
+            PeerMessage::RequestPreVote(candidacy) => self.pre_vote(candidacy, leads),
             PeerMessage::InstallSnapshot { vote, chunk } => self.install(vote, chunk).await,
             PeerMessage::TransferLeader { vote, last } => self.take_over(vote, last).await,
         };
@@ -124,10 +121,11 @@ impl Receiver {
                 .map_err(|_| PeerRefusal::Malformed)?,
             leader_commit: committed.map(id_to_raft),
         };
+        let _writing = self.patience.writing();
         let response = self.raft.append_entries(rpc).await;
         let response = response.map_err(|_| PeerRefusal::Stopped)?;
         if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
-            self.contact.note();
+            self.patience.note_leader();
         }
         Ok(match response {
             AppendEntriesResponse::Success => PeerResponse::Appended,
@@ -141,8 +139,11 @@ impl Receiver {
         })
     }
 
-    async fn vote(&self, candidacy: Candidacy) -> Answer {
-        let rpc = self.vote_request(candidacy)?;
+    async fn vote(&self, candidacy: Candidacy, leads: bool) -> Answer {
+        let mut rpc = self.vote_request(candidacy)?;
+        // The only effect of this flag is that the library ignores its own, much longer lease.
+        let lease = self.patience.timing.election_max;
+        rpc.leadership_transfer |= !leads && !self.patience.has_heard_leader(lease);
         let response = self.raft.vote(rpc).await;
         response
             .as_ref()
@@ -150,13 +151,19 @@ impl Receiver {
             .map_err(|_| PeerRefusal::Stopped)
     }
 
-    async fn pre_vote(&self, candidacy: Candidacy) -> Answer {
-        let rpc = self.vote_request(candidacy)?;
-        let response = self.raft.pre_vote(rpc).await;
-        response
-            .as_ref()
-            .map(voted)
-            .map_err(|_| PeerRefusal::Stopped)
+    /// Epochs are not compared: a candidate learns of a later one from the real votes.
+    fn pre_vote(&self, candidacy: Candidacy, leads: bool) -> Answer {
+        self.vote_request(candidacy)?;
+        if self.raft.metrics().borrow_watched().running_state.is_err() {
+            return Err(PeerRefusal::Stopped);
+        }
+        let objects = leads || self.patience.opposes_election();
+        let last = self.memory.last();
+        Ok(PeerResponse::Voted {
+            vote: self.memory.vote(),
+            is_granted: !objects && last <= candidacy.last,
+            last: last.filter(|_| !objects),
+        })
     }
 
     fn vote_request(&self, candidacy: Candidacy) -> Result<VoteRequest<TypeConfig>, PeerRefusal> {
@@ -172,7 +179,9 @@ impl Receiver {
 
     async fn take_over(&self, vote: Vote, last: Option<LogId>) -> Answer {
         let rpc = TransferLeaderRequest::new(known(vote)?, self.me, last.map(id_to_raft));
-        let response = self.raft.handle_transfer_leader(rpc).await;
+        let standing = self.raft.handle_transfer_leader(rpc);
+        let response = timeout(self.patience.election_time(), standing).await;
+        let response = response.map_err(|_| PeerRefusal::NotReady)?;
         match response.map_err(|_| PeerRefusal::Stopped)? {
             Ok(()) => Ok(PeerResponse::Standing),
             Err(_) => Err(PeerRefusal::NotReady),

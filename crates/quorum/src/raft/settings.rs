@@ -1,12 +1,12 @@
 //! The library's configuration.
 
+use std::sync::Arc;
 #[cfg(feature = "simulation")]
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::{sync::Arc, time::Duration};
 
 use openraft::{Config, SnapshotPolicy};
 
-use crate::config::QuorumConfig;
+use crate::{config::QuorumConfig, patience::ALLOWANCE_MAX};
 
 /// The most entries in one message to a follower. Their bytes are limited as well.
 const MESSAGE_ENTRIES_MAX: u64 = 300;
@@ -34,22 +34,21 @@ const fn leader_restore() -> bool {
 
 /// The library's configuration for a voter.
 pub(crate) fn config(voter: &QuorumConfig) -> Arc<Config> {
-    let timing = voter.timing;
-    let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
+    let longest_ms = ALLOWANCE_MAX.as_secs() * 1000;
     Arc::new(Config {
         cluster_name: "metadata".to_owned(),
-        heartbeat_interval: millis(timing.heartbeat),
-        election_timeout_min: millis(timing.election_min),
-        election_timeout_max: millis(timing.election_max),
+        // The library drops the answer to a heartbeat after the first time, drops the answer to a
+        // vote after the second, and refuses writes without an answer within the third. So they are
+        // only upper limits, and `timers` starts heartbeats and elections.
+        heartbeat_interval: longest_ms,
+        election_timeout_min: longest_ms + 1000,
+        election_timeout_max: longest_ms + 2000,
+        enable_heartbeat: false,
+        enable_elect: false,
         // After a crash, a leader may have lost unsynced entries. If it continued in the same
         // epoch, new entries would get the ids of lost ones, and acknowledged changes would
         // disappear. So it must be elected again.
         enable_leader_restore: Some(leader_restore()),
-        // With this, a voter that was disconnected does not replace a healthy leader when it comes
-        // back.
-        enable_pre_vote: Some(true),
-        // Elections begin only when the promises from before the restart have expired.
-        enable_elect: false,
         // `machine` takes snapshots, after a number of bytes and not of entries.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: voter.snapshot_entries_kept,

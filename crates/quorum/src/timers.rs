@@ -1,0 +1,180 @@
+//! Starts heartbeats and elections. The library's own timers are not used, because their times
+//! cannot change while it runs.
+//!
+//! A voter that hears no leader asks all voters for a pre-vote, also the leader. A leader that is
+//! only slow objects, and the voter waits for this answer as long as `patience` says. The call to a
+//! dead process fails at once, so patience does not delay its replacement.
+//!
+//! The library counts the real votes. A wrong decision here cannot give an epoch two leaders.
+
+use std::{
+    collections::BTreeSet,
+    hash::{DefaultHasher, Hash as _, Hasher as _},
+    sync::Arc,
+    time::Duration,
+};
+
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use openraft::{
+    ServerState,
+    async_runtime::{AsyncRuntime as _, watch::WatchReceiver as _},
+    metrics::RaftMetrics,
+};
+use tokio::time::{Instant, sleep};
+
+use crate::{
+    memory_log::MemoryLog,
+    message::{Candidacy, PeerResponse},
+    patience::Patience,
+    raft::{Raft, Runtime, TypeConfig, network::Network},
+    state_file::{ReplicaKey, Vote},
+    transport::Transport,
+};
+
+/// A longer stall of this process counts as this long. One SIGSTOP does not show a slow machine.
+const STALL_MAX: Duration = Duration::from_millis(500);
+
+/// The timers of one voter.
+pub(crate) struct Timers<T> {
+    pub(crate) raft: Raft,
+    pub(crate) me: ReplicaKey,
+    pub(crate) network: Network<T>,
+    pub(crate) memory: Arc<MemoryLog>,
+    pub(crate) patience: Patience,
+}
+
+impl<T: Transport> Timers<T> {
+    /// Runs until the library has stopped.
+    pub(crate) async fn run(self) {
+        tokio::select! {
+            biased;
+            _ = self.send_heartbeats() => {}
+            _ = self.start_elections() => {}
+            _ = self.wait_for(|_| false) => {}
+        }
+    }
+
+    /// `None` if the library stops first. Cancellation safe.
+    async fn wait_for(&self, condition: impl Fn(&RaftMetrics<TypeConfig>) -> bool) -> Option<()> {
+        let mut metrics = self.raft.metrics();
+        while !condition(&metrics.borrow_and_update()) {
+            metrics.changed().await.ok()?;
+        }
+        Some(())
+    }
+
+    /// Also measures how late this thread wakes up. A voter without other members does not wake up.
+    async fn send_heartbeats(&self) -> Option<()> {
+        let (metrics, interval) = (self.raft.metrics(), self.patience.timing.heartbeat);
+        loop {
+            self.wait_for(|it| it.membership_config.nodes().any(|(key, _)| *key != self.me))
+                .await?;
+            let due = Instant::now() + interval;
+            sleep(interval).await;
+            if interval < due.elapsed() {
+                self.patience.note_delay(due.elapsed().min(STALL_MAX));
+            }
+            let leads = metrics.borrow_watched().state == ServerState::Leader;
+            if leads {
+                self.raft.trigger().heartbeat().await.ok()?;
+            }
+        }
+    }
+
+    async fn start_elections(&self) -> Option<()> {
+        let (mut round, mut epoch) = (0_u64, 0);
+        sleep(self.patience.timing.election_min).await;
+        loop {
+            round += 1;
+            let share = self.share(round);
+            sleep(self.patience.pause(share)).await;
+            loop {
+                self.wait_for(|state| self.may_stand(state)).await?;
+                let left = self.patience.time_left(share);
+                if left.is_zero() {
+                    break;
+                }
+                // A long wait for an election becomes shorter when a leader is heard.
+                sleep(left.min(self.patience.timing.election_max)).await;
+            }
+            let began = Instant::now();
+            if self.wins_pre_vote(&mut epoch).await
+                && !self.patience.has_heard_leader(began.elapsed())
+                && self.patience.time_left(share).is_zero()
+            {
+                self.raft.trigger().elect(false).await.ok()?;
+            }
+        }
+    }
+
+    /// A voter stands until its removal is committed, because it may have the longest log.
+    fn may_stand(&self, state: &RaftMetrics<TypeConfig>) -> bool {
+        let committed = state.committed_membership_config.voter_ids();
+        let mut voters = state.membership_config.voter_ids().chain(committed);
+        state.state != ServerState::Leader && voters.any(|voter| voter == self.me)
+    }
+
+    /// A number between 0 and 1 that differs between voters and rounds.
+    fn share(&self, round: u64) -> f64 {
+        let mut hasher = DefaultHasher::new();
+        let epoch = self.memory.vote().epoch;
+        (self.me.node_id, self.me.directory_id, epoch, round).hash(&mut hasher);
+        f64::from(hasher.finish() as u32) / f64::from(u32::MAX)
+    }
+
+    /// Whether most voters would vote for this one, and no leader or candidate objects. `epoch` is
+    /// the latest epoch in any answer so far.
+    async fn wins_pre_vote(&self, epoch: &mut u64) -> bool {
+        let members = Arc::clone(&self.raft.metrics().borrow_watched().membership_config);
+        let configs = members.get_joint_config();
+        let is_asked =
+            |key: &ReplicaKey| *key != self.me && configs.iter().any(|it| it.contains(key));
+        let own = self.memory.vote();
+        let candidacy = Candidacy {
+            vote: Vote {
+                epoch: own.epoch.max(*epoch) + 1,
+                voted_for: Some(self.me),
+                committed: false,
+            },
+            last: self.memory.last(),
+            is_transfer: false,
+        };
+        let mut answers = FuturesUnordered::new();
+        for (&to, address) in members.nodes().filter(|(key, _)| is_asked(key)) {
+            let peer = self.network.heartbeat_peer(to, address);
+            // Each call is a task, so that its round trip is measured after an early return, too.
+            answers.push(Runtime::spawn(async move {
+                (to, peer.ask_for_pre_vote(candidacy).await)
+            }));
+        }
+        let mut awaited = own.voted_for.filter(is_asked);
+        let mut granted = BTreeSet::from([self.me]);
+        while awaited.is_some() || !is_majority(&granted, configs) {
+            let Some(Ok((from, answer))) = answers.next().await else {
+                return false;
+            };
+            awaited = awaited.filter(|leader| *leader != from);
+            if let Some(PeerResponse::Voted {
+                vote,
+                is_granted,
+                last,
+            }) = answer
+            {
+                *epoch = vote.epoch.max(*epoch);
+                if is_granted {
+                    granted.insert(from);
+                } else if last.is_none() && vote.voted_for == Some(from) {
+                    return false;
+                }
+            }
+        }
+        true
+    }
+}
+
+/// During a change of voters, a majority of the old ones and of the new ones is needed.
+fn is_majority(granted: &BTreeSet<ReplicaKey>, configs: &[BTreeSet<ReplicaKey>]) -> bool {
+    configs
+        .iter()
+        .all(|voters| voters.len() / 2 < voters.intersection(granted).count())
+}
