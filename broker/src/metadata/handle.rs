@@ -72,8 +72,19 @@ pub(crate) enum RegisterError {
     #[error("the controller refuses this broker: {0}")]
     Refused(Refusal),
     /// No controller has answered within the time limit.
-    #[error("no controller has registered this broker within {REGISTRATION_TIME_MAX:?}")]
+    #[error(
+        "no controller has registered this broker within {REGISTRATION_TIME_MAX:?}; most voters \
+         must run and reach each other"
+    )]
     NoController,
+}
+
+impl RegisterError {
+    /// `last` is the last answer. A broker that is not the controller has refused nothing.
+    fn timed_out(last: Option<Refusal>) -> Self {
+        last.filter(|refusal| refusal.code != ErrorCode::NotController)
+            .map_or(Self::NoController, Self::Refused)
+    }
 }
 
 /// The future of a registration.
@@ -291,7 +302,7 @@ impl MetadataHandle {
         };
         match tokio::time::timeout(REGISTRATION_TIME_MAX, joining).await {
             Ok(joined) => joined,
-            Err(_) => Err(last.map_or(RegisterError::NoController, RegisterError::Refused)),
+            Err(_) => Err(RegisterError::timed_out(last)),
         }
     }
 
@@ -572,5 +583,17 @@ impl MetadataHandle {
                 "the broker has not applied a metadata change within the time limit"
             );
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_registration_without_a_controller_is_not_reported_as_refused() {
+        let told = |code| RegisterError::timed_out(Some(Refusal::new(code, "why"))).to_string();
+        assert!(told(ErrorCode::NotController).starts_with("no controller has registered"));
+        assert!(told(ErrorCode::DuplicateBrokerRegistration).starts_with("the controller refuses"));
     }
 }
