@@ -1,11 +1,15 @@
 //! Who belongs to the cluster, and who does not.
 
-use odradek_client::{Address, Admin, ClientConfig};
+use odradek_client::{Address, Admin, ClientConfig, admin::topics::NewTopic};
 use odradek_protocol::{
     ErrorCode, Uuid,
     messages::fetch::{FetchRequest, FetchResponse, ReplicaState},
+    uuid_text,
 };
-use odradek_tests::{broker::Broker, port, wait};
+use odradek_tests::{
+    broker::{Broker, Setup},
+    port, wait,
+};
 
 use super::{Cluster, NODES, Plan};
 use crate::{
@@ -40,6 +44,52 @@ async fn every_broker_tells_who_votes_and_where_they_listen() {
         let quorum = admin.describe_quorum().await.unwrap();
         assert!(quorum.listeners.into_iter().eq(expected.clone()));
     }
+}
+
+/// The quorum keeps names and not IP addresses, because a voter may come back at another address.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_starts_with_controller_quorum_voters_and_keeps_their_host_names() {
+    let plan = Plan::new();
+    let (mut voters, mut initial) = (Vec::new(), Vec::new());
+    for (node, port, directory) in &plan.voters {
+        let voter = format!("{node}@localhost:{port}");
+        initial.push(format!("{voter}:{}", uuid_text::encode(*directory)));
+        voters.push(voter);
+    }
+    let (voters, initial) = (voters.join(","), initial.join(","));
+    let setup = |node: i32| {
+        let setup = Setup::default().set("node.id", &node.to_string());
+        setup.set("controller.quorum.voters", &voters)
+    };
+    let mut brokers = Vec::new();
+    for &(node, port, _) in &plan.voters {
+        let listener = format!(",CONTROLLER://localhost:{port}");
+        let options = ["--initial-controllers", &initial];
+        let voter = setup(node).controller_port(port);
+        brokers.push(voter.launch_on(|folder| plan.format(node, &listener, folder, &options)));
+    }
+    let follower = setup(4).set("process.roles", "broker");
+    brokers.push(follower.launch_on(|folder| plan.format(4, "", folder, &[])));
+    for broker in &mut brokers {
+        broker.wait_until_ready();
+    }
+    let cluster = Cluster { plan, brokers };
+    let quorum = cluster.admin().describe_quorum().await.unwrap();
+    let listeners = quorum.listeners.into_values().flatten();
+    let hosts: Vec<_> = listeners.map(|(_, address)| address.host).collect();
+    assert_eq!(hosts, ["localhost"; 3]);
+}
+
+/// As in Kafka, the replication factor is the minimum then.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_minimum_above_the_replication_factor_accepts_writes_to_all_replicas() {
+    let cluster = Cluster::start();
+    let topic = NewTopic::new("calm").partitions(1).replication_factor(3);
+    let topic = topic.config("min.insync.replicas", "5");
+    for (_, created) in cluster.admin().create_topics(vec![topic]).await.unwrap() {
+        created.unwrap();
+    }
+    check_nobody_is_disturbed(&cluster).await;
 }
 
 async fn check_nobody_is_disturbed(cluster: &Cluster) {

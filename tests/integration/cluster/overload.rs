@@ -10,8 +10,8 @@ use rdkafka::{
 
 use super::{Cluster, NODES};
 
-/// Several times as long as a broker may be silent (`broker.session.timeout.ms`).
-const OVERLOAD: Duration = Duration::from_secs(12);
+/// Many times as long as a broker may be silent (`broker.session.timeout.ms`).
+const OVERLOAD: Duration = Duration::from_mins(1);
 
 const BUDGET_BYTES: u64 = 2 << 20;
 
