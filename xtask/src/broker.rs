@@ -184,7 +184,7 @@ impl Broker {
 
 /// The settings for more listeners beside PLAINTEXT on `port`. Each has the name of its protocol,
 /// and they take the ports from `port + 2` on.
-pub(crate) fn more_listeners(port: u16, protocols: &[&str], is_kafka: bool) -> [String; 2] {
+pub(crate) fn more_listeners(port: u16, protocols: &[&str], is_kafka: bool) -> [String; 3] {
     let controller = is_kafka.then_some(("CONTROLLER", port + 1));
     let more = protocols.iter().copied().zip(port + 2..);
     let all = [("PLAINTEXT", port)]
@@ -194,7 +194,15 @@ pub(crate) fn more_listeners(port: u16, protocols: &[&str], is_kafka: bool) -> [
     let all: Vec<_> = all
         .map(|(name, port)| format!("{name}://127.0.0.1:{port}"))
         .collect();
-    ["listeners", "advertised.listeners"].map(|key| format!("{key}={}", all.join(",")))
+    // Kafka has no default protocol for CONTROLLER if another listener has TLS or SASL.
+    let map = "listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SSL:SSL,\
+               SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL";
+    let with_all = |key| format!("{key}={}", all.join(","));
+    [
+        with_all("listeners"),
+        with_all("advertised.listeners"),
+        map.to_owned(),
+    ]
 }
 
 /// Whether a broker lists itself in Metadata: what every client asks before its first record.

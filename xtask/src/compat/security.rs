@@ -73,18 +73,20 @@ pub(super) fn run(run: &Run, arguments: &Arguments) -> anyhow::Result<()> {
     }
     let mut counts = Counts::default();
     for &subject in &run.subjects {
-        let port = free_ports(run.port, 5)?;
-        let running = ground.start(subject, port)?;
         for (client, program) in &programs {
+            // Each client leaves hundreds of topics, which would slow down the next one.
+            let port = free_ports(run.port, 5)?;
+            let running = ground.start(subject, port)?;
             for access in Access::all(port).filter(|access| access.is_known_to(client)) {
                 let name = format!("{}-{}-{access}", subject.name(), client.id);
                 ground.run_cases(&name, program, access, &mut counts)?;
             }
+            running.terminate(STOP_LIMIT)?;
         }
-        running.terminate(STOP_LIMIT)?;
     }
     println!("{} cases passed", counts.passed);
     ensure!(counts.failed == 0, "{} cases failed", counts.failed);
+    ensure!(0 < counts.passed, "no case could run");
     Ok(())
 }
 
