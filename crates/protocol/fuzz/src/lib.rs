@@ -1,4 +1,5 @@
-//! What has to hold for any bytes: see [`checks`]. One target each in `fuzz_targets/`.
+//! What has to hold for any bytes: see [`checks`] and [`security`]. The targets are in
+//! `fuzz_targets/`.
 //!
 //! ```text
 //! cargo xtask fuzz --seconds 60                                all targets, as CI does
@@ -11,3 +12,4 @@
 //! `corpus/TARGET/seed-*` are in version control, what runs add to them is not.
 
 pub mod checks;
+pub mod security;

@@ -1,0 +1,7 @@
+//! `security::jwt` for libFuzzer.
+
+#![no_main]
+
+libfuzzer_sys::fuzz_target!(|data: &[u8]| {
+    let _ = odradek_protocol_fuzz::security::jwt(data);
+});

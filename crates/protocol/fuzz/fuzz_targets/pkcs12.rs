@@ -1,0 +1,7 @@
+//! `security::pkcs12` for libFuzzer.
+
+#![no_main]
+
+libfuzzer_sys::fuzz_target!(|data: &[u8]| {
+    let _ = odradek_protocol_fuzz::security::pkcs12(data);
+});
