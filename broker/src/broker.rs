@@ -22,12 +22,14 @@ use odradek_storage::{file_cache, log_dir::LogDir};
 use prometheus_client::registry::Registry;
 use tokio::{
     runtime::Runtime,
+    sync::watch,
     time::{sleep, timeout},
 };
 
 use crate::{
     api::context::Services,
     bootstrap,
+    client_ports::ClientPorts,
     config::{Config, quorum::QuorumRole},
     descriptors,
     machine::Machine,
@@ -113,10 +115,9 @@ impl Broker {
         );
         let node = runtime.block_on(opened)?;
         let (services, connections) = (&node.services, Tasks::default());
-        let stop = connections.stop.clone();
-        let network = Network::new(&config.network, Arc::clone(services), stop);
+        let ports = client_ports(services, &connections, connections_max, &addresses);
         let readiness = Arc::new(Readiness::default());
-        let observed = observed(&node, &network, &readiness, &addresses, began);
+        let observed = observed(&node, &ports, &readiness, began);
         let admin = admin
             .map(|port| observed.serve(port, registry, runtime.handle()))
             .transpose()
@@ -130,12 +131,9 @@ impl Broker {
             .map_or(&runtime, |control| &control.runtime);
         let joined = join(&node, &addresses, &readiness, apart);
         runtime.block_on(unless_stopped(joined, &mut signals))?;
-        accept(
-            &connections,
-            listeners,
-            &network,
-            &limits(services, connections_max),
-        );
+        let open = ports.addresses.subscribe();
+        runtime.block_on(ports.start(listeners));
+        let addresses = open.borrow().clone();
         drop(in_runtime);
         readiness.ready();
         announce(&node.dir, &addresses, began);
@@ -152,7 +150,7 @@ impl Broker {
         })
     }
 
-    /// The addresses of its listeners, in the order of the configuration.
+    /// The addresses of its listeners at the start.
     pub fn listening_on(&self) -> impl Iterator<Item = SocketAddr> {
         self.addresses.iter().map(|address| address.bound)
     }
@@ -252,26 +250,28 @@ impl Control {
             let network = Network::new(config, Arc::clone(services), tasks.stop.clone());
             let _inside = runtime.enter();
             let limits = limits(services, connections_max);
-            accept(&tasks, vec![port.move_here()?], &network, &limits);
+            let (port, Tasks { tracker, stop }) = (port.move_here()?, tasks.clone());
+            tracker.spawn(port.accept(Arc::clone(&network), limits, tracker.clone(), stop));
+            tracker.spawn(async move { network.trim_memory().await });
         }
         Ok(Some(Self { runtime, tasks }))
     }
 }
 
-/// Accepts clients until `connections` are stopped.
-fn accept(
-    connections: &Tasks,
-    listeners: Vec<Listener>,
-    network: &Arc<Network>,
-    limits: &Arc<ConnectionLimits>,
-) {
-    let tracker = &connections.tracker;
-    for listener in listeners {
-        let (network, limits) = (Arc::clone(network), Arc::clone(limits));
-        tracker.spawn(listener.accept(network, limits, tracker.clone()));
+fn client_ports(
+    services: &Arc<Services>,
+    tasks: &Tasks,
+    connections_max: usize,
+    addresses: &[ListenerAddress],
+) -> ClientPorts {
+    let config = &services.config.network;
+    ClientPorts {
+        services: Arc::clone(services),
+        network: Network::new(config, Arc::clone(services), tasks.stop.clone()),
+        limits: limits(services, connections_max),
+        tasks: tasks.clone(),
+        addresses: watch::Sender::new(addresses.to_vec()),
     }
-    let network = Arc::clone(network);
-    tracker.spawn(async move { network.trim_memory().await });
 }
 
 fn start_runtime(config: &Config) -> Result<Runtime, StartError> {
@@ -358,19 +358,18 @@ async fn join(
 
 fn observed(
     node: &Node,
-    network: &Arc<Network>,
+    ports: &ClientPorts,
     readiness: &Arc<Readiness>,
-    addresses: &[ListenerAddress],
     began: Instant,
 ) -> Observed {
     Observed {
         services: Arc::clone(&node.services),
         dir: Arc::clone(&node.dir),
         quorum: node.services.metadata.health().clone(),
-        network: Arc::clone(network),
+        network: Arc::clone(&ports.network),
         dialler: node.dialler.clone(),
         readiness: Arc::clone(readiness),
-        addresses: addresses.to_vec(),
+        addresses: ports.addresses.subscribe(),
         began,
     }
 }

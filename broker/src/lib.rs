@@ -17,6 +17,7 @@
 //! - [`bootstrap`]: lets a new node wait until it gets its cluster id and its voters.
 //! - [`node`]: a broker without its sockets: builds the parts, starts and stops them in order.
 //! - [`broker`]: the process: ports, signals, the admin port.
+//! - [`client_ports`]: opens and closes the listeners for clients while the broker runs.
 //! - [`start_error`]: why a broker did not start; [`tasks`]: groups of tasks that end together.
 //! - [`preflight`]: checks ports and the data folder before anything is changed.
 //! - [`shutdown`]: the signals that ask the broker to stop.
@@ -37,6 +38,7 @@ mod api;
 mod bootstrap;
 pub mod broker;
 mod certificates;
+mod client_ports;
 mod clock;
 pub mod config;
 mod coordinator;

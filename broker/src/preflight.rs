@@ -47,13 +47,8 @@ pub(crate) struct Ports {
 pub(crate) fn check(config: &Config) -> Result<Ports, Problems> {
     let mut problems = Vec::new();
     let mut bind = |listener: &config::listeners::Listener| {
-        let gate = Gate::open(&config.security[&listener.name]);
-        let gate = gate.map_err(|error| problems.push(tls_problem(config, &listener.name, &error)));
-        let gate = Arc::new(gate.ok()?);
-        let bind = |address| Listener::bind(&listener.name, &gate, address, &config.network);
-        let bound = bind_any(&listener.bind, bind);
-        bound
-            .map_err(|e| problems.push(port_problem(config, "listeners", &listener.bind, &e)))
+        open_listener(config, listener)
+            .map_err(|problem| problems.push(problem))
             .ok()
     };
     let listeners: Vec<_> = config.listeners.open.iter().filter_map(&mut bind).collect();
@@ -69,6 +64,19 @@ pub(crate) fn check(config: &Config) -> Result<Ports, Problems> {
     } else {
         Err(Problems(problems))
     }
+}
+
+/// Reads the certificates of a listener, and binds its port. Blocks. Call it inside a tokio
+/// runtime.
+pub(crate) fn open_listener(
+    config: &Config,
+    listener: &config::listeners::Listener,
+) -> Result<Listener, Problem> {
+    let gate = Gate::open(&config.security[&listener.name]);
+    let gate = Arc::new(gate.map_err(|error| tls_problem(config, &listener.name, &error))?);
+    let bind = |address| Listener::bind(&listener.name, &gate, address, &config.network);
+    bind_any(&listener.bind, bind)
+        .map_err(|error| port_problem(config, "listeners", &listener.bind, &error))
 }
 
 /// Binds the admin port, and reads its certificate and its token. `None` if the port is switched

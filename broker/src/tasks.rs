@@ -3,7 +3,7 @@
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 /// See the module's documentation.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Tasks {
     pub(crate) tracker: TaskTracker,
     /// Cancelled to end the tasks.

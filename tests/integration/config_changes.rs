@@ -371,8 +371,9 @@ async fn the_keys_described_are_kafkas_with_kafkas_types() {
         };
         unseen.remove(&key);
         assert_eq!(type_name(found.config_type), *kind, "{key:?}");
-        // Less can be changed while we run, and never more.
-        assert!(found.read_only || *can_change, "{key:?}");
+        // Less can be changed while we run, and only one key more: a new listener needs it.
+        let is_added = key == ("broker", "advertised.listeners");
+        assert!(found.read_only || *can_change || is_added, "{key:?}");
     }
     assert!(unseen.is_empty(), "{unseen:?}");
     assert_eq!(

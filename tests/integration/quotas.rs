@@ -150,6 +150,34 @@ fn a_batch_above_the_fetch_quota_passes_once_and_a_new_connection_gets_nothing()
 }
 
 #[test]
+fn more_connections_fetch_nothing_while_the_debt_is_above_the_longest_wait() {
+    let (broker, mut wire, topic) = broker_with("consumer_byte_rate=1000");
+    let mut spare = Wire::connect(&broker);
+    produce(&mut wire, topic, 10);
+    fetch_raw::fetch(&mut spare, topic, 0, 0);
+    produce(&mut wire, topic, 900_000);
+    let request = fetch_raw::request(topic, vec![fetch_raw::asked(0, 1)]);
+    let first: FetchResponse = wire.call(fetch_raw::VERSION, &request);
+    assert!(!first.responses.is_empty());
+    let second: FetchResponse = spare.call(fetch_raw::VERSION, &request);
+    assert!(second.responses.is_empty());
+}
+
+#[test]
+fn connections_above_the_rate_of_the_broker_wait_and_are_served() {
+    let broker = Broker::start_with(&[("quota.window.num", "1")]);
+    configs(
+        &broker,
+        "--alter --broker 1 --add-config max.connection.creation.rate=10",
+    );
+    let began = Instant::now();
+    for _ in 0..21 {
+        let _: ApiVersionsResponse = Wire::connect(&broker).call(0, &ApiVersionsRequest::default());
+    }
+    assert!(Duration::from_secs(1) <= began.elapsed());
+}
+
+#[test]
 fn real_consumers_read_everything_at_their_rate() {
     let (broker, mut wire, topic) = broker_with("consumer_byte_rate=100000");
     for _ in 0..5 {

@@ -1,12 +1,12 @@
 //! AlterConfigs: replaces everything that is configured for topics or for this broker.
 
-use std::{sync::Arc, time::Duration};
+use std::{slice, sync::Arc, time::Duration};
 
 use odradek_metadata::{
     ConfigResource, ResourceKind,
     decide::{
         Refusal,
-        alter_configs::{Alteration, Changes},
+        alter_configs::{Alteration, Changes, alter_configs},
     },
 };
 use odradek_protocol::{
@@ -18,6 +18,7 @@ use odradek_protocol::{
 };
 
 use super::{config_resource, context::RequestContext, error_code, topic_log};
+use crate::config::schema::Schema;
 
 /// How long an answer waits until the change is in force here. It stays made, whatever happens.
 const IN_FORCE_MAX: Duration = Duration::from_secs(10);
@@ -29,17 +30,8 @@ pub(super) async fn handle(
 ) -> AlterConfigsResponse {
     let (mut named, mut asked) = (Vec::new(), Vec::new());
     for resource in request.resources {
-        let AlterConfigsResource {
-            resource_type,
-            resource_name,
-            configs,
-        } = resource;
-        let configs = configs
-            .into_iter()
-            .map(|config| (config.name, config.value));
-        let changes = Changes::Replace(configs.collect());
-        asked.push((resolve(ctx, resource_type, &resource_name), changes));
-        named.push((resource_type, resource_name));
+        named.push((resource.resource_type, resource.resource_name.clone()));
+        asked.push(read(ctx, resource));
     }
     let outcomes = alter(ctx, asked, request.validate_only).await;
     let responses = named.into_iter().zip(outcomes).map(
@@ -56,6 +48,40 @@ pub(super) async fn handle(
         responses: responses.collect(),
         ..Default::default()
     }
+}
+
+/// One resource of a request, and its changes.
+pub(super) type Asked = (Result<ConfigResource, Refusal>, Changes);
+
+/// Reads one resource of a request.
+pub(super) fn read(ctx: &RequestContext, resource: AlterConfigsResource) -> Asked {
+    let configs = resource.configs.into_iter().map(|it| (it.name, it.value));
+    let target = resolve(ctx, resource.resource_type, &resource.resource_name);
+    (target, Changes::Replace(configs.collect()))
+}
+
+/// Refuses listeners that do not fit the configuration file of this broker. The controller checks
+/// everything else.
+pub(super) fn check_listeners(
+    ctx: &RequestContext,
+    alteration: &Alteration,
+) -> Result<(), Refusal> {
+    let (config, before) = (&ctx.services.config, ctx.services.metadata.image());
+    if alteration.resource != ConfigResource::broker(config.node_id) {
+        return Ok(());
+    }
+    let mut after = (*before).clone();
+    let decided = alter_configs(&before, slice::from_ref(alteration), &Schema);
+    for record in decided.into_iter().flatten().flatten() {
+        after
+            .apply(record, before.applied_index)
+            .expect("the record was decided for this image");
+    }
+    if config.listener_values(&after.configs) == config.listener_values(&before.configs) {
+        return Ok(());
+    }
+    let checked = config.with_listeners(&after.configs).map(drop);
+    checked.map_err(|problem| Refusal::new(ErrorCode::InvalidRequest, problem.to_string()))
 }
 
 /// The resource of that type and name, if it can be configured here.
@@ -88,13 +114,16 @@ fn join<'a>(keys: impl Iterator<Item = &'a String>) -> String {
 /// What the client is told of each resource, in order: a code, and a sentence if it failed.
 pub(super) async fn alter(
     ctx: &RequestContext,
-    asked: Vec<(Result<ConfigResource, Refusal>, Changes)>,
+    asked: Vec<Asked>,
     validate_only: bool,
 ) -> Vec<(ErrorCode, Option<String>)> {
     let (mut outcomes, mut alterations) = (Vec::new(), Vec::new());
     for (resource, changes) in asked {
-        outcomes.push(resource.map(|resource| {
-            alterations.push(Alteration { resource, changes });
+        outcomes.push(resource.and_then(|resource| {
+            let alteration = Alteration { resource, changes };
+            check_listeners(ctx, &alteration)?;
+            alterations.push(alteration);
+            Ok(())
         }));
     }
     let topics: Vec<_> = alterations.iter().map(topic_change).collect();

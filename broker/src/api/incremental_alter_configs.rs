@@ -7,13 +7,13 @@ use odradek_metadata::decide::{
 use odradek_protocol::{
     ErrorCode,
     messages::incremental_alter_configs::{
-        AlterConfigsResourceResponse, AlterableConfig, IncrementalAlterConfigsRequest,
-        IncrementalAlterConfigsResponse,
+        AlterConfigsResource, AlterConfigsResourceResponse, AlterableConfig,
+        IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
     },
 };
 
 use super::{
-    alter_configs::{alter, resolve},
+    alter_configs::{Asked, alter, resolve},
     context::RequestContext,
 };
 
@@ -24,14 +24,8 @@ pub(super) async fn handle(
 ) -> IncrementalAlterConfigsResponse {
     let (mut named, mut asked) = (Vec::new(), Vec::new());
     for resource in request.resources {
-        let name = resource.resource_name;
-        let operations: Result<_, Refusal> = resource.configs.into_iter().map(operation).collect();
-        let (target, operations) = match operations {
-            Ok(operations) => (resolve(ctx, resource.resource_type, &name), operations),
-            Err(refusal) => (Err(refusal), Vec::new()),
-        };
-        asked.push((target, Changes::Each(operations)));
-        named.push((resource.resource_type, name));
+        named.push((resource.resource_type, resource.resource_name.clone()));
+        asked.push(read(ctx, resource));
     }
     let outcomes = alter(ctx, asked, request.validate_only).await;
     let responses = named.into_iter().zip(outcomes).map(
@@ -47,6 +41,15 @@ pub(super) async fn handle(
     IncrementalAlterConfigsResponse {
         responses: responses.collect(),
         ..Default::default()
+    }
+}
+
+/// Reads one resource of a request.
+pub(super) fn read(ctx: &RequestContext, resource: AlterConfigsResource) -> Asked {
+    let target = resolve(ctx, resource.resource_type, &resource.resource_name);
+    match resource.configs.into_iter().map(operation).collect() {
+        Ok(operations) => (target, Changes::Each(operations)),
+        Err(refusal) => (Err(refusal), Changes::Each(Vec::new())),
     }
 }
 

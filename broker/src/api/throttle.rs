@@ -77,7 +77,8 @@ fn timed<T>(meter: &Meter, work: impl FnOnce() -> T) -> T {
 ///
 /// A connection pays for its records afterwards, by waiting. A fetch that has not waited gets
 /// nothing while the quota is exceeded. Otherwise a client could avoid the wait by connecting
-/// again, or by sending ahead.
+/// again, or by sending ahead. No fetch is served while the debt is more than the longest wait.
+/// Otherwise each further connection would raise the rate of the client.
 pub(super) fn before_fetch(
     ctx: &RequestContext,
     request: &mut FetchRequest,
@@ -86,7 +87,8 @@ pub(super) fn before_fetch(
     request.max_bytes = request.max_bytes.min(meter.burst(QuotaKind::Fetch)? as i32);
     let mut paid_at = ctx.connection.fetch_paid_at.lock();
     let has_waited = paid_at.is_some_and(|paid_at| paid_at <= Instant::now());
-    if has_waited || !meter.is_exceeded(QuotaKind::Fetch) {
+    let has_paid = has_waited && !meter.is_far_exceeded(QuotaKind::Fetch);
+    if has_paid || !meter.is_exceeded(QuotaKind::Fetch) {
         return None;
     }
     *paid_at = Some(Instant::now() + meter.enforce(QuotaKind::Fetch));

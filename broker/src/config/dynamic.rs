@@ -11,7 +11,7 @@ use std::sync::Arc;
 use odradek_metadata::{ConfigResource, ConfigsImage};
 use parking_lot::RwLock;
 
-use super::{Config, raw::Origin};
+use super::{Config, listeners, problem::Problem, raw::Origin, security};
 
 impl Config {
     /// This configuration with what `configs` says over it.
@@ -26,6 +26,34 @@ impl Config {
             }
         }
         self.with_settings(settings)
+    }
+
+    /// As [`overlaid`](Self::overlaid), and with the listeners that `configs` asks for. The error
+    /// is the first problem of these listeners.
+    pub(crate) fn with_listeners(&self, configs: &ConfigsImage) -> Result<Self, Problem> {
+        let (mut config, mut problems) = (self.overlaid(configs), Vec::new());
+        if let Some(listeners) = listeners::resolve(&config.settings, &mut problems) {
+            config.listeners = listeners;
+        }
+        if !self.listeners.is_same_for_peers(&config.listeners) {
+            problems.push(config.settings.problem(
+                "listeners",
+                "the listeners between brokers and controllers need a restart to change".to_owned(),
+                "list them first, with the addresses and protocols of the configuration file",
+            ));
+        }
+        for listener in &config.listeners.open {
+            if let Some(security) = security::resolve(&config.settings, listener, &mut problems) {
+                config.security.insert(listener.name.clone(), security);
+            }
+        }
+        problems.into_iter().next().map_or(Ok(config), Err)
+    }
+
+    /// The values of the listener keys that `configs` has for this broker.
+    pub(crate) fn listener_values(&self, configs: &ConfigsImage) -> [Option<Arc<str>>; 3] {
+        let own = configs.of(&ConfigResource::broker(self.node_id));
+        listeners::DYNAMIC_KEYS.map(|key| own.get(key).cloned())
     }
 
     /// Whether a change of this resource's configuration may change this broker's.
@@ -117,6 +145,18 @@ mod tests {
         assert_eq!(retention_ms("", &set), Some(7 * 24 * 3_600_000));
         let config = Config::for_test(Path::new("/data"), "");
         assert_eq!(config.overlaid(&configs(&set)).topics.partitions, 1);
+    }
+
+    #[test]
+    fn an_added_listener_is_not_for_controllers_and_their_listener_stays() {
+        let both = "PLAINTEXT://127.0.0.1:1,CONTROLLER://127.0.0.1:2";
+        let file = format!("listeners={both}\ncontroller.listener.names=CONTROLLER");
+        let config = Config::for_test(Path::new("/data"), &file);
+        assert!(config.listeners.is_for_clients("ADDED"));
+        assert!(!config.listeners.is_for_clients("CONTROLLER"));
+        let with = |value| config.with_listeners(&configs(&[("1", "listeners", value)]));
+        assert!(with(both).is_ok());
+        assert!(with("PLAINTEXT://127.0.0.1:1").is_err());
     }
 
     #[test]

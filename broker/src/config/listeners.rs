@@ -10,6 +10,13 @@ use std::{collections::BTreeMap, fmt};
 
 use super::{problem::Problem, security_protocol::SecurityProtocol, settings::Settings};
 
+/// The keys that add and remove listeners while the broker runs. Each broker has its own values.
+pub(crate) const DYNAMIC_KEYS: [&str; 3] = [
+    "listeners",
+    "advertised.listeners",
+    "listener.security.protocol.map",
+];
+
 /// A host and a port.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Address {
@@ -72,9 +79,19 @@ pub struct Listeners {
 }
 
 impl Listeners {
-    /// Whether the listener with this name is for clients, and not for controllers.
+    /// Whether the listener with this name is for clients, and not for controllers. This
+    /// includes the listeners that were added while the broker runs.
     pub fn is_for_clients(&self, name: &str) -> bool {
-        self.open.iter().any(|listener| listener.name == name)
+        self.controller.as_ref().is_none_or(|it| it.name != name)
+    }
+
+    /// Whether other nodes reach this one in the same way with `other`.
+    pub(super) fn is_same_for_peers(&self, other: &Self) -> bool {
+        let mut of_brokers = self.open.iter().filter(|it| it.name == self.inter_broker);
+        self.controller == other.controller
+            && self.of_controllers == other.of_controllers
+            && self.inter_broker == other.inter_broker
+            && of_brokers.all(|it| other.open.contains(it))
     }
 }
 

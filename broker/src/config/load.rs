@@ -332,6 +332,8 @@ impl Network {
             listen_backlog: settings.number("socket.listen.backlog.size"),
             connections_max: settings.number("max.connections"),
             connections_per_ip_max: settings.number("max.connections.per.ip"),
+            connections_per_second_max: Some(settings.number("max.connection.creation.rate"))
+                .filter(|rate| *rate < i32::MAX),
             idle_timeout: u64::try_from(idle_ms).ok().map(Duration::from_millis),
             stall_timeout: settings.milliseconds("socket.stall.timeout.ms"),
         }

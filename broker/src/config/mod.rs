@@ -123,6 +123,8 @@ pub struct Network {
     pub connections_max: usize,
     /// `max.connections.per.ip`.
     pub connections_per_ip_max: usize,
+    /// `max.connection.creation.rate`; `None` for no limit.
+    pub connections_per_second_max: Option<i32>,
     /// `connections.max.idle.ms`; `None` for never.
     pub idle_timeout: Option<Duration>,
     /// `socket.stall.timeout.ms`.

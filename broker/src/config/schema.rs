@@ -12,6 +12,7 @@ use odradek_metadata::{
 use odradek_protocol::ErrorCode;
 
 use super::{
+    listeners::DYNAMIC_KEYS,
     table::{Key, Kind, Status, Update},
     topic::{self, TopicKey},
 };
@@ -41,6 +42,10 @@ impl ConfigSchema for Schema {
         match resource.kind {
             ResourceKind::Topic => topic::check(key, value)
                 .map_err(|error| Refusal::new(ErrorCode::InvalidConfig, error.to_string())),
+            ResourceKind::Broker if resource.name.is_empty() && DYNAMIC_KEYS.contains(&key) => {
+                let message = format!("{key} can be set only for a single broker.");
+                Err(Refusal::new(ErrorCode::InvalidRequest, message))
+            }
             ResourceKind::Broker => check_broker_key(key, value),
         }
     }

@@ -15,6 +15,7 @@ use tokio::{
     task::coop,
     time::{Instant, sleep_until, timeout_at},
 };
+use tokio_util::sync::CancellationToken;
 
 use crate::{
     api::{self, Answer, CloseConnection, Request, context::ConnectionInfo},
@@ -57,7 +58,7 @@ pub(crate) struct Connection {
 enum Closed {
     #[error("the client closed it")]
     ByPeer,
-    #[error("the broker stops")]
+    #[error("the broker stops, or the listener was removed")]
     Stopping,
     #[error("it was idle for too long")]
     Idle,
@@ -100,17 +101,17 @@ impl Connection {
         }
     }
 
-    /// Serves the connection until it ends.
-    pub(crate) async fn serve(mut self) {
-        let Err(closed) = self.exchange().await;
+    /// Serves the connection until it ends, or until `closing` is cancelled.
+    pub(crate) async fn serve(mut self, closing: &CancellationToken) {
+        let Err(closed) = self.exchange(closing).await;
         self.transport.say_goodbye();
         self.log(&closed);
     }
 
-    async fn exchange(&mut self) -> Result<Infallible, Closed> {
+    async fn exchange(&mut self, closing: &CancellationToken) -> Result<Infallible, Closed> {
         let network = Arc::clone(&self.network);
         let (resources, budget) = (&network.resources, &network.resources.budget);
-        let mut stopping = pin!(network.stopping.cancelled());
+        let mut stopping = pin!(closing.cancelled());
         let mut alarm = pin!(sleep_until(self.last_active + NEVER));
         loop {
             self.start_requests()?;

@@ -19,7 +19,7 @@ use std::{
 use parking_lot::Mutex;
 use rustix::io::Errno;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
-use tokio_util::task::TaskTracker;
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
     api::context::ConnectionInfo,
@@ -115,32 +115,32 @@ impl Listener {
         self.socket.local_addr()
     }
 
-    /// Accepts connections until the broker stops. Each is served by a task in `tasks`.
+    /// Accepts connections until `closing` is cancelled, which also ends them. Each is served by a
+    /// task in `tasks`.
     pub(crate) async fn accept(
         self,
         network: Arc<Network>,
         limits: Arc<ConnectionLimits>,
         tasks: TaskTracker,
+        closing: CancellationToken,
     ) {
         tasks.spawn(Arc::clone(&self.gate).follow_files(
             Arc::clone(&self.name),
             Arc::clone(&network.resources.disk),
             Arc::clone(&limits.metrics),
-            network.stopping.clone(),
+            closing.clone(),
         ));
-        let (disk, stopping) = (
-            Arc::clone(&network.resources.disk),
-            network.stopping.clone(),
-        );
-        tasks.spawn(Arc::clone(&self.gate).follow_token_keys(disk, stopping));
-        loop {
-            let accepted = tokio::select! {
-                biased; // First of all, stop.
-                () = network.stopping.cancelled() => return,
-                accepted = self.socket.accept() => accepted,
-            };
+        let disk = Arc::clone(&network.resources.disk);
+        tasks.spawn(Arc::clone(&self.gate).follow_token_keys(disk, closing.clone()));
+        let next = || async {
+            let accepted = self.socket.accept().await?;
+            // The clients behind this one wait in the kernel's queue, where they cost nothing.
+            network.keep_creation_rate(&self.name).await;
+            io::Result::Ok(accepted)
+        };
+        while let Some(accepted) = closing.run_until_cancelled(next()).await {
             match accepted {
-                Ok((socket, peer)) => self.admit(socket, peer, &network, &limits, &tasks),
+                Ok(client) => self.admit(client, &network, &limits, &tasks, closing.clone()),
                 Err(error) => limits.survive(&error).await,
             }
         }
@@ -148,11 +148,11 @@ impl Listener {
 
     fn admit(
         &self,
-        socket: TcpStream,
-        peer: SocketAddr,
+        (socket, peer): (TcpStream, SocketAddr),
         network: &Arc<Network>,
         limits: &Arc<ConnectionLimits>,
         tasks: &TaskTracker,
+        closing: CancellationToken,
     ) {
         let Some(slot) = limits.admit(peer.ip().to_canonical()) else {
             return;
@@ -174,7 +174,7 @@ impl Listener {
             };
             let admitted = tokio::select! {
                 biased; // First of all, stop.
-                () = network.stopping.cancelled() => None,
+                () = closing.cancelled() => None,
                 admitted = admitting => admitted,
             };
             match admitted {
@@ -187,7 +187,7 @@ impl Listener {
                     } = admitted;
                     let info = ConnectionInfo::new(id, peer, listener, principal, sasl);
                     Connection::new(network, info, transport, place)
-                        .serve()
+                        .serve(&closing)
                         .await;
                 }
                 Some(Err(error)) => network.not_admitted(&error, peer, &listener),

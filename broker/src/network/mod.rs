@@ -126,6 +126,21 @@ impl Network {
         is_within
     }
 
+    /// Delays a new connection as `max.connection.creation.rate` demands. Cancellation safe.
+    async fn keep_creation_rate(&self, listener: &str) {
+        let (services, config) = (&self.services, self.services.replicas.live_config().now());
+        let Some(rate) = config.network.connections_per_second_max else {
+            return;
+        };
+        let image = services.metadata.image();
+        let me = image.brokers.get(&config.node_id);
+        let is_for_brokers = listener == config.listeners.inter_broker
+            && me.is_some_and(|me| 1 < me.endpoints.len());
+        if config.listeners.is_for_clients(listener) && !is_for_brokers {
+            services.quotas.delay_connection(f64::from(rate)).await;
+        }
+    }
+
     /// Counts and logs a refused client.
     fn not_admitted(&self, error: &NotAdmitted, peer: SocketAddr, listener: &str) {
         if error.is_peer_gone() {

@@ -3,7 +3,7 @@
 //! A bucket may be overdrawn, so a request that is larger than the whole burst passes once. The
 //! client then waits until the rate has paid the debt.
 //!
-//! **Invariant:** the number of buckets has a limit, although clients choose their own ids.
+//! **Invariant:** above a limit, only new users add buckets, and new client ids do not.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use hashbrown::HashMap;
 use odradek_protocol::quota::QuotaKind;
 use tokio::time::Instant;
 
-/// The most buckets in use: about 7 MB. Further clients share one bucket for each kind of quota.
+/// The most buckets in use: about 7 MB. Further clients share the bucket of their family.
 const BUCKETS_MAX: usize = 100_000;
 
 /// How often full buckets are forgotten.
@@ -23,6 +23,9 @@ pub(super) struct Allowance {
     pub(super) kind: QuotaKind,
     /// A keyed hash of the names that these clients have in common. A name can have 32 KiB.
     pub(super) owner: u64,
+    /// The owner while there are too many buckets: a hash of the user. So a user who invents client
+    /// ids cannot pass a debt to other users.
+    pub(super) family: u64,
     /// Units per second; above 0.
     pub(super) rate: f64,
     /// Units that may be used at once.
@@ -62,7 +65,7 @@ impl Buckets {
         }
         let mut key = (allowance.kind, allowance.owner);
         if BUCKETS_MAX <= self.by_owner.len() && !self.by_owner.contains_key(&key) {
-            key = (allowance.kind, 0);
+            key = (allowance.kind, allowance.family);
         }
         let before = self.by_owner.get(&key).map_or(0.0, |it| it.used_at(now));
         let used = (before + units).max(0.0);
@@ -92,6 +95,7 @@ mod tests {
         Allowance {
             kind: QuotaKind::Produce,
             owner,
+            family: 0,
             rate: 10.0,
             burst: 100.0,
         }
@@ -131,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn ever_new_client_ids_do_not_fill_the_memory() {
+    fn ever_new_client_ids_neither_fill_the_memory_nor_throttle_other_users() {
         let start = Instant::now();
         let mut buckets = Buckets::new(start);
         for owner in 1..=BUCKETS_MAX as u64 + 200 {
@@ -139,6 +143,11 @@ mod tests {
         }
         assert_eq!(buckets.by_owner.len(), BUCKETS_MAX + 1);
         assert!(!buckets.take(&allowance(u64::MAX), 1.0, start).is_zero());
+        let of_other_user = Allowance {
+            family: u64::MAX - 1,
+            ..allowance(u64::MAX)
+        };
+        assert!(buckets.take(&of_other_user, 1.0, start).is_zero());
         buckets.take(&allowance(1), 1.0, start + Duration::from_mins(1));
         assert_eq!(buckets.by_owner.len(), 1);
     }

@@ -96,9 +96,10 @@ impl Quotas {
             return None;
         }
         let allowances = quotas.into_iter().map(|(kind, quota)| {
+            let family = Some(user);
             let user = quota.is_per_user.then_some(user);
             let client_id = quota.is_per_client_id.then_some(client_id);
-            self.allowance(kind, (user, client_id), quota.limit)
+            self.allowance(kind, (user, client_id), family, quota.limit)
         });
         Some(Arc::new(Meter {
             quotas: Arc::clone(self),
@@ -117,7 +118,7 @@ impl Quotas {
         let Some(limit) = self.images.borrow().quotas.of_address(address) else {
             return true;
         };
-        let allowance = self.allowance(QuotaKind::ConnectionCreation, address, limit);
+        let allowance = self.allowance(QuotaKind::ConnectionCreation, address, None, limit);
         let needed = self.take(&allowance, 1.0);
         if needed.is_zero() {
             return true;
@@ -131,7 +132,26 @@ impl Quotas {
         wait == needed
     }
 
-    fn allowance(&self, kind: QuotaKind, owner: impl Hash, rate: f64) -> Allowance {
+    /// Delays a new connection until the whole broker is within `rate`. Cancellation safe.
+    pub(crate) async fn delay_connection(&self, rate: f64) {
+        const OWNER: &str = "max.connection.creation.rate";
+        let allowance = self.allowance(QuotaKind::ConnectionCreation, OWNER, Some(OWNER), rate);
+        let needed = self.take(&allowance, 1.0);
+        if !needed.is_zero() {
+            // A rate that was just lowered can leave a large debt.
+            let wait = needed.min(self.windows.window);
+            self.report(allowance.kind, wait, &format_args!("all clients ({OWNER})"));
+            sleep(wait).await;
+        }
+    }
+
+    fn allowance(
+        &self,
+        kind: QuotaKind,
+        owner: impl Hash,
+        family: Option<&str>,
+        rate: f64,
+    ) -> Allowance {
         let burst = match kind {
             QuotaKind::ControllerMutation => self.windows.mutation_burst,
             _ => self.windows.burst,
@@ -139,6 +159,7 @@ impl Quotas {
         Allowance {
             kind,
             owner: self.hasher.hash_one(owner),
+            family: self.hasher.hash_one(family),
             rate,
             burst: rate * burst.as_secs_f64(),
         }
@@ -180,6 +201,11 @@ impl Meter {
     /// Whether the client has used more than its quota allows.
     pub(crate) fn is_exceeded(&self, kind: QuotaKind) -> bool {
         !self.wait(kind).is_zero()
+    }
+
+    /// Whether the debt of the client is more than the longest wait pays.
+    pub(crate) fn is_far_exceeded(&self, kind: QuotaKind) -> bool {
+        mute::WAIT_MAX < self.wait(kind)
     }
 
     /// Mutes the connection if the quota is exceeded, and returns for how long.

@@ -298,6 +298,12 @@ impl Metrics {
             })
     }
 
+    /// Removes the expiry of a closed listener, so that no alert fires for its certificate.
+    pub(crate) fn forget_certificate(&self, listener: &str) {
+        let listener = listener.to_owned();
+        self.certificate_expiry.remove(&ListenerLabels { listener });
+    }
+
     /// Counts something that a client may not do.
     pub(crate) fn denied(&self, operation: &'static str, resource_type: &'static str) {
         let labels = DenialLabels {

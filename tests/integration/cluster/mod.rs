@@ -22,6 +22,7 @@ mod coordination;
 mod degraded;
 mod encryption;
 mod followers;
+mod listeners;
 mod membership;
 mod moves;
 mod operating;

@@ -5,6 +5,8 @@ mod acl_traps;
 mod acls;
 mod admin_port;
 mod floods;
+mod fuzz_seeds;
+mod listeners;
 mod oauth;
 mod sasl;
 mod tls;

@@ -15,7 +15,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "broker/src",
         &[
             "broker simulation",
-            "node",
+            "client_ports node",
             "bootstrap observation preflight",
             "format",
             "network",

@@ -190,7 +190,6 @@ pub const GROUPS: &[Group] = &[
                  no plug-ins, and no other limits for single addresses.",
         keys: &[
             ("client.quota.callback.class", CLASS, None),
-            ("max.connection.creation.rate", INT, Some("2147483647")),
             ("max.connections.per.ip.overrides", TEXT, Some("")),
         ],
     },

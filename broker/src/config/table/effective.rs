@@ -82,7 +82,8 @@ const LISTENERS: &[Key] = &[
         "The addresses the broker listens on, as `NAME://host:port`. An empty host or `0.0.0.0` \
          listens on every interface and then needs `advertised.listeners`. Port `0` takes any \
          free port. Kafka listens on every interface.",
-    ),
+    )
+    .while_running(),
     key(
         "advertised.listeners",
         Kind::List,
@@ -90,7 +91,8 @@ const LISTENERS: &[Key] = &[
         "The addresses clients are told to dial, as `NAME://host:port`, for the listeners of the \
          same names. Unset: the addresses of `listeners`; a listener on port `0` then advertises \
          the port it got.",
-    ),
+    )
+    .while_running(),
     key(
         "listener.security.protocol.map",
         Kind::Text,
@@ -99,7 +101,8 @@ const LISTENERS: &[Key] = &[
         ),
         "The security protocol of each listener name, as `NAME:PROTOCOL`: `PLAINTEXT`, `SSL`, \
          `SASL_PLAINTEXT` or `SASL_SSL`.",
-    ),
+    )
+    .while_running(),
     key(
         "inter.broker.listener.name",
         Kind::Text,
@@ -234,6 +237,14 @@ const RESOURCES: &[Key] = &[
         POSITIVE,
         Some("2147483647"),
         "Connections at once from one address. Further ones are closed when they arrive.",
+    )
+    .while_running(),
+    key(
+        "max.connection.creation.rate",
+        POSITIVE,
+        Some("2147483647"),
+        "New connections per second over all listeners. Further ones wait. The controller \
+         listener is exempt, and so is the inter-broker listener if clients have another one.",
     )
     .while_running(),
     key(

@@ -1,0 +1,193 @@
+//! The listeners for clients: opens and closes them when the broker's configuration changes, and
+//! registers their addresses with the cluster.
+//!
+//! **Invariant:** a listener of the file that was removed at run time accepts nobody after a
+//! restart, not even for a moment.
+//! **Invariant:** a listener keeps its connections while its name, address and protocol stay.
+
+use std::{error::Error, mem, net::SocketAddr, sync::Arc, time::Duration};
+
+use odradek_metadata::MetadataImage;
+use tokio::{runtime::Handle, sync::watch, task::JoinHandle, time::sleep};
+use tokio_util::sync::CancellationToken;
+
+use crate::{
+    api::context::Services,
+    config::{Config, listeners::Listener as Configured},
+    metadata::registration,
+    network::{
+        Network,
+        listener::{ConnectionLimits, Listener},
+    },
+    observation::ListenerAddress,
+    preflight,
+    tasks::Tasks,
+};
+
+/// The time from a failed registration to the next one.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+/// See the module's documentation.
+#[derive(Debug)]
+pub(crate) struct ClientPorts {
+    pub(crate) services: Arc<Services>,
+    pub(crate) network: Arc<Network>,
+    pub(crate) limits: Arc<ConnectionLimits>,
+    pub(crate) tasks: Tasks,
+    /// The addresses of the open listeners; at first those of the file.
+    pub(crate) addresses: watch::Sender<Vec<ListenerAddress>>,
+}
+
+/// A listener that accepts clients.
+struct Open {
+    configured: Configured,
+    bound: SocketAddr,
+    closing: CancellationToken,
+    accepting: JoinHandle<()>,
+}
+
+impl ClientPorts {
+    /// Accepts clients until the tasks are stopped. `listeners` are those of the file, in its
+    /// order.
+    pub(crate) async fn start(self, listeners: Vec<Listener>) {
+        let (file, image) = (
+            Arc::clone(&self.services.config),
+            self.services.metadata.image(),
+        );
+        let wanted = self.wanted(&image).unwrap_or_else(|| Arc::clone(&file));
+        let (addresses, mut open) = (self.addresses.borrow().clone(), Vec::new());
+        for ((configured, listener), at) in file.listeners.open.iter().zip(listeners).zip(addresses)
+        {
+            if let Some(configured) = with_same_socket(&wanted, configured) {
+                open.push(self.accept(configured, listener, at.bound));
+            }
+        }
+        self.apply(&wanted, &mut open).await;
+        let mut applied = file.listener_values(&image.configs);
+        let Tasks { tracker, stop } = self.tasks.clone();
+        let network = Arc::clone(&self.network);
+        tracker.spawn(async move { network.trim_memory().await });
+        tracker.spawn(stop.run_until_cancelled_owned(async move {
+            let mut images = self.services.metadata.watch();
+            if wanted.listeners != file.listeners {
+                self.register(&wanted).await;
+            }
+            loop {
+                let changed = images.wait_for(|it| file.listener_values(&it.configs) != applied);
+                let Ok(image) = changed.await.map(|image| Arc::clone(&image)) else {
+                    return;
+                };
+                applied = file.listener_values(&image.configs);
+                if let Some(wanted) = self.wanted(&image) {
+                    self.apply(&wanted, &mut open).await;
+                    self.register(&wanted).await;
+                }
+            }
+        }));
+    }
+
+    fn wanted(&self, image: &MetadataImage) -> Option<Arc<Config>> {
+        let wanted = self.services.config.with_listeners(&image.configs);
+        wanted
+            .inspect_err(|problem| tracing::error!("cannot change the listeners: {problem}"))
+            .ok()
+            .map(Arc::new)
+    }
+
+    /// Closes first, because a new listener may need the port of an old one.
+    async fn apply(&self, wanted: &Arc<Config>, open: &mut Vec<Open>) {
+        for old in mem::take(open) {
+            if let Some(configured) = with_same_socket(wanted, &old.configured) {
+                open.push(Open { configured, ..old });
+            } else {
+                old.closing.cancel();
+                // The port is free when the task has ended, in whatever way.
+                let _ = old.accepting.await;
+                self.services
+                    .metrics
+                    .forget_certificate(&old.configured.name);
+                tracing::info!("closed the listener {}", old.configured.name);
+            }
+        }
+        for new in &wanted.listeners.open {
+            if open.iter().all(|it| it.configured.name != new.name) {
+                match self.open(Arc::clone(wanted), new.clone()).await {
+                    Ok(opened) => open.push(opened),
+                    Err(error) => tracing::error!("cannot open the listener {}: {error}", new.name),
+                }
+            }
+        }
+        let addresses = open.iter().map(|it| ListenerAddress {
+            name: it.configured.name.clone(),
+            bound: it.bound,
+            advertised: it.configured.advertised_on(it.bound.port()),
+        });
+        self.addresses.send_replace(addresses.collect());
+    }
+
+    async fn open(
+        &self,
+        config: Arc<Config>,
+        configured: Configured,
+    ) -> Result<Open, Box<dyn Error + Send + Sync>> {
+        let (runtime, new) = (Handle::current(), configured.clone());
+        let opening = self.services.disk.run(move || {
+            let _inside = runtime.enter();
+            preflight::open_listener(&config, &new)
+        });
+        let listener = opening.await??;
+        let bound = listener.local_address()?;
+        tracing::info!("opened the listener {} on {bound}", configured.name);
+        Ok(self.accept(configured, listener, bound))
+    }
+
+    fn accept(&self, configured: Configured, listener: Listener, bound: SocketAddr) -> Open {
+        let (network, limits) = (Arc::clone(&self.network), Arc::clone(&self.limits));
+        let (tracker, closing) = (&self.tasks.tracker, self.tasks.stop.child_token());
+        let accepting = listener.accept(network, limits, tracker.clone(), closing.clone());
+        Open {
+            configured,
+            bound,
+            closing,
+            accepting: tracker.spawn(accepting),
+        }
+    }
+
+    /// Registers the same incarnation again, so the broker keeps its epoch and its partitions. A
+    /// broker that was removed from the cluster does not register.
+    async fn register(&self, config: &Config) {
+        let Services {
+            identity,
+            metadata,
+            observer,
+            ..
+        } = &*self.services;
+        let addresses = self.addresses.borrow().clone();
+        let advertised: Vec<_> = addresses
+            .iter()
+            .map(|it| (it.name.as_str(), it.advertised.clone()))
+            .collect();
+        let registration = registration::of_this_broker(config, advertised, identity, None);
+        let is_member = || {
+            let image = metadata.image();
+            let me = image.brokers.get(&identity.node_id);
+            me.is_some_and(|me| me.incarnation_id == identity.incarnation_id)
+        };
+        while is_member() {
+            let joining =
+                metadata.join_cluster(registration.clone(), |it| Box::pin(observer.register(it)));
+            match joining.await {
+                Ok(_) => return,
+                Err(error) => tracing::warn!("cannot register the changed listeners yet: {error}"),
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+}
+
+/// The listener of `config` that differs from `old` at most in its advertised address.
+fn with_same_socket(config: &Config, old: &Configured) -> Option<Configured> {
+    let mut all = config.listeners.open.iter();
+    all.find(|it| it.name == old.name && it.bind == old.bind && it.protocol == old.protocol)
+        .cloned()
+}

@@ -1,0 +1,53 @@
+//! Listeners that are added to a running cluster.
+
+use std::net::TcpStream;
+
+use odradek_protocol::messages::metadata::{MetadataRequest, MetadataResponse};
+use odradek_tests::{port, wait};
+
+use super::{Cluster, NODES};
+use crate::{
+    cli::said,
+    config_raw::{BROKER, describe},
+    quotas::configs,
+    wire::Wire,
+};
+
+#[test]
+fn every_broker_advertises_a_new_listener_and_keeps_the_one_between_brokers() {
+    let cluster = Cluster::start();
+    let ports = NODES.map(|_| port::unused());
+    let mut old = Wire::connect(cluster.broker(1));
+    for (node, port) in NODES.into_iter().zip(ports) {
+        let broker = cluster.broker(node);
+        let alter = format!("--alter --broker {node} --add-config");
+        let bad = format!("configs {alter} advertised.listeners=PLAINTEXT://elsewhere:1");
+        let (_, _, error) = said(broker, &bad, "");
+        assert!(error.contains("need a restart"), "{error}");
+
+        let mut described = describe(broker, BROKER, &node.to_string()).into_iter();
+        let present = described
+            .find(|it| it.name == "listeners")
+            .unwrap()
+            .value
+            .unwrap();
+        let good = format!(
+            "{alter} listeners=[{present},NEW://127.0.0.1:{port}],\
+             advertised.listeners=NEW://outside:{port},listener.security.protocol.map=\
+             [PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,NEW:PLAINTEXT]"
+        );
+        configs(broker, &good);
+    }
+    let brokers = |wire: &mut Wire| {
+        let response: MetadataResponse = wire.call(12, &MetadataRequest::default());
+        response.brokers.into_iter()
+    };
+    for port in ports {
+        wait::until("all brokers have the new listener", || {
+            let mut wire = Wire::over(TcpStream::connect(("127.0.0.1", port)).ok()?);
+            let outside = brokers(&mut wire).filter(|it| it.host == "outside");
+            (outside.count() == NODES.len()).then_some(())
+        });
+    }
+    assert!(brokers(&mut old).all(|it| it.host == "127.0.0.1"));
+}
