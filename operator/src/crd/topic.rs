@@ -5,8 +5,7 @@
 
 #![expect(
     unreachable_pub,
-    clippy::duplicated_attributes,
-    reason = "the derived schema repeats the structure in a function, and columns look alike"
+    reason = "the derived schema repeats the structure in a function"
 )]
 
 use std::collections::BTreeMap;
