@@ -251,12 +251,15 @@ impl Failover {
 
     /// Makes one fault on a whole cluster, measures, and makes the cluster whole again.
     pub(super) fn strike(&mut self, fault: Fault) -> anyhow::Result<BTreeMap<Row, f64>> {
-        let layout = self.heal()?;
+        let mut layout = self.heal()?;
         let controller = layout.controller.context("there is no controller")?;
         let victim = match fault {
             Fault::KillController | Fault::PauseController => controller,
             _ => layout.busiest_leader()?,
         };
+        // Searching thousands of idle partitions would take processor time from the brokers.
+        let is_written = |it: &Partition| TOPICS.iter().any(|(topic, ..)| it.topic == *topic);
+        layout.partitions.retain(is_written);
         // What the cluster's own healing cost is over before anything is measured.
         self.watch(&layout, victim, Duration::ZERO)?;
         let before = self.watch(&layout, victim, WATCH)?;

@@ -144,10 +144,7 @@ impl Applier {
                     .end(&topic.name, *index, slot, &AppendError::NotLeader);
             }
         }
-        for place in &changed {
-            self.assign(image, place);
-            self.replace_damaged(state, place);
-        }
+        self.change_roles(state, image, changed);
         for topic in &reconfigured {
             for index in 0..topic.partitions.len() as i32 {
                 let topic = Arc::clone(topic);
@@ -160,6 +157,20 @@ impl Applier {
         state.logs.arriving.extend(arriving);
         state.logs.reconfigured.extend(reconfigured);
         self.work.notify_one();
+    }
+
+    /// Gives partitions their new roles. Busy partitions come first, because clients wait for them.
+    fn change_roles(&self, state: &mut State, image: &MetadataImage, changed: Vec<Place>) {
+        let catalog = self.replicas.catalog.read();
+        let (busy, idle): (Vec<_>, Vec<_>) = changed.into_iter().partition(|place| {
+            let partition = catalog.open(&place.topic.name, place.index);
+            partition.is_some_and(|partition| partition.is_busy())
+        });
+        drop(catalog);
+        for place in busy.iter().chain(&idle) {
+            self.assign(image, place);
+            self.replace_damaged(state, place);
+        }
     }
 
     /// Resolves when [`settle_logs`](Self::settle_logs) has work.

@@ -6,7 +6,10 @@
 //! **Invariant:** the log changes only while this replica still follows in the leader epoch of the
 //! caller's request.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use odradek_protocol::{LeaderEpoch, Offset};
@@ -18,6 +21,9 @@ use odradek_storage::{
 use tokio::time::Instant;
 
 use super::{Partition, role::Following, space::DiskNearlyFull, worklist::Worklist};
+
+/// How long a partition counts as busy after an append. A failover takes less time.
+const BUSY_FOR_MS: i64 = 15_000;
 
 /// Offsets in the leader's response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -71,6 +77,13 @@ impl Partition {
         if self.following().is_some() {
             self.add_to(&self.services.to_follow);
         }
+    }
+
+    /// Whether records were appended in the last seconds. This is only a hint for the order of
+    /// work: such a partition probably has a producer that waits.
+    pub(crate) fn is_busy(&self) -> bool {
+        let appended_ms = self.appended_ms.load(Ordering::Relaxed);
+        self.services.clock.now_ms() < appended_ms + BUSY_FOR_MS
     }
 
     /// Adds this partition to a list of work.

@@ -48,14 +48,14 @@ use std::{
     panic::{AssertUnwindSafe, catch_unwind},
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering},
     },
 };
 
 use odradek_metadata::topic_name::is_internal;
 use odradek_protocol::{BrokerId, LeaderEpoch};
 use odradek_storage::{
-    append::{AppendContext, AppendOrigin, AppendRequest, Appended},
+    append::{AppendContext, AppendOrigin, AppendRequest},
     error::{AppendError as LogAppendError, LogError},
     flush::LogFlusher,
     log::Log,
@@ -138,6 +138,8 @@ pub(crate) struct Partition {
     cleaning: PartitionCleaning,
     /// Bytes that were added to [`Unflushed`], and that no flush has begun to write.
     unflushed_bytes: AtomicU64,
+    /// The time of the last append, in milliseconds since 1970.
+    appended_ms: AtomicI64,
     /// Whether the background flusher knows the deadline that `flush.ms` sets.
     flush_is_due: AtomicBool,
     watchers: Watchers,
@@ -183,6 +185,7 @@ impl Partition {
             flusher: log.flusher(),
             cleaning: PartitionCleaning::new(log.cleaner(), config, stored.cleaned_to),
             unflushed_bytes: AtomicU64::new(0),
+            appended_ms: AtomicI64::new(i64::MIN),
             flush_is_due: AtomicBool::new(false),
             watchers: Watchers::default(),
             queue: AppendQueue::default(),
@@ -536,28 +539,6 @@ impl Partition {
         tracing::error!(%partition, %error, "cannot flush before an acknowledgement");
         self.standing.freeze();
         false
-    }
-
-    /// Counts the unflushed bytes, and notes if the disk was full.
-    fn note_appended(
-        &self,
-        requests: &[AppendRequest],
-        results: &[Result<Appended, LogAppendError>],
-    ) {
-        let mut bytes = 0;
-        for (request, result) in requests.iter().zip(results) {
-            match result {
-                Ok(appended) if !appended.duplicate => bytes += request.records.len() as u64,
-                Err(LogAppendError::NoSpace) => {
-                    self.services.space.write_found_none();
-                    self.services.resign(&self.identity);
-                }
-                Err(LogAppendError::Offline) => self.services.resign(&self.identity),
-                Ok(_) | Err(_) => {}
-            }
-        }
-        self.unflushed_bytes.fetch_add(bytes, Ordering::AcqRel);
-        self.services.unflushed.add(bytes);
     }
 
     /// Tells the background flusher the deadline that `flush.ms` sets.

@@ -7,7 +7,12 @@
 use std::sync::{Arc, atomic::Ordering};
 
 use odradek_protocol::Offset;
-use odradek_storage::{config::LogConfig, error::LogError, retention::PendingDeletion};
+use odradek_storage::{
+    append::{AppendRequest, Appended},
+    config::LogConfig,
+    error::{AppendError as LogAppendError, LogError},
+    retention::PendingDeletion,
+};
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -25,6 +30,30 @@ impl Partition {
             self.forget_unflushed();
         }
         Ok(())
+    }
+
+    /// Counts the unflushed bytes, and notes if the disk was full.
+    pub(super) fn note_appended(
+        &self,
+        requests: &[AppendRequest],
+        results: &[Result<Appended, LogAppendError>],
+    ) {
+        let mut bytes = 0;
+        for (request, result) in requests.iter().zip(results) {
+            match result {
+                Ok(appended) if !appended.duplicate => bytes += request.records.len() as u64,
+                Err(LogAppendError::NoSpace) => {
+                    self.services.space.write_found_none();
+                    self.services.resign(&self.identity);
+                }
+                Err(LogAppendError::Offline) => self.services.resign(&self.identity),
+                Ok(_) | Err(_) => {}
+            }
+        }
+        let now_ms = self.services.clock.now_ms();
+        self.appended_ms.store(now_ms, Ordering::Relaxed);
+        self.unflushed_bytes.fetch_add(bytes, Ordering::AcqRel);
+        self.services.unflushed.add(bytes);
     }
 
     /// Runs `flush`, notes how long it took, and counts its bytes as flushed.

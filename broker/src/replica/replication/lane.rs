@@ -5,7 +5,7 @@
 //! meanwhile, it must not wait: a commit may need this replica. So the task sends an empty fetch on
 //! the other connection, and the leader answers the waiting fetch at once (see `fetch/session.rs`).
 
-use std::{pin::pin, sync::Arc, time::Duration};
+use std::{collections::VecDeque, pin::pin, sync::Arc, time::Duration};
 
 use odradek_protocol::{
     BrokerId, ErrorCode,
@@ -21,7 +21,7 @@ use super::{
 use crate::{
     config::Replication,
     replica::{
-        partition::{Partition, worklist::Worklist},
+        partition::{Partition, role::Following, worklist::Worklist},
         replicas::Replicas,
     },
 };
@@ -29,6 +29,10 @@ use crate::{
 /// The time limit for the response after such an empty fetch. A leader that needs longer is dead or
 /// unreachable; the new partition may show that the leader was restarted.
 const WAIT_ENDS_WITHIN: Duration = Duration::from_secs(5);
+
+/// How many idle partitions join the session with one request. After a failover there can be
+/// thousands, and the commits of busy partitions wait for the same request.
+const IDLE_PER_REQUEST: usize = 128;
 
 /// The parts that a lane uses.
 struct LaneTask<'a> {
@@ -38,6 +42,8 @@ struct LaneTask<'a> {
     lane: Lane,
     /// Partitions that are new for this task, or have a new leader epoch.
     inbox: &'a Worklist<Partition>,
+    /// Idle partitions from the inbox that are not in the session yet.
+    idle: VecDeque<(Arc<Partition>, Following)>,
     session: FetchSession,
     /// The number of failed requests in a row.
     failures: u32,
@@ -57,6 +63,7 @@ pub(super) async fn run(
         leader,
         lane,
         inbox,
+        idle: VecDeque::new(),
         session: FetchSession::default(),
         failures: 0,
     };
@@ -86,8 +93,17 @@ impl LaneTask<'_> {
         for partition in self.inbox.take() {
             let following = partition.following();
             if let Some(following) = following.filter(|it| it.leader == self.leader) {
-                self.session.follow(partition, following);
+                if partition.is_busy() {
+                    self.session.follow(partition, following);
+                } else {
+                    self.idle.push_back((partition, following));
+                }
             }
+        }
+        let current = std::iter::from_fn(|| self.idle.pop_front())
+            .filter(|(partition, following)| partition.following() == Some(*following));
+        for (partition, following) in current.take(IDLE_PER_REQUEST) {
+            self.session.follow(partition, following);
         }
     }
 
@@ -105,6 +121,7 @@ impl LaneTask<'_> {
         let wait_max = match self.lane {
             // A replica that is far behind always has records to fetch.
             Lane::CatchUp => 0,
+            Lane::Steady if !self.idle.is_empty() => 0,
             Lane::Steady => {
                 let until = |at: Instant| at.saturating_duration_since(now);
                 let until_retry = self.session.next_retry().map(until);
