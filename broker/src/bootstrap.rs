@@ -32,7 +32,7 @@ use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 use uuid::Uuid;
 
 use crate::{
-    config::{Config, QuorumRole},
+    config::{Config, quorum::QuorumRole},
     format::{self, FormatOptions},
     shutdown::StopSignals,
     telemetry::{
