@@ -374,6 +374,24 @@ async fn start(settings: &[(&str, &str)]) -> (Broker, Uuid, Producer) {
     (broker, id, producer)
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_pattern_must_match_the_whole_transactional_id() {
+    let (broker, _, mut producer) = start(&[]).await;
+    Producer::begin(&broker, "pq");
+    let mut list = |pattern: &str| {
+        let request = ListTransactionsRequest {
+            transactional_id_pattern: Some(pattern.to_owned()),
+            ..Default::default()
+        };
+        let listed: ListTransactionsResponse = producer.wire.call(2, &request);
+        (listed.error_code, listed.transaction_states.len())
+    };
+    for (pattern, count) in [("", 2), ("p.*", 2), ("p|x", 1), ("q", 0)] {
+        assert_eq!(list(pattern), (ErrorCode::None, count), "{pattern}");
+    }
+    assert_eq!(list("["), (ErrorCode::InvalidRegularExpression, 0));
+}
+
 /// During an upgrade a leader may know only version 1, which cannot name the protocol
 /// (KAFKA-20322).
 #[tokio::test(flavor = "multi_thread")]

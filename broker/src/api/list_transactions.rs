@@ -1,13 +1,18 @@
 //! ListTransactions: the transactional ids that this broker coordinates (KIP-664).
 
 use odradek_protocol::{
+    ErrorCode,
     messages::list_transactions::{
         ListTransactionsRequest, ListTransactionsResponse, TransactionState,
     },
     transaction_records::TransactionStatus,
 };
+use regex::{Regex, RegexBuilder};
 
 use super::{context::RequestContext, error_code};
+
+/// The most memory for a compiled pattern. It limits the time that a client can make us spend.
+const PATTERN_BYTES_MAX: usize = 1 << 20;
 
 /// Lists those that pass every filter, and names the filters that are no state, so that a typing
 /// error is seen.
@@ -19,7 +24,15 @@ pub(super) async fn handle(
         state_filters,
         producer_id_filters,
         duration_filter,
+        transactional_id_pattern,
     } = request;
+    let pattern = transactional_id_pattern.filter(|pattern| !pattern.is_empty());
+    let Ok(pattern) = pattern.as_deref().map(for_whole_id).transpose() else {
+        return ListTransactionsResponse {
+            error_code: ErrorCode::InvalidRegularExpression,
+            ..Default::default()
+        };
+    };
     let now_ms = ctx.services.clock.now_ms();
     let listed = ctx.services.transactions.list(|id, transaction| {
         let state = transaction.status.name();
@@ -31,7 +44,8 @@ pub(super) async fn handle(
             || transaction
                 .started_ms
                 .is_some_and(|started_ms| duration_filter < now_ms - started_ms);
-        (has_state && has_producer && runs_longer).then(|| TransactionState {
+        let has_id = pattern.as_ref().is_none_or(|pattern| pattern.is_match(id));
+        (has_id && has_state && has_producer && runs_longer).then(|| TransactionState {
             transactional_id: id.to_string(),
             producer_id,
             transaction_state: state.to_owned(),
@@ -53,4 +67,10 @@ pub(super) async fn handle(
             ..Default::default()
         },
     }
+}
+
+fn for_whole_id(pattern: &str) -> Result<Regex, regex::Error> {
+    RegexBuilder::new(&format!("^(?:{pattern})$"))
+        .size_limit(PATTERN_BYTES_MAX)
+        .build()
 }

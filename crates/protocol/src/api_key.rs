@@ -185,7 +185,7 @@ api_keys! {
     /// What a coordinator knows of transactional ids.
     DescribeTransactions = 65, versions 0..=0, flexible 0..;
     /// The transactions a broker coordinates.
-    ListTransactions = 66, versions 0..=1, flexible 0..;
+    ListTransactions = 66, versions 0..=2, flexible 0..;
     /// Gives a broker producer ids to hand out.
     AllocateProducerIds = 67, versions 0..=0, flexible 0.., between brokers;
     /// State and members of groups whose coordinator assigns.

@@ -48,7 +48,6 @@ const BEYOND_OURS: &[(ApiKey, &str)] = &[
         ApiKey::InitProducerId,
         ", ongoing_txn_producer_id: -1, ongoing_txn_producer_epoch: -1",
     ),
-    (ApiKey::ListTransactions, ", transactional_id_pattern: None"),
     (
         ApiKey::OffsetCommit,
         ", topic_id: 00000000-0000-0000-0000-000000000000",

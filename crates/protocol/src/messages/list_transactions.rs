@@ -5,17 +5,19 @@ use crate::message::message;
 
 message! {
     /// Which transactions to list.
-    pub struct ListTransactionsRequest for ListTransactions, versions 0..=1, flexible 0.. {
+    pub struct ListTransactionsRequest for ListTransactions, versions 0..=2, flexible 0.. {
         /// The states to list, such as `Ongoing`; empty for all.
         pub state_filters: Vec<String>;
         /// The producer ids to list; empty for all.
         pub producer_id_filters: Vec<i64>;
         /// Only those that have run for longer, in milliseconds; negative for all (KIP-994).
         pub duration_filter: i64 = -1, in 1..;
+        /// A regular expression for the whole transactional id; null or empty for all (KIP-1152).
+        pub transactional_id_pattern: Option<String>, in 2..;
     }
 
     /// The transactions.
-    pub struct ListTransactionsResponse for ListTransactions, versions 0..=1, flexible 0.. {
+    pub struct ListTransactionsResponse for ListTransactions, versions 0..=2, flexible 0.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
         /// Whether transactions could be listed.
