@@ -27,6 +27,9 @@ use crate::{
 /// The time from a failed registration to the next one.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
+/// The time between two attempts to open a listener, for example on a port that is taken.
+const REOPEN_PAUSE: Duration = Duration::from_secs(10);
+
 /// See the module's documentation.
 #[derive(Debug)]
 pub(crate) struct ClientPorts {
@@ -54,7 +57,7 @@ impl ClientPorts {
             Arc::clone(&self.services.config),
             self.services.metadata.image(),
         );
-        let wanted = self.wanted(&image).unwrap_or_else(|| Arc::clone(&file));
+        let mut wanted = self.wanted(&image).unwrap_or_else(|| only_for_peers(&file));
         let (addresses, mut open) = (self.addresses.borrow().clone(), Vec::new());
         for ((configured, listener), at) in file.listeners.open.iter().zip(listeners).zip(addresses)
         {
@@ -74,14 +77,17 @@ impl ClientPorts {
             }
             loop {
                 let changed = images.wait_for(|it| file.listener_values(&it.configs) != applied);
-                let Ok(image) = changed.await.map(|image| Arc::clone(&image)) else {
-                    return;
-                };
-                applied = file.listener_values(&image.configs);
-                if let Some(wanted) = self.wanted(&image) {
-                    self.apply(&wanted, &mut open).await;
-                    self.register(&wanted).await;
+                let changed = async { changed.await.is_ok() };
+                tokio::select! {
+                    biased; // A change first.
+                    is_running = changed => if !is_running { return },
+                    () = sleep(REOPEN_PAUSE), if open.len() < wanted.listeners.open.len() => {}
                 }
+                let image = self.services.metadata.image();
+                applied = file.listener_values(&image.configs);
+                wanted = self.wanted(&image).unwrap_or(wanted);
+                self.apply(&wanted, &mut open).await;
+                self.register(&wanted).await;
             }
         }));
     }
@@ -183,6 +189,15 @@ impl ClientPorts {
             sleep(RETRY_PAUSE).await;
         }
     }
+}
+
+/// The configuration if the stored listeners are invalid. Any other listener of the file may have
+/// been removed or protected since, so it stays closed.
+fn only_for_peers(file: &Config) -> Arc<Config> {
+    let mut config = file.clone();
+    let open = &mut config.listeners.open;
+    open.retain(|it| it.name == file.listeners.inter_broker);
+    Arc::new(config)
 }
 
 /// The listener of `config` that differs from `old` at most in its advertised address.
