@@ -165,11 +165,20 @@ impl Heartbeats {
 }
 
 /// Whether no other broker serves, or `me` is the only in-sync replica of a partition. Such a
-/// broker stays unfenced when its disk has failed, because its records can still be read.
+/// broker stays unfenced when its disk has failed, because its records can still be read. It is
+/// fenced after all if it keeps a healthy eligible replica from becoming the leader.
 fn is_needed(image: &MetadataImage, me: BrokerId) -> bool {
     let mut brokers = image.brokers.values();
-    let mut partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
-    !brokers.any(|it| it.id != me && it.is_active()) || partitions.any(|it| it.isr == [me])
+    let partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
+    let alone: Vec<_> = partitions.filter(|it| it.isr == [me]).collect();
+    let mut eligible = alone.iter().flat_map(|it| &it.elr);
+    let is_in_the_way = eligible.any(|id| {
+        image
+            .brokers
+            .get(id)
+            .is_some_and(|it| it.id != me && it.is_active())
+    });
+    !brokers.any(|it| it.id != me && it.is_active()) || (!alone.is_empty() && !is_in_the_way)
 }
 
 fn to_wire(beat: Heartbeat) -> BrokerHeartbeatRequest {
