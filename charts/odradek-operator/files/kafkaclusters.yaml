@@ -659,6 +659,10 @@ spec:
                 description: Selects the pods of the brokers.
                 maxLength: 256
                 type: string
+              storageSize:
+                description: The size of the largest volume claim. `spec.storage.size` cannot go below it.
+                maxLength: 64
+                type: string
               zones:
                 description: Zones over which the brokers are spread in turn; empty where zones do not matter.
                 items:
@@ -674,6 +678,8 @@ spec:
         x-kubernetes-validations:
         - message: 'metadata.name must be at most 40 lower case letters, digits and hyphens, begin with a letter and not end with a hyphen: the names of Services are made of it'
           rule: self.metadata.name.matches('^[a-z]([-a-z0-9]{0,38}[a-z0-9])?$')
+        - message: 'spec.storage.size must not go below status.storageSize: a volume cannot shrink'
+          rule: '!has(oldSelf.status) || !has(oldSelf.status.storageSize) || !quantity(self.spec.storage.size).isLessThan(quantity(oldSelf.status.storageSize)) || !quantity(self.spec.storage.size).isLessThan(quantity(oldSelf.spec.storage.size))'
     served: true
     storage: true
     subresources:

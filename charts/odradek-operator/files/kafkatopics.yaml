@@ -88,8 +88,7 @@ spec:
               partitions:
                 description: |-
                   Number of partitions. Without it a new topic gets what the cluster's `topicDefaults` say,
-                  and an existing one keeps what it has. A topic never loses partitions: if there are more, a
-                  condition says so.
+                  and an existing one keeps what it has. The number cannot go below `status.partitions`.
                 format: int32
                 maximum: 10000.0
                 minimum: 1.0
@@ -204,6 +203,9 @@ spec:
         - spec
         title: KafkaTopic
         type: object
+        x-kubernetes-validations:
+        - message: 'spec.partitions must not go below status.partitions: Kafka cannot remove partitions'
+          rule: '!has(self.spec.partitions) || !has(oldSelf.status) || !has(oldSelf.status.partitions) || self.spec.partitions >= oldSelf.status.partitions || has(oldSelf.spec.partitions) && self.spec.partitions >= oldSelf.spec.partitions'
     served: true
     storage: true
     subresources:
