@@ -110,9 +110,9 @@ fn empty_root(folder: &Path) -> anyhow::Result<PathBuf> {
 /// Adds a program with the shared libraries that it needs.
 fn add_program(root: &Path, program: &Path) -> anyhow::Result<()> {
     let name = program.file_name().context("a program has a name")?;
-    // The names of functions stay, for the sake of backtraces.
+    // The names of functions would take 2.7 MB of the image. A panic still names its file and line.
     let mut strip = Command::new("strip");
-    strip.arg("--strip-debug").arg("-o");
+    strip.arg("--strip-all").arg("-o");
     workspace::run(strip.arg(root.join("bin").join(name)).arg(program))?;
     add_libraries(root, program)
 }
@@ -165,7 +165,7 @@ fn pack(folder: &Path, name: &str, hasty: bool) -> anyhow::Result<PathBuf> {
     let layer = layout.join("layer.tar");
     tar(&folder.join("root"), &layer)?;
     let uncompressed = digest(&layer)?;
-    let effort = if hasty { "-1" } else { "-9" };
+    let effort = if hasty { "-1" } else { "-6" };
     workspace::run(Command::new("gzip").args(["--no-name", effort]).arg(&layer))?;
     write_layout(&layout, &uncompressed, name)?;
     let archive = folder.join("odradek.tar");
