@@ -38,7 +38,7 @@ use crate::{
 const STEP_BYTES: usize = 512 * 1024;
 
 /// How much is read at once where a file cannot be sent by itself.
-const READ_BYTES: usize = 64 * 1024;
+const READ_BYTES: usize = 256 * 1024;
 
 /// How many pieces of memory one write takes.
 const PIECES_MAX: usize = 16;
@@ -236,8 +236,8 @@ impl ResponseWriter {
             match part {
                 Part::Memory(memory) => pieces.push(IoSlice::new(memory)),
                 Part::End(_) => {}
-                Part::Range(_) => {
-                    range_follows = true;
+                Part::Range(range) => {
+                    range_follows = 0 < range.bytes;
                     break;
                 }
             }

@@ -119,7 +119,9 @@ impl Transport {
         // What was taken before goes first: otherwise it could pile up.
         tls.send(&self.socket)?;
         let taken = tls.session.writer().write_vectored(pieces)?;
-        match tls.send(&self.socket) {
+        // Encryption adds a few bytes to each 64 KiB. They should not get a packet of their own.
+        let more = more || taken < pieces.iter().map(|piece| piece.len()).sum();
+        match tls.send_with(&self.socket, more) {
             Err(error) if error.kind() != io::ErrorKind::WouldBlock => Err(error),
             _ => Ok(taken),
         }
@@ -162,7 +164,7 @@ impl Tls {
                 let certificates = self.session.peer_certificates().unwrap_or_default();
                 return Ok(Step::Done(certificates.first().cloned()));
             }
-            match self.session.read_tls(&mut Encrypted(socket)) {
+            match self.session.read_tls(&mut Incoming(socket)) {
                 Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
                 Ok(_) => self.decrypt()?,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(Step::Read),
@@ -180,8 +182,13 @@ impl Tls {
 
     /// Sends what is encrypted.
     fn send(&mut self, socket: &TcpStream) -> io::Result<()> {
+        self.send_with(socket, false)
+    }
+
+    /// The same. `more` says that more bytes follow at once.
+    fn send_with(&mut self, socket: &TcpStream, more: bool) -> io::Result<()> {
         while self.session.wants_write() {
-            self.session.write_tls(&mut Encrypted(socket))?;
+            self.session.write_tls(&mut Outgoing { socket, more })?;
         }
         Ok(())
     }
@@ -270,22 +277,28 @@ impl Chunk {
     }
 }
 
-/// Where encrypted bytes come from and go to.
-struct Encrypted<'a>(&'a TcpStream);
+/// Where encrypted bytes come from.
+struct Incoming<'a>(&'a TcpStream);
 
-impl io::Read for Encrypted<'_> {
+impl io::Read for Incoming<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         receive(self.0, buffer, true)
     }
 }
 
-impl Write for Encrypted<'_> {
+/// Where encrypted bytes go to.
+struct Outgoing<'a> {
+    socket: &'a TcpStream,
+    more: bool,
+}
+
+impl Write for Outgoing<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        send(self.0, &[IoSlice::new(bytes)], false)
+        self.write_vectored(&[IoSlice::new(bytes)])
     }
 
     fn write_vectored(&mut self, pieces: &[IoSlice<'_>]) -> io::Result<usize> {
-        send(self.0, pieces, false)
+        send(self.socket, pieces, self.more)
     }
 
     fn flush(&mut self) -> io::Result<()> {
