@@ -12,7 +12,12 @@
       <artifactId>kafka-clients</artifactId>
       <version>4.3.1</version>
     </dependency>
-    <!-- OAUTHBEARER needs it, and kafka-clients does not bring it. -->
+    <!-- OAUTHBEARER needs these two, and kafka-clients does not bring them. -->
+    <dependency>
+      <groupId>org.bitbucket.b_c</groupId>
+      <artifactId>jose4j</artifactId>
+      <version>0.9.6</version>
+    </dependency>
     <dependency>
       <groupId>com.fasterxml.jackson.core</groupId>
       <artifactId>jackson-databind</artifactId>
