@@ -17,7 +17,6 @@ use std::{
 };
 
 use bytes::Bytes;
-use openraft::async_runtime::AsyncRuntime as _;
 use parking_lot::Mutex;
 use tokio::{
     runtime::{Builder, Handle},
@@ -34,7 +33,7 @@ use crate::{
     memory_log::MemoryLog,
     message::{PeerRequest, PeerResponse},
     proposer::Proposer,
-    raft::{Raft, Runtime, receive::Receiver},
+    raft::{Raft, receive::Receiver},
     start::{Parts, StartError, find, has_failed, lead_alone, start_raft},
     state_file::ReplicaKey,
     state_machine::StateMachine,
@@ -240,11 +239,10 @@ impl Quorum {
         &self,
         work: impl Future<Output = T> + Send + 'static,
     ) -> Option<T> {
-        let working = {
-            let _inside = self.shared.runtime.enter();
-            Runtime::spawn(work)
-        };
-        working.await.ok()
+        // In the simulation, the caller's task may have no seed to pass on.
+        #[cfg(feature = "simulation")]
+        let work = crate::raft::Runtime::scope(0, work);
+        self.shared.runtime.spawn(work).await.ok()
     }
 
     /// Asks `to` to become the leader, or the voter with the most entries. Does nothing if this
