@@ -347,6 +347,15 @@ impl QuorumLog {
         }
     }
 
+    /// Refuses all later changes if `result` is an error. For a change that the caller has already
+    /// made in memory: without it, the files would be another log.
+    pub(crate) fn require(&mut self, result: Result<(), LogError>) -> Result<(), LogError> {
+        if self.poisoned.is_some() {
+            return result;
+        }
+        self.poison_on_error(self.directory.clone(), result)
+    }
+
     fn poison_on_error<T>(
         &mut self,
         path: PathBuf,

@@ -154,16 +154,13 @@ impl Writer {
                     let saved = self.log.save_vote(vote);
                     self.answer([done], saved);
                 }
-                Write::Truncate { last } => {
-                    let truncated = self.log.truncate_after(last);
-                    // If the log itself has failed, the next request gets the error.
-                    if let Err(cause) = truncated
-                        && self.may_wait_for_room(&cause)
-                    {
+                Write::Truncate { last } => match self.log.truncate_after(last) {
+                    Err(cause) if self.may_wait_for_room(&cause) => {
                         self.waiting.push_front(Write::Truncate { last });
                         return Progress::DiskFull(Arc::new(cause));
                     }
-                }
+                    result => self.note(|log| log.require(result)),
+                },
                 Write::Purge { id } => self.note(|log| log.purge(id)),
                 Write::Snapshot { prepared, done } => {
                     let published = self.log.publish_snapshot(prepared);
@@ -210,6 +207,7 @@ impl Writer {
                 Err(Arc::new(cause))
             }
             result => {
+                let result = self.log.require(result);
                 self.answer(parts.into_iter().map(|(_, done)| done), result);
                 Ok(())
             }
@@ -248,5 +246,35 @@ impl Writer {
             let error: &dyn std::error::Error = &error;
             warn!(error, "could not tidy up the metadata log");
         }
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+    use crate::{entry::EntryKind, test_support::disk};
+
+    #[test]
+    fn entries_that_could_not_be_truncated_are_never_noted_as_committed() {
+        let disk = disk();
+        let mut log = QuorumLog::open(Arc::new(disk.clone()), "/d/q".as_ref(), 4096).unwrap();
+        let entries = [0, 1].map(|index| Entry {
+            id: LogId { epoch: 1, index },
+            kind: EntryKind::Blank,
+            payload: bytes::Bytes::new(),
+        });
+        log.append(&entries).unwrap();
+        let id = LogId { epoch: 2, index: 1 };
+        let mut writer = Writer {
+            log,
+            waiting: [Write::Truncate { last: Some(0) }, Write::Committed { id }].into(),
+            health: QuorumHealth::default(),
+            is_stopping: Arc::default(),
+        };
+        disk.fail(0, io::ErrorKind::Other);
+        writer.work();
+        assert!(writer.health.failure().is_some());
+        assert!(writer.log.write_committed().is_err());
     }
 }
