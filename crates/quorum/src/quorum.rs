@@ -44,6 +44,9 @@ use crate::{
 };
 use odradek_disk::Disk;
 
+/// A deposed leader waits at most this long for the result of its change of voters.
+const LATE_RESULT_MAX: Duration = Duration::from_secs(2);
+
 /// A leader that stops waits at most this long for another voter to take over.
 const HAND_OVER_TIME_MAX: Duration = Duration::from_millis(500);
 
@@ -229,8 +232,21 @@ impl Quorum {
         &self,
         change: impl Future<Output = Result<(), ChangeVotersError>> + Send + 'static,
     ) -> Result<(), ChangeVotersError> {
-        let changed = self.to_its_end(change).await;
-        changed.unwrap_or(Err(ChangeVotersError::Stopped))
+        let view = self.shared.view.clone();
+        let epoch = view.status().epoch;
+        // The next leader sends nothing to a removed voter, which would wait for ever.
+        let deposed = async move {
+            let _ = view.wait_for(|status| epoch < status.epoch).await;
+            tokio::time::sleep(LATE_RESULT_MAX).await;
+        };
+        let changed = self.to_its_end(async {
+            tokio::select! {
+                biased; // The result first.
+                changed = change => changed,
+                () = deposed => Err(ChangeVotersError::Unknown),
+            }
+        });
+        changed.await.unwrap_or(Err(ChangeVotersError::Stopped))
     }
 
     /// Runs `work` on the quorum's own runtime. It is completed even if the caller stops waiting;
