@@ -143,14 +143,10 @@ async fn run(around: &Surroundings, random: fastrand::Rng, plant: Option<Plant>)
         machines.start(at, around);
     }
     let is_over = Arc::new(Mutex::new(false));
-    for client in 1..=3 {
-        spawn(clients::run(
-            client,
-            machines.clone(),
-            around.clone(),
-            Arc::clone(&is_over),
-        ));
-    }
+    let clients = [1, 2, 3].map(|client| {
+        let (machines, is_over) = (machines.clone(), Arc::clone(&is_over));
+        spawn(clients::run(client, machines, around.clone(), is_over))
+    });
     let voters = Arc::new(Mutex::new(trouble::Voters::default()));
     spawn(trouble::operate(
         machines.clone(),
@@ -165,7 +161,14 @@ async fn run(around: &Surroundings, random: fastrand::Rng, plant: Option<Plant>)
     if around.checks.problem().is_some() {
         return;
     }
-    let healed = timeout(HEALING_MAX, agree(&machines, around, &voters)).await;
+    let healing = async {
+        // A client's last write must not come after the entry that marks the end.
+        for client in clients {
+            client.await.expect("a client does not panic");
+        }
+        agree(&machines, around, &voters).await;
+    };
+    let healed = timeout(HEALING_MAX, healing).await;
     machines.check_health(&around.checks);
     if healed.is_err() {
         let views = machines.processes().into_iter();

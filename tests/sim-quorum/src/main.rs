@@ -89,11 +89,21 @@ const MUST_HAPPEN: [&str; 14] = [
 /// So many seeds are many.
 const MANY_SEEDS: u64 = 50;
 
+thread_local! {
+    /// tokio catches the panic of a task, but the seed must fail.
+    static HAS_PANICKED: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
+}
+
 fn main() -> anyhow::Result<()> {
     let arguments = Arguments::parse();
     if arguments.plant == Some(Plant::LeaderRestore) {
         odradek_quorum::simulation::plant_leader_restore();
     }
+    let report = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |info| {
+        HAS_PANICKED.set(true);
+        report(info);
+    }));
     let begun = Instant::now();
     let next = AtomicU64::new(arguments.seed);
     let counts = Arc::new(Mutex::new(BTreeMap::<&str, u64>::new()));
@@ -160,6 +170,9 @@ fn main() -> anyhow::Result<()> {
 }
 
 fn problem_of(seed: u64, outcome: &Outcome, twice: bool, plant: Option<Plant>) -> Option<String> {
+    if HAS_PANICKED.take() {
+        return Some("a task panicked".to_owned());
+    }
     if let Some(problem) = &outcome.problem {
         return Some(problem.clone());
     }
