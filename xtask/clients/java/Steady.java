@@ -1,6 +1,6 @@
 // Java's producer and a consumer group, with their defaults, for `cargo xtask e2e`:
 //
-//     Steady BROKER TOPIC
+//     Steady BROKER TOPIC [KEY=VALUE of the producer]...
 //
 // The producer sends 200 numbered records a second to the partitions in turn. The consumer checks
 // that each record arrives once and in order. Every second one line has the longest time from a
@@ -8,6 +8,7 @@
 
 import java.time.Duration;
 import java.util.BitSet;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
@@ -24,6 +25,7 @@ final class Steady {
     private static final Duration POLL = Duration.ofMillis(100);
     private static final Duration LAST_RECORDS_MAX = Duration.ofMinutes(1);
 
+    private final Map<String, Object> producerConfig = new HashMap<>();
     private final BitSet acknowledged = new BitSet();
     private int failed;
     private long longestMs;
@@ -35,7 +37,12 @@ final class Steady {
             error.printStackTrace();
             System.exit(1);
         });
-        new Steady().consume(arguments[0], arguments[1]);
+        var steady = new Steady();
+        for (String setting : List.of(arguments).subList(2, arguments.length)) {
+            String[] parts = setting.split("=", 2);
+            steady.producerConfig.put(parts[0], parts[1]);
+        }
+        steady.consume(arguments[0], arguments[1]);
     }
 
     private void consume(String broker, String topic) {
@@ -74,8 +81,8 @@ final class Steady {
     }
 
     private void produce(String broker, String topic, int partitions) {
-        Map<String, Object> config = Map.of("bootstrap.servers", broker);
-        try (var producer = new KafkaProducer<>(config, new StringSerializer(), new StringSerializer())) {
+        producerConfig.put("bootstrap.servers", broker);
+        try (var producer = new KafkaProducer<>(producerConfig, new StringSerializer(), new StringSerializer())) {
             for (int next = 0; !isStopped; next++) {
                 int number = next;
                 long sent = System.nanoTime();
