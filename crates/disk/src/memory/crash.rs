@@ -126,7 +126,7 @@ pub enum Kept {
     Whole,
     /// Nothing.
     Nothing,
-    /// The length of the file, but zeros in place of what was written.
+    /// Only the length of the file. Its new part has zeros, and older bytes stay as they were.
     LengthOnly,
     /// The sectors before the n-th sector boundary inside the write.
     SectorsBefore(u64),
@@ -286,7 +286,7 @@ fn keep(image: &mut Image, change: &Change, kept: Kept) {
     match kept {
         Kept::Whole => image.write(*file, *position, data),
         Kept::Nothing => {}
-        Kept::LengthOnly => image.write(*file, *position, &vec![0; data.len()]),
+        Kept::LengthOnly => image.write(*file, position + data.len() as u64, &[]),
         Kept::SectorsBefore(nth) => image.write(*file, *position, &data[..boundary(nth)]),
         Kept::SectorsFrom(nth) => {
             let from = boundary(nth);
