@@ -47,7 +47,6 @@ pub(super) fn run(bench: &Bench, runs: u32, figures: &mut Figures) -> anyhow::Re
     let peer = Peer::fetch()?;
     for run in 1..=runs {
         for broker in bench.brokers()? {
-            warm()?;
             let (running, _) = broker.start(&bench.log(&broker))?;
             create_topic(bench, &broker, "transactions", 6)?;
             let mut java = peer.client(TOOL_HEAP, "Transactions")?;
@@ -57,6 +56,8 @@ pub(super) fn run(bench: &Bench, runs: u32, figures: &mut Figures) -> anyhow::Re
             println!("{} is warmed up by {warm_up} transactions", broker.name());
             for (_, row) in SIZES {
                 println!("{row} run {run} {}", broker.name());
+                // The step before has filled the warmed memory with its records.
+                warm()?;
                 let (cpu, busy) = (running.cpu()?, machine_busy_seconds()?);
                 let report: Report = client.ask()?;
                 let spent = running.cpu()?.since(cpu).total();
