@@ -48,6 +48,8 @@ final class Teller {
             producer.send(new ProducerRecord<>(fields[i], fields[i + 1], fields[i + 2]));
         }
         if (fields[0].equals("commit")) {
+            // Otherwise the commit can overtake the records (docs/compatibility.md).
+            producer.flush();
             producer.commitTransaction();
             return "committed";
         }

@@ -57,6 +57,8 @@ final class Transactions {
         for (int i = 0; i < records; i++) {
             producer.send(new ProducerRecord<>(topic, i % partitions, null, VALUE));
         }
+        // Otherwise Java's client can send the commit before the records (docs/compatibility.md).
+        producer.flush();
         producer.commitTransaction();
     }
 
