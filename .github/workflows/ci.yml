@@ -22,17 +22,21 @@ jobs:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
           persist-credentials: false
+          # The tests of upgrades build earlier commits.
+          fetch-depth: 0
       # `.ci/run` installs packages only as root.
       - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends strace zlib1g-dev
       - run: .ci/run
 
   kubernetes:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
           persist-credentials: false
+          # The tests of upgrades build earlier commits.
+          fetch-depth: 0
       - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends zlib1g-dev
       # Docker, kind, kubectl and helm are on these machines.
       - run: cargo xtask e2e
