@@ -94,16 +94,20 @@ thread_local! {
     static HAS_PANICKED: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
 }
 
-fn main() -> anyhow::Result<()> {
-    let arguments = Arguments::parse();
-    if arguments.plant == Some(Plant::LeaderRestore) {
-        odradek_quorum::simulation::plant_leader_restore();
-    }
+fn note_panics() {
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |info| {
         HAS_PANICKED.set(true);
         report(info);
     }));
+}
+
+fn main() -> anyhow::Result<()> {
+    let arguments = Arguments::parse();
+    if arguments.plant == Some(Plant::LeaderRestore) {
+        odradek_quorum::simulation::plant_leader_restore();
+    }
+    note_panics();
     let begun = Instant::now();
     let next = AtomicU64::new(arguments.seed);
     let counts = Arc::new(Mutex::new(BTreeMap::<&str, u64>::new()));
