@@ -371,7 +371,7 @@ async fn the_keys_described_are_kafkas_with_kafkas_types() {
         };
         unseen.remove(&key);
         assert_eq!(type_name(found.config_type), *kind, "{key:?}");
-        // Less can be changed while we run, and only one key more: a new listener needs it.
+        // Kafka can change all our dynamic keys too, except one that a new listener needs.
         let is_added = key == ("broker", "advertised.listeners");
         assert!(found.read_only || *can_change || is_added, "{key:?}");
     }

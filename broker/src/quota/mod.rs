@@ -203,7 +203,7 @@ impl Meter {
         !self.wait(kind).is_zero()
     }
 
-    /// Whether the debt of the client is more than the longest wait pays.
+    /// Whether the client would still be above its quota after the longest wait.
     pub(crate) fn is_far_exceeded(&self, kind: QuotaKind) -> bool {
         mute::WAIT_MAX < self.wait(kind)
     }

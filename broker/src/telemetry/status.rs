@@ -102,7 +102,7 @@ pub(crate) struct HeldBackPartition {
     pub(crate) producer_id: i64,
     /// The producer's epoch.
     pub(crate) producer_epoch: i16,
-    /// The producer's transactional id. `None` if no coordinator knows it, or answers in time.
+    /// The producer's transactional id. `None` if no coordinator has named it in time.
     pub(crate) transactional_id: Option<String>,
     /// The state of the transaction. `None` also if the coordinator does not list this partition.
     pub(crate) state: Option<String>,

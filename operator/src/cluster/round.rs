@@ -51,7 +51,7 @@ impl Broker<'_> {
 }
 
 impl<'a> Round<'a> {
-    /// None if no broker lacks anything. The broker `promoted` lacks the role of a controller.
+    /// None if no broker needs a restart. The broker `promoted` must restart as a controller.
     pub(super) fn new(
         cluster: &ValidCluster,
         observed: &'a Observed,

@@ -81,8 +81,8 @@ async fn change<B: Brokers>(
         let Some(address) = pod.and_then(admin_address) else {
             continue;
         };
-        // One that was not told its cluster yet is no node of it. `roll` restarts a broker that
-        // is no controller.
+        // A broker can vote only if it knows its cluster and runs as a controller. `roll` gives
+        // it that role by a restart.
         let membership = brokers.membership(&address).await.ok();
         let membership = membership.filter(|it| it.quorum.is_some() && !it.is_broker_only);
         let directory_id = membership.and_then(|it| parse_uuid(&it.directory_id));
