@@ -1,4 +1,5 @@
-//! Runs the tasks of docs/operations.md as printed, on the three brokers of the README.
+//! Runs the tasks of docs/operations.md as printed, on the three brokers of the README. The
+//! README's section "Start" runs first, as for a reader who follows it from the top.
 //!
 //! Each block of commands becomes a file. `operations.sh` runs these files, and checks the results.
 
@@ -33,9 +34,13 @@ pub(crate) fn run() -> anyhow::Result<()> {
         let built = workspace::build_debug(program)?.canonicalize()?;
         symlink(built, folder.join(program))?;
     }
-    let mut printed = blocks("README.md", &[("cluster", "Three brokers")])?;
+    let mut printed = blocks(
+        "README.md",
+        &[("start", "Start"), ("cluster", "Three brokers")],
+    )?;
     printed.extend(blocks("docs/operations.md", &TASKS)?);
     for (file, commands) in printed {
+        let commands = commands.replace("/tmp/odradek", "other-data");
         let commands = commands.replace("CLUSTER_ID", "$id");
         fs::write(folder.join(file), commands.replace("DIRECTORY_ID", "$lost"))?;
     }
@@ -43,8 +48,10 @@ pub(crate) fn run() -> anyhow::Result<()> {
         .args(["-exc", SCRIPT])
         .current_dir(&folder)
         .env("ODRADEK_BIN_DIR", &folder)
+        .env("LOG_DIR", folder.join("logs"))
+        .env("XDG_DATA_HOME", folder.join("data"))
         .status()?;
-    ensure!(status.success(), "a command of docs/operations.md failed");
+    ensure!(status.success(), "a printed command failed");
     println!("the commands of docs/operations.md work as printed");
     Ok(())
 }

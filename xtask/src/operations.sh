@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC1091,SC2034
 # Run by `cargo xtask operations`. The file printed/TASK-N is the Nth block of commands of a task.
 
-trap 'cat cluster/logs-*/broker-*.pid | xargs -r kill -9 || true' EXIT
+trap 'cat logs/broker-*.pid cluster/logs-*/broker-*.pid | xargs -r kill -9 || true' EXIT
 server=(--bootstrap-server 127.0.0.1:9092)
 
 # Waits until the command prints so many lines that match the pattern.
@@ -17,6 +17,13 @@ lines() {
 orders() {
     bin/kafka-topics.sh "${server[@]}" --describe --topic orders
 }
+
+# The programs are built already, so the commands of cargo are left out.
+printf '%s\n' printed/start-* | sort -V | xargs grep -hv '^cargo ' >start
+bash -ex start >said
+grep -q 'ada.hello' said
+# The first consumer of the group prints the record, and the second one does not.
+[ "$(grep -cx hello said)" = 1 ]
 
 . printed/cluster-2
 . printed/cluster-3
