@@ -1,4 +1,4 @@
-//! Titles of commits: `area: what changes for whom`, at most 72 characters.
+//! Commits: a title `area: what changes for whom` of at most 72 characters, and a body.
 
 use std::process::Command;
 
@@ -7,22 +7,41 @@ use crate::workspace;
 
 /// The last commit before the rule.
 const BEFORE_THE_RULE: &str = "b6a6bc29";
+/// The last commit that may lack a body.
+const BEFORE_BODIES: &str = "70fd5da10961";
 const TITLE_CHARS_MAX: usize = 72;
 
 /// Checks the commits after [`BEFORE_THE_RULE`] and returns how many there are: none where git or
 /// this part of the history is missing, as in a shallow clone.
 pub(super) fn check(findings: &mut Findings) -> usize {
-    let mut log = Command::new("git");
-    log.current_dir(workspace::root())
-        .args(["log", "--no-merges", "--format=%h %s"])
-        .arg(format!("{BEFORE_THE_RULE}..HEAD"));
-    let commits = workspace::output(&mut log).unwrap_or_default();
+    for id in without_body(&log_after(BEFORE_BODIES, "%h %b%x00")) {
+        findings.add_whole(format!("commit {id}: add a body that says why"));
+    }
+    let commits = log_after(BEFORE_THE_RULE, "%h %s");
     for (id, title) in commits.lines().filter_map(|line| line.split_once(' ')) {
         if let Some(problem) = problem(title) {
             findings.add_whole(format!("commit {id}: {problem}: {title}"));
         }
     }
     commits.lines().count()
+}
+
+/// The commits after `commit`, without merges. Empty if git does not know `commit`.
+fn log_after(commit: &str, format: &str) -> String {
+    let mut log = Command::new("git");
+    log.current_dir(workspace::root())
+        .args(["log", "--no-merges"])
+        .arg(format!("--format={format}"))
+        .arg(format!("{commit}..HEAD"));
+    workspace::output(&mut log).unwrap_or_default()
+}
+
+/// The ids of the commits without a body. `log` has an id, a body and a zero byte for each commit.
+fn without_body(log: &str) -> Vec<&str> {
+    let commits = log.split('\0').map(str::trim);
+    commits
+        .filter(|it| it.split_whitespace().count() == 1)
+        .collect()
 }
 
 fn problem(title: &str) -> Option<String> {
@@ -43,6 +62,13 @@ fn problem(title: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_commit_without_a_body_is_found() {
+        let log = "a1 Why.\n\nRejected.\n\0\nb2 \0\nc3 Why.\n\0\nd4 \n\0\n";
+        assert_eq!(without_body(log), ["b2", "d4"]);
+        assert!(without_body("").is_empty());
+    }
 
     #[test]
     fn a_title_names_its_area_and_is_short() {

@@ -9,7 +9,7 @@
 //! - [`features`]: dependencies that cargo would compile twice.
 //! - [`links`]: documents that point at something that is not there.
 //! - [`config_keys`]: settings that nobody reads.
-//! - [`commits`]: titles of commits.
+//! - [`commits`]: titles and bodies of commits.
 //!
 //! [`syntax`] reads Rust files for these rules, and [`modules`] knows what a path leads to.
 //!
@@ -81,7 +81,7 @@ pub(crate) fn run() -> anyhow::Result<()> {
         println!("{finding}");
     }
     match findings.0.len() {
-        0 => println!("tidy: {} files, {commits} titles of commits", files.len()),
+        0 => println!("tidy: {} files, {commits} commits", files.len()),
         count => bail!("{count} findings"),
     }
     Ok(())
