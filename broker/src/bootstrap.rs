@@ -34,6 +34,7 @@ use uuid::Uuid;
 use crate::{
     config::{Config, quorum::QuorumRole},
     format::{self, FormatOptions},
+    random::Random,
     shutdown::StopSignals,
     telemetry::{
         admin_port::{AdminPort, Site},
@@ -71,6 +72,7 @@ pub(crate) async fn wait(
     config: &Config,
     port: Option<&Arc<AdminPort>>,
     signals: &mut StopSignals,
+    random: &Random,
 ) -> Result<(), BootstrapError> {
     let folder = &config.storage.directory;
     let (true, Some(port)) = (config.admin_bootstrap, port) else {
@@ -80,7 +82,7 @@ pub(crate) async fn wait(
         return Ok(());
     }
     log_dir::create(&RealDisk, folder)?;
-    let directory_id = directory_id(folder).map_err(BootstrapError::DirectoryId)?;
+    let directory_id = directory_id(folder, random).map_err(BootstrapError::DirectoryId)?;
     let (waiting, mut told) = mpsc::channel(1);
     let site = Site {
         routes: routes(config, port.permission.clone(), directory_id, waiting),
@@ -158,7 +160,7 @@ fn join(config: &Config, directory_id: Uuid, cluster: Cluster) -> Result<(), Str
 }
 
 /// The directory id. Created at the first start, and the same afterwards.
-fn directory_id(folder: &Path) -> io::Result<Uuid> {
+fn directory_id(folder: &Path, random: &Random) -> io::Result<Uuid> {
     let kept = match fs::read_to_string(folder.join(FILE_NAME)) {
         Ok(text) => text,
         Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
@@ -169,7 +171,7 @@ fn directory_id(folder: &Path) -> io::Result<Uuid> {
         return Ok(id);
     }
     // A file that was written only in part has never been used.
-    let id = Uuid::new_v4();
+    let id = random.uuid();
     let text = format!("{HEAD}{}\n", uuid_text::encode(id));
     voters::write_durably(&RealDisk, folder, FILE_NAME, &text)?;
     Ok(id)

@@ -58,7 +58,7 @@ fn wait_while(config: &Config, during: impl FnOnce(SocketAddr) + Send + 'static)
     runtime.block_on(async {
         let mut signals = StopSignals::listen().unwrap();
         tokio::select! {
-            waited = wait(config, Some(&port), &mut signals) => waited.unwrap(),
+            waited = wait(config, Some(&port), &mut signals, &Random::System) => waited.unwrap(),
             _ = ended => {}
         }
     });

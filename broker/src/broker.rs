@@ -99,13 +99,14 @@ impl Broker {
             controller,
             admin,
         } = preflight::check(&config)?;
-        let told = runtime.block_on(bootstrap::wait(&config, admin.as_ref(), &mut signals));
+        let (machine, mut registry) = (Machine::real(), Registry::default());
+        let told = bootstrap::wait(&config, admin.as_ref(), &mut signals, &machine.random);
+        let told = runtime.block_on(told);
         told.map_err(StartError::state("learn the cluster of this node"))?;
         let (addresses, controller_address) =
             addresses(&config, &listeners, controller.as_ref())
                 .map_err(StartError::system("ask for a listener's address"))?;
 
-        let (machine, mut registry) = (Machine::real(), Registry::default());
         let opened = Node::open(
             &config,
             &machine,
