@@ -475,3 +475,25 @@ fn groups_that_nobody_joins_are_forgotten() {
         list(&mut wire, &[], &[]).is_empty().then_some(())
     });
 }
+
+#[test]
+fn the_log_reports_a_forgotten_empty_group_and_no_expired_offsets() {
+    let broker = Broker::start_with(&[
+        ("group.initial.rebalance.delay.ms", "300"),
+        ("offsets.retention.check.interval.ms", "50"),
+    ]);
+    find_coordinator(&mut Wire::connect(&broker), "g");
+    let mut members = [Member::new(&broker, "g")];
+    settle(&mut members);
+    assert_eq!(members[0].leave(), ErrorCode::None);
+    let line = wait::until("the log reports the group", || {
+        let printed = broker.printed();
+        let line = printed.lines().find(|it| it.contains("groups forgotten"));
+        line.map(str::to_owned)
+    });
+    assert!(line.contains("INFO") && line.contains("groups=1"), "{line}");
+    assert!(
+        !line.contains("expired") && !line.contains("positions"),
+        "{line}"
+    );
+}
