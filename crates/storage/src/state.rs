@@ -245,6 +245,8 @@ impl LogState {
     }
 
     pub(crate) fn set_log_end_offset(&self, offset: i64) {
+        debug_assert!(self.log_start_offset() <= offset);
+        debug_assert!(self.recovery_point() <= offset);
         self.log_end_offset.store(offset, Ordering::Release);
     }
 

@@ -20,10 +20,9 @@ use odradek_storage::{
 };
 use tokio::time::Instant;
 
-use super::{Partition, role::Following, space::DiskNearlyFull, worklist::Worklist};
-
-/// How long a partition counts as busy after an append. A failover takes less time.
-const BUSY_FOR_MS: i64 = 15_000;
+use super::{
+    Partition, busy::BUSY_FOR_MS, role::Following, space::DiskNearlyFull, worklist::Worklist,
+};
 
 /// Offsets in the leader's response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -142,6 +141,7 @@ impl Partition {
         }
         appended?;
         if log.advance_log_start(told.log_start.min(self.high_watermark()))? {
+            self.assert_offsets_in_order();
             // The offset must be written to a checkpoint file.
             self.services.unflushed.add(0);
         }
@@ -222,6 +222,7 @@ impl Partition {
             let log = log.as_mut().ok_or(FollowError::Closed)?;
             self.check_follows(epoch)
                 .and_then(|()| Ok(change(log, self.services.clock.now_ms())?))
+                .inspect(|()| self.assert_offsets_in_order())
         };
         // A later epoch may have prepared a truncation of its own.
         self.cut.lock().take_if(|cut| cut.epoch == epoch);

@@ -27,6 +27,7 @@
 //!   nor acknowledged.
 
 pub(super) mod append_queue;
+mod busy;
 pub(super) mod cleaning;
 pub(super) mod copy_limit;
 mod damage;
@@ -109,6 +110,8 @@ pub(crate) struct PartitionServices {
     pub(crate) space: Arc<DiskSpace>,
     /// How fast replicas that are far behind are copied.
     pub(crate) copy_limits: Arc<CopyLimits>,
+    /// Partitions that got records lately.
+    pub(crate) busy: Arc<busy::BusyPartitions>,
     /// Partitions that have a leader to copy from now on.
     pub(crate) to_follow: Arc<Worklist<Partition>>,
     /// Partitions led here whose in-sync set may have to change.
@@ -195,6 +198,7 @@ impl Partition {
             damage: Mutex::default(),
             log: Mutex::new(Some(log)),
         });
+        partition.assert_offsets_in_order();
         partition.announce_role();
         Ok(partition)
     }
@@ -251,6 +255,14 @@ impl Partition {
         // The first records of an open transaction may be deleted already.
         let stable = unstable.map_or(high_watermark, |it| it.min(high_watermark));
         stable.max(self.log_start())
+    }
+
+    /// Call it under the log's lock when the log start has moved or the log was cut. [`Standing`]
+    /// checks each new high watermark. The last stable offset is in order by its computation.
+    fn assert_offsets_in_order(&self) {
+        let end = self.view.log_end_offset();
+        let offsets = [self.log_start(), self.high_watermark(), end];
+        debug_assert!(offsets.is_sorted(), "offsets out of order: {offsets:?}");
     }
 
     /// The read side of the log. It does not know the high watermark: the reader must stop there.

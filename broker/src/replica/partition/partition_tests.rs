@@ -264,3 +264,18 @@ async fn an_append_that_panics_takes_its_partition_offline_and_stays_without_a_c
     );
     assert_eq!(broker.partition("t", 0).high_watermark(), 1);
 }
+
+#[cfg(debug_assertions)]
+#[tokio::test]
+#[should_panic(expected = "offsets out of order: [1, 0, 2]")]
+async fn a_log_start_above_the_high_watermark_is_noticed() {
+    let mut broker = TestBroker::new().await;
+    broker.create("t", 1, &[]).await;
+    let partition = broker.partition("t", 0);
+    let appended = enqueue(&partition, records(&["a", "b"])).await;
+    appended.unwrap().unwrap();
+    let below = record_deletion::DeleteBelow::Offset(1);
+    partition.delete_records(below).unwrap();
+    partition.standing.cut_at(0);
+    partition.clean_up().unwrap();
+}

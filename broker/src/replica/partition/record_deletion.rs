@@ -65,6 +65,7 @@ impl Partition {
             DeleteRecordsError::Storage
         })?;
         if moved {
+            self.assert_offsets_in_order();
             self.watchers.notify();
         }
         Ok(self.log_start())

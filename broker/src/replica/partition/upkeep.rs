@@ -16,7 +16,7 @@ use odradek_storage::{
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::{Partition, append_queue::AppendError};
+use super::{Partition, append_queue::AppendError, busy::RENEW_EVERY_MS};
 
 impl Partition {
     /// Flushes everything that was appended so far. New appends need not wait.
@@ -51,7 +51,11 @@ impl Partition {
             }
         }
         let now_ms = self.services.clock.now_ms();
-        self.appended_ms.store(now_ms, Ordering::Relaxed);
+        let before_ms = self.appended_ms.swap(now_ms, Ordering::Relaxed);
+        if before_ms / RENEW_EVERY_MS != now_ms / RENEW_EVERY_MS {
+            let partition = (self.identity.topic_id, self.identity.index);
+            self.services.busy.note(partition, now_ms);
+        }
         self.unflushed_bytes.fetch_add(bytes, Ordering::AcqRel);
         self.services.unflushed.add(bytes);
     }
@@ -108,7 +112,9 @@ impl Partition {
             log.expire_producers(now_ms);
             // This frees the memory of ended transactions. On a follower no fetch does it.
             self.view.first_unstable_offset(self.high_watermark());
-            log.delete_old_segments(Offset(self.high_watermark()), now_ms)?
+            let deletion = log.delete_old_segments(Offset(self.high_watermark()), now_ms)?;
+            self.assert_offsets_in_order();
+            deletion
         };
         if start < self.log_start() {
             // The new log start must be written to a checkpoint file.
