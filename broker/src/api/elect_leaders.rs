@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use odradek_metadata::{MetadataImage, TopicImage, decide::elect_leaders::Election};
 use odradek_protocol::{
-    ErrorCode,
+    ErrorCode, TopicPartition,
     messages::elect_leaders::{
         ElectLeadersRequest, ElectLeadersResponse, PREFERRED, PartitionResult,
         ReplicaElectionResult, UNCLEAN,
@@ -34,7 +34,7 @@ pub(super) async fn handle(
     };
     let partitions = asked.iter().flat_map(|(topic, partitions)| {
         let partitions = partitions.iter();
-        partitions.map(|index| (topic.clone(), *index))
+        partitions.map(|index| TopicPartition::new(topic.as_str(), *index))
     });
     let elected = metadata.elect_leaders(partitions.collect(), election).await;
     let mut outcomes = match elected {

@@ -33,7 +33,7 @@ use odradek_metadata::{
     },
     records::{self, Record},
 };
-use odradek_protocol::BrokerId;
+use odradek_protocol::{BrokerId, TopicPartition};
 use odradek_quorum::{ProposeError, Quorum};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
@@ -274,6 +274,11 @@ fn decide(
             let records = change_life(image, broker, broker_epoch, change, rules);
             Decided::all_or_nothing(records, reply)
         }
+        Request::FailOver {
+            brokers,
+            busy,
+            reply,
+        } => Decided::new(fencing::fail_over(image, &brokers, &busy, rules), (), reply),
         Request::Fence { brokers, reply } => {
             Decided::new(fencing::fence(image, &brokers, rules), (), reply)
         }
@@ -286,8 +291,9 @@ fn decide(
             election,
             reply,
         } => {
-            let elect = |(topic, index): &(String, i32)| {
-                let elected = elect_leaders::change_leader(image, topic, *index, election, rules);
+            let elect = |TopicPartition { topic, partition }: &TopicPartition| {
+                let elected =
+                    elect_leaders::change_leader(image, topic, *partition, election, rules);
                 elected.map(|record| vec![record])
             };
             let (records, outcome) = collected(partitions.iter().map(elect).collect());

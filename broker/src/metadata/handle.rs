@@ -22,7 +22,7 @@ use odradek_metadata::{
     },
 };
 use odradek_protocol::{
-    BrokerId, ErrorCode,
+    BrokerId, ErrorCode, TopicPartition,
     messages::alter_partition::{AlterPartitionRequest, AlterPartitionResponse},
 };
 use odradek_quorum::{ProposeError, Quorum, QuorumHealth};
@@ -362,13 +362,6 @@ impl MetadataHandle {
         Ok(changed?)
     }
 
-    /// Fences brokers, all in one entry, if this broker is the active controller. Each broker is
-    /// named with the epoch of its registration.
-    pub(crate) async fn fence(&self, brokers: Vec<(BrokerId, u64)>) -> Result<(), ChangeError> {
-        let request = |reply| Request::Fence { brokers, reply };
-        self.ask(request).await.map(|_| ())
-    }
-
     /// Changes in-sync sets as their leaders propose, if this broker is the active controller.
     pub(crate) async fn alter_partitions(
         &self,
@@ -383,7 +376,7 @@ impl MetadataHandle {
     /// has its own result.
     pub(crate) async fn elect_leaders(
         &self,
-        partitions: Vec<(String, i32)>,
+        partitions: Vec<TopicPartition>,
         election: Election,
     ) -> Result<Vec<Result<(), Refusal>>, ChangeError> {
         let request = |reply| Request::ElectLeaders {
@@ -534,7 +527,7 @@ impl MetadataHandle {
     }
 
     /// Sends a request to the controller loop. The loop completes it even if the caller is dropped.
-    async fn ask<T>(
+    pub(super) async fn ask<T>(
         &self,
         request: impl FnOnce(oneshot::Sender<Committed<T>>) -> Request,
     ) -> Committed<T> {

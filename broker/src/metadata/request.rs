@@ -1,5 +1,7 @@
 //! The requests to the controller loop, and their results.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use odradek_metadata::decide::{
     Refusal,
@@ -16,11 +18,12 @@ use odradek_metadata::decide::{
     update_features::FeatureUpdate,
 };
 use odradek_protocol::{
-    BrokerId,
+    BrokerId, TopicPartition,
     messages::alter_partition::{AlterPartitionRequest, AlterPartitionResponse},
 };
 use odradek_quorum::ProposeError;
 use tokio::sync::oneshot;
+use uuid::Uuid;
 
 /// The length of the request queue. When it is full, callers wait.
 pub(super) const QUEUE_REQUESTS_MAX: usize = 256;
@@ -60,6 +63,12 @@ pub(super) enum Request {
         change: LifeChange,
         reply: Reply<Result<(), Refusal>>,
     },
+    FailOver {
+        /// The brokers that are about to be fenced, each with the epoch of its registration.
+        brokers: Vec<(BrokerId, u64)>,
+        busy: BTreeSet<(Uuid, i32)>,
+        reply: Reply<()>,
+    },
     Fence {
         /// Each with the epoch of its registration.
         brokers: Vec<(BrokerId, u64)>,
@@ -71,7 +80,7 @@ pub(super) enum Request {
     },
     ElectLeaders {
         /// Topic and partition of each.
-        partitions: Vec<(String, i32)>,
+        partitions: Vec<TopicPartition>,
         election: Election,
         reply: Reply<Vec<Result<(), Refusal>>>,
     },

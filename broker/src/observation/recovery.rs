@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, time::Duration};
 use odradek_connection::CallError;
 use odradek_metadata::MetadataImage;
 use odradek_protocol::{
-    BrokerId,
+    BrokerId, TopicPartition,
     messages::{
         describe_log_dirs::{DescribableLogDirTopic, DescribeLogDirsRequest},
         peer_hello,
@@ -29,9 +29,6 @@ const LOOKS_APART: Duration = Duration::from_secs(1);
 
 /// How long a broker may take to tell the sizes of its logs.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
-
-/// Topic and number of a partition.
-type Name = (String, i32);
 
 /// Why the size of logs is unknown.
 #[derive(Debug, thiserror::Error)]
@@ -95,12 +92,12 @@ fn pace(before: u64, after: u64, took: Duration) -> u64 {
 }
 
 /// The partitions whose replica on the broker is not in sync, by leader.
-fn behind(id: BrokerId, image: &MetadataImage) -> BTreeMap<Option<BrokerId>, Vec<Name>> {
+fn behind(id: BrokerId, image: &MetadataImage) -> BTreeMap<Option<BrokerId>, Vec<TopicPartition>> {
     let mut behind = BTreeMap::<_, Vec<_>>::new();
     for topic in image.topics.iter() {
         for (index, partition) in (0..).zip(&topic.partitions) {
             if partition.replicas.contains(&id) && !partition.isr.contains(&id) {
-                let name = (topic.name.to_string(), index);
+                let name = TopicPartition::new(&*topic.name, index);
                 behind.entry(partition.leader).or_default().push(name);
             }
         }
@@ -121,7 +118,7 @@ impl Sizes<'_> {
     async fn lacking(
         &self,
         id: BrokerId,
-        behind: &BTreeMap<Option<BrokerId>, Vec<Name>>,
+        behind: &BTreeMap<Option<BrokerId>, Vec<TopicPartition>>,
     ) -> Result<u64, Unknown> {
         let led = behind
             .iter()
@@ -139,7 +136,11 @@ impl Sizes<'_> {
     }
 
     /// The sizes of these logs on a broker, so far as it has them.
-    async fn on(&self, id: BrokerId, names: &[Name]) -> Result<BTreeMap<Name, u64>, Unknown> {
+    async fn on(
+        &self,
+        id: BrokerId,
+        names: &[TopicPartition],
+    ) -> Result<BTreeMap<TopicPartition, u64>, Unknown> {
         let broker = self.image.brokers.get(&id);
         let address = broker.and_then(|broker| directory::address_of(broker, self.listener));
         let address = address.ok_or(Unknown::Away(id))?;
@@ -147,13 +148,13 @@ impl Sizes<'_> {
             .dialler
             .dial(Some(id), &address, peer_hello::PROBE, ANSWER_TIME_MAX);
         let mut topics = BTreeMap::<_, Vec<_>>::new();
-        for (topic, index) in names {
-            topics.entry(topic).or_default().push(*index);
+        for TopicPartition { topic, partition } in names {
+            topics.entry(topic).or_default().push(*partition);
         }
         let topics = topics
             .into_iter()
             .map(|(topic, partitions)| DescribableLogDirTopic {
-                topic: topic.clone(),
+                topic: topic.to_string(),
                 partitions,
             });
         let request = DescribeLogDirsRequest {
@@ -165,7 +166,8 @@ impl Sizes<'_> {
             let partitions = topic.partitions.into_iter();
             partitions.map(move |partition| {
                 let size = u64::try_from(partition.partition_size).unwrap_or(0);
-                ((topic.name.clone(), partition.partition_index), size)
+                let name = TopicPartition::new(topic.name.as_str(), partition.partition_index);
+                (name, size)
             })
         });
         Ok(sizes.collect())
