@@ -69,7 +69,8 @@ class Run:
 
     async def create_topic(self, name, partitions, configs=None):
         """Returns what the broker answers: None or an error."""
-        topic = NewTopic(name, partitions, 1, topic_configs=configs)
+        replicas = len(self.bootstrap.split(","))
+        topic = NewTopic(name, partitions, replicas, topic_configs=configs)
         answer = await self.admin.create_topics([topic])
         return error_of(answer.topic_errors[0][1])
 

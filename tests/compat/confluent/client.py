@@ -62,7 +62,8 @@ def result(futures):
 
 
 def create_topic(partitions=1, config=None):
-    result(admin().create_topics([NewTopic(TOPIC, partitions, 1, config=config or {})]))
+    replicas = len(BOOTSTRAP.split(","))
+    result(admin().create_topics([NewTopic(TOPIC, partitions, replicas, config=config or {})]))
     eventually(partitions, led)
 
 

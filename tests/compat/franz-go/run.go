@@ -46,7 +46,8 @@ func (r *Run) topic(name string, partitions int32) string {
 
 func (r *Run) topicWith(name string, partitions int32, configs map[string]*string) string {
 	topic := r.prefix + "-" + name
-	created := must(r.admin.CreateTopic(r.ctx, partitions, 1, configs, topic))
+	replicas := int16(len(strings.Split(r.bootstrap, ",")))
+	created := must(r.admin.CreateTopic(r.ctx, partitions, replicas, configs, topic))
 	expect(created.NumPartitions == partitions, "%d partitions answered", created.NumPartitions)
 	// A broker may answer before it can serve what was created.
 	r.waitUntil(topic, func() bool {

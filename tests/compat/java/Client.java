@@ -142,7 +142,8 @@ final class Client {
 
     /** Creates the topic of the case and waits until each partition has a leader who answers. */
     static void create(int partitions, Map<String, String> settings) throws Exception {
-        NewTopic wanted = new NewTopic(topic, partitions, (short) 1).configs(settings);
+        short replicas = (short) bootstrap.split(",").length;
+        NewTopic wanted = new NewTopic(topic, partitions, replicas).configs(settings);
         admin.createTopics(List.of(wanted)).all().get();
         eventually(true, () -> areLed(partitions));
     }

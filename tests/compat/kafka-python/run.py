@@ -73,7 +73,7 @@ class Run:
             {
                 topic: {
                     "num_partitions": partitions,
-                    "replication_factor": 1,
+                    "replication_factor": len(self.bootstrap.split(",")),
                     "configs": configs or {},
                 }
             },

@@ -61,7 +61,7 @@ func (r *Run) topicWith(name string, partitions int32, configs map[string]*strin
 	topic := r.prefix + "-" + name
 	check(r.admin.CreateTopic(topic, &sarama.TopicDetail{
 		NumPartitions:     partitions,
-		ReplicationFactor: 1,
+		ReplicationFactor: int16(len(r.addresses())),
 		ConfigEntries:     configs,
 	}, false))
 	// A broker may answer before it can serve what was created.

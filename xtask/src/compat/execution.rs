@@ -4,7 +4,7 @@ use std::{
     fs,
     os::unix::process::CommandExt,
     path::Path,
-    process::ExitStatus,
+    process::{Child, ExitStatus},
     sync::{
         Mutex,
         atomic::{AtomicUsize, Ordering},
@@ -66,7 +66,8 @@ pub(super) fn run_all(
                     let Some(case) = cases.get(number) else {
                         return;
                     };
-                    let outcome = run(program, place, case);
+                    let child = start(program, place, case);
+                    let outcome = child.and_then(|child| finish(child, place, case));
                     let mut finished = finished.lock().expect("nobody panics while it is held");
                     finished.push((number, outcome));
                 }
@@ -78,20 +79,31 @@ pub(super) fn run_all(
     finished.into_iter().map(|(_, outcome)| outcome).collect()
 }
 
-fn run(program: &Program, place: &Place<'_>, case: &Case) -> anyhow::Result<Outcome> {
+/// The names of a case's topics and groups begin with this.
+pub(super) fn prefix(place: &Place<'_>, case: &Case) -> String {
+    format!("{}-{}", place.client, case.name)
+}
+
+/// Starts a case in a process group of its own.
+pub(super) fn start(program: &Program, place: &Place<'_>, case: &Case) -> anyhow::Result<Child> {
     let log = |ending: &str| place.logs.join(case.name).with_extension(ending);
     let mut command = program.command();
     command
         .envs(place.environment.iter().cloned())
         .arg(place.bootstrap)
-        .arg(format!("{}-{}", place.client, case.name))
+        .arg(prefix(place, case))
         .arg(case.name)
         .stdout(fs::File::create(log("out"))?)
         .stderr(fs::File::create(log("err"))?)
         .process_group(0);
-    let child = command
+    command
         .spawn()
-        .with_context(|| format!("start {command:?}"))?;
+        .with_context(|| format!("start {command:?}"))
+}
+
+/// Waits for the end of a case.
+pub(super) fn finish(child: Child, place: &Place<'_>, case: &Case) -> anyhow::Result<Outcome> {
+    let log = |ending: &str| place.logs.join(case.name).with_extension(ending);
     let status = wait_at_most(child, CASE_LIMIT)?;
     let said = |ending: &str| last_line(&fs::read_to_string(log(ending)).unwrap_or_default());
     Ok(match status {

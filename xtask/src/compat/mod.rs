@@ -5,7 +5,8 @@
 //! - [`client`]: the programs under `tests/compat`: what each needs, copied and built.
 //! - [`cases`]: what each is asked to do.
 //! - [`execution`]: one process per case.
-//! - [`nemesis`]: kills one broker after the other meanwhile, where that is wished.
+//! - [`nemesis`]: kills one broker after the other while the mixed group runs.
+//! - [`leader_kill`]: kills a leader in the middle of each case.
 //! - [`mixed`]: three different clients in one group.
 //! - [`script`]: commands typed with Kafka's tools and with ours.
 //! - [`security`]: the cases over TLS and SASL.
@@ -16,6 +17,7 @@
 mod cases;
 mod client;
 mod execution;
+mod leader_kill;
 mod mixed;
 mod nemesis;
 mod report;
@@ -48,6 +50,8 @@ use crate::{
 
 const STOP_LIMIT: Duration = Duration::from_mins(2);
 
+const DEFAULT_PORT: u16 = 19592;
+
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
     /// Only this part; without it everything, or the clients where some of their cases are chosen.
@@ -71,13 +75,14 @@ pub(crate) struct Arguments {
     /// Cases of a client that run at the same time.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..=64))]
     jobs: u16,
-    /// Where to look for free ports, from here on; below 32768.
-    #[arg(long, default_value_t = 19592)]
+    /// Where to look for free ports, from here on; below 32768. With another port than the
+    /// default, data and logs are in `target/compat/port-PORT`.
+    #[arg(long, default_value_t = DEFAULT_PORT)]
     port: u16,
     /// Run clients and tools against three brokers with three replicas, instead of one.
     #[arg(long, conflicts_with = "save")]
     cluster: bool,
-    /// With `--cluster`: kill one broker after the other while the cases run.
+    /// With `--cluster`: kill a leader in the middle of each case; `--jobs` cases share a kill.
     #[arg(long, requires = "cluster")]
     kill: bool,
 }
@@ -223,7 +228,10 @@ impl Run {
                 }
             }
         }
-        let folder = workspace::target_folder("compat")?;
+        let folder = match arguments.port {
+            DEFAULT_PORT => workspace::target_folder("compat")?,
+            port => workspace::target_folder(&format!("compat/port-{port}"))?,
+        };
         let odradek = subjects.contains(&Subject::Odradek);
         let odradek = odradek.then(|| workspace::build_debug("odradek-broker"));
         Ok(Self {
@@ -288,16 +296,23 @@ impl Run {
         for &subject in &self.subjects {
             let begin = Instant::now();
             let logs = logs.join(subject.name());
-            let outcomes = self.on_a_fresh_broker(subject, &logs, |bootstrap| {
-                let place = Place {
-                    client: &column.client.id,
-                    bootstrap,
-                    logs: &logs,
-                    jobs: self.jobs,
-                    environment: &[],
-                };
-                execution::run_all(&program, &place, cases)
-            })?;
+            let place = Place {
+                client: &column.client.id,
+                bootstrap: "",
+                logs: &logs,
+                jobs: self.jobs,
+                environment: &[],
+            };
+            let outcomes = if self.ground == Brokers::ThreeOneDying {
+                fs::create_dir_all(&logs)?;
+                let cluster = self.cluster(subject, &["auto.leader.rebalance.enable=false"])?;
+                let bootstrap = &cluster.bootstrap_servers();
+                leader_kill::run_all(cluster, &program, &Place { bootstrap, ..place }, cases)?
+            } else {
+                self.on_a_fresh_broker(subject, &logs, |bootstrap| {
+                    execution::run_all(&program, &Place { bootstrap, ..place }, cases)
+                })?
+            };
             let (id, name) = (&column.client.id, subject.name());
             println!("{id}: {name} in {} s", begin.elapsed().as_secs());
             column.outcomes.push((subject, outcomes));
@@ -345,14 +360,7 @@ impl Run {
     ) -> anyhow::Result<T> {
         fs::create_dir_all(logs)?;
         if self.ground != Brokers::One {
-            let program = match subject {
-                Subject::Odradek => {
-                    Program::Odradek(self.odradek.clone().context("Odradek was built")?)
-                }
-                Subject::Kafka => Program::Kafka(self.peer.clone().context("Kafka was fetched")?),
-            };
-            let folder = self.folder.join(format!("cluster-{}", subject.name()));
-            let cluster = Cluster::start(&program, &folder, free_ports(self.port, 9)?, 3, &[])?;
+            let cluster = self.cluster(subject, &[])?;
             return match self.ground {
                 Brokers::ThreeOneDying => nemesis::beside(cluster, purpose),
                 _ => purpose(&cluster.bootstrap_servers()),
@@ -370,6 +378,17 @@ impl Run {
         remove(&data)?;
         let _ = fs::remove_file(data.with_extension("properties"));
         Ok(outcome)
+    }
+
+    fn cluster(&self, subject: Subject, settings: &[&str]) -> anyhow::Result<Cluster> {
+        let program = match subject {
+            Subject::Odradek => {
+                Program::Odradek(self.odradek.clone().context("Odradek was built")?)
+            }
+            Subject::Kafka => Program::Kafka(self.peer.clone().context("Kafka was fetched")?),
+        };
+        let folder = self.folder.join(format!("cluster-{}", subject.name()));
+        Cluster::start(&program, &folder, free_ports(self.port, 9)?, 3, settings)
     }
 
     fn broker(

@@ -14,7 +14,7 @@ use crate::cluster::Cluster;
 const PEACE: Duration = Duration::from_secs(5);
 
 /// How long a killed broker stays away.
-const ABSENCE: Duration = Duration::from_secs(2);
+pub(super) const ABSENCE: Duration = Duration::from_secs(2);
 
 /// Does `work` with the addresses of all brokers, while one after the other dies and comes back.
 pub(super) fn beside<T>(

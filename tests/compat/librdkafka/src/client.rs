@@ -56,7 +56,8 @@ impl Client {
         partitions: i32,
         settings: &[(&str, &str)],
     ) -> anyhow::Result<()> {
-        let mut topic = NewTopic::new(&self.name, partitions, TopicReplication::Fixed(1));
+        let replicas = TopicReplication::Fixed(self.bootstrap.split(',').count() as i32);
+        let mut topic = NewTopic::new(&self.name, partitions, replicas);
         for (key, value) in settings {
             topic = topic.set(key, value);
         }
