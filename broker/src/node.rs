@@ -123,6 +123,7 @@ impl Node {
             dialler.clone(),
             services.metadata.clone(),
             Arc::clone(&services.observer),
+            Arc::clone(replicas.replicas()),
             Arc::clone(dir.health()),
             &config.liveness,
         );

@@ -8,7 +8,10 @@ use std::{sync::Arc, time::Duration};
 use odradek_metadata::MetadataImage;
 use odradek_protocol::{
     BrokerId, ErrorCode,
-    messages::{broker_heartbeat::BrokerHeartbeatRequest, peer_hello},
+    messages::{
+        broker_heartbeat::{BrokerHeartbeatRequest, BusyPartition},
+        peer_hello,
+    },
 };
 use odradek_storage::log_dir::DirHealth;
 use tokio::{
@@ -23,7 +26,11 @@ use crate::{
     error_chain::ErrorChain,
     metadata::MetadataHandle,
     peer::{active_controller::ActiveController, dial::Dialler, identity::PeerIdentity},
+    replica::Replicas,
 };
+
+/// The most busy partitions in one heartbeat: about 10 KB.
+const BUSY_PARTITIONS_MAX: usize = 500;
 
 /// Sends the heartbeats of this broker.
 #[derive(Debug)]
@@ -34,6 +41,7 @@ pub(crate) struct Heartbeats {
     controller: ActiveController,
     /// The controller in this process.
     observer: Arc<Observer>,
+    replicas: Arc<Replicas>,
     /// Whether this broker's logs can still be written.
     health: Arc<DirHealth>,
     interval: Duration,
@@ -47,6 +55,7 @@ impl Heartbeats {
         dialler: Dialler,
         metadata: MetadataHandle,
         observer: Arc<Observer>,
+        replicas: Arc<Replicas>,
         health: Arc<DirHealth>,
         config: &Liveness,
     ) -> Self {
@@ -61,6 +70,7 @@ impl Heartbeats {
             ),
             metadata,
             observer,
+            replicas,
             health,
             interval: config.heartbeat_interval,
             wish: watch::Sender::new(Wish::Serve),
@@ -141,6 +151,7 @@ impl Heartbeats {
             broker: me.id,
             broker_epoch: me.broker_epoch,
             acted_index,
+            busy: self.replicas.busy(BUSY_PARTITIONS_MAX),
             wants: match wants {
                 Wish::Serve if self.health.offline().is_some() && !is_needed(&image, me.id) => {
                     Wish::BeFenced
@@ -182,7 +193,12 @@ fn is_needed(image: &MetadataImage, me: BrokerId) -> bool {
 }
 
 fn to_wire(beat: Heartbeat) -> BrokerHeartbeatRequest {
+    let busy = |(topic_id, partition)| BusyPartition {
+        topic_id,
+        partition,
+    };
     BrokerHeartbeatRequest {
+        busy_partitions: beat.busy.into_iter().map(busy).collect(),
         broker_id: beat.broker.0,
         broker_epoch: beat.broker_epoch.cast_signed(),
         current_metadata_offset: beat.acted_index.cast_signed(),
@@ -194,7 +210,9 @@ fn to_wire(beat: Heartbeat) -> BrokerHeartbeatRequest {
 
 /// Decodes the heartbeat of another broker.
 pub(crate) fn from_wire(request: &BrokerHeartbeatRequest) -> Heartbeat {
+    let busy = request.busy_partitions.iter().take(BUSY_PARTITIONS_MAX);
     Heartbeat {
+        busy: busy.map(|it| (it.topic_id, it.partition)).collect(),
         broker: BrokerId(request.broker_id),
         broker_epoch: request.broker_epoch.max(0).cast_unsigned(),
         acted_index: request.current_metadata_offset.max(0).cast_unsigned(),

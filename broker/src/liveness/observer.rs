@@ -9,8 +9,14 @@
 //! session, and is probed at once. New registrations wait until the state of every broker is known,
 //! so that brokers that died together are fenced together.
 
-use std::{mem, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    mem,
+    sync::Arc,
+    time::Duration,
+};
 
+use odradek_metadata::decide::fencing::AppliedIndex;
 use odradek_metadata::{
     BrokerImage,
     decide::{
@@ -50,11 +56,13 @@ pub(crate) struct Observer {
     metadata: MetadataHandle,
     config: Liveness,
     sessions: Mutex<Sessions>,
+    /// The busy partitions in the last heartbeat of each broker.
+    busy: Mutex<BTreeMap<BrokerId, Vec<(Uuid, i32)>>>,
     life_lines: Arc<LifeLines>,
 }
 
 /// Shows the active controller that a broker is alive, and what it wants.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Heartbeat {
     pub(crate) broker: BrokerId,
     /// The epoch of its registration.
@@ -62,6 +70,8 @@ pub(crate) struct Heartbeat {
     /// The last entry of the metadata log that the broker has applied to its partitions.
     pub(crate) acted_index: u64,
     pub(crate) wants: Wish,
+    /// Partitions that got records there lately, by topic id and index.
+    pub(crate) busy: Vec<(Uuid, i32)>,
 }
 
 /// The state that a broker asks for in its heartbeat.
@@ -157,6 +167,7 @@ impl Observer {
             metadata,
             sessions: Mutex::new(Sessions::new(config.session_timeout, LOOK_INTERVAL, 0, now)),
             config,
+            busy: Mutex::default(),
             life_lines: Arc::default(),
         }
     }
@@ -188,7 +199,10 @@ impl Observer {
         let is_reached = self.is_reached(id);
         if is_reached {
             // Noted before any decision, which may take long.
-            self.sessions.lock().heard(id, epoch, beat.acted_index);
+            self.sessions
+                .lock()
+                .heard(id, epoch, AppliedIndex(beat.acted_index));
+            self.busy.lock().insert(id, beat.busy);
         }
         let may_serve = is_reached && epoch <= beat.acted_index;
         let change = match beat.wants {
@@ -429,7 +443,9 @@ impl Observer {
         }
         let image = self.metadata.image();
         let brokers = lost.iter().map(|it| (it.broker, it.broker_epoch));
-        if let Err(error) = self.metadata.fence(brokers.collect()).await {
+        // A new controller never heard the dead broker, but other replicas name its partitions too.
+        let busy: BTreeSet<_> = self.busy.lock().values().flatten().copied().collect();
+        if let Err(error) = self.metadata.fence(brokers.collect(), busy).await {
             // The next check tries again.
             tracing::debug!(%error, "could not fence brokers");
             return;
@@ -442,6 +458,7 @@ impl Observer {
         } in lost
         {
             sessions.forget(broker, broker_epoch);
+            self.busy.lock().remove(&broker);
             if image.brokers.get(&broker).is_some_and(|it| !it.fenced) {
                 tracing::warn!(%broker, "fenced a broker: {reason}");
             }

@@ -6,6 +6,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use odradek_metadata::decide::fencing::AppliedIndex;
 use odradek_protocol::BrokerId;
 use tokio::time::Instant;
 
@@ -84,7 +85,12 @@ impl Sessions {
     }
 
     /// Notes a heartbeat.
-    pub(super) fn heard(&mut self, broker: BrokerId, broker_epoch: u64, acted_index: u64) {
+    pub(super) fn heard(
+        &mut self,
+        broker: BrokerId,
+        broker_epoch: u64,
+        AppliedIndex(acted_index): AppliedIndex,
+    ) {
         let before = self.of(broker).filter(|it| it.broker_epoch == broker_epoch);
         let session = Session {
             evidence: Evidence::Heard,
@@ -235,10 +241,10 @@ mod tests {
     fn a_broker_is_silent_once_the_timeout_has_passed_since_it_was_heard() {
         let mut now = Instant::now();
         let mut sessions = Sessions::new(TIMEOUT, INTERVAL, 1, now);
-        sessions.heard(ONE, 7, 0);
-        sessions.heard(TWO, 8, 0);
+        sessions.heard(ONE, 7, AppliedIndex(0));
+        sessions.heard(TWO, 8, AppliedIndex(0));
         assert_eq!(listen(&mut sessions, &mut now, TIMEOUT / 2), []);
-        sessions.heard(TWO, 8, 5);
+        sessions.heard(TWO, 8, AppliedIndex(5));
         let silent = listen(&mut sessions, &mut now, TIMEOUT / 2 + INTERVAL);
         assert_eq!(silent, [(ONE, 7)]);
         let heard: Vec<_> = sessions.heard_so_far().collect();
@@ -253,7 +259,7 @@ mod tests {
     fn a_pause_of_this_process_is_nobodys_silence() {
         let mut now = Instant::now();
         let mut sessions = Sessions::new(TIMEOUT, INTERVAL, 1, now);
-        sessions.heard(ONE, 7, 0);
+        sessions.heard(ONE, 7, AppliedIndex(0));
         now += Duration::from_mins(1);
         sessions.look(now);
         assert_eq!(lost(&sessions), []);
@@ -265,7 +271,7 @@ mod tests {
     fn while_heartbeats_are_refused_nobody_is_silent() {
         let mut now = Instant::now();
         let mut sessions = Sessions::new(TIMEOUT, INTERVAL, 1, now);
-        sessions.heard(ONE, 7, 0);
+        sessions.heard(ONE, 7, AppliedIndex(0));
         let back = now + TIMEOUT * 2;
         while now < back {
             now += INTERVAL;
@@ -278,8 +284,8 @@ mod tests {
     #[test]
     fn an_older_registration_cannot_end_the_session_of_a_newer_one() {
         let mut sessions = Sessions::new(TIMEOUT, INTERVAL, 1, Instant::now());
-        sessions.heard(ONE, 7, 0);
-        sessions.heard(ONE, 9, 0);
+        sessions.heard(ONE, 7, AppliedIndex(0));
+        sessions.heard(ONE, 9, AppliedIndex(0));
         sessions.forget(ONE, 7);
         assert_eq!(sessions.of(ONE).map(|it| it.broker_epoch), Some(9));
     }

@@ -414,7 +414,8 @@ fn change_life(
 ) -> Result<Vec<Record>, Refusal> {
     match change {
         LifeChange::Serve { acted_index } => {
-            fencing::unfence(image, broker, broker_epoch, acted_index, rules)
+            let applied = fencing::AppliedIndex(acted_index);
+            fencing::unfence(image, broker, broker_epoch, applied, rules)
         }
         LifeChange::BeFenced => Ok(fencing::fence(image, &[(broker, broker_epoch)], rules)),
         LifeChange::HandOver => {

@@ -9,6 +9,7 @@
 //!
 //! The other modules:
 //!
+//! - [`fencing`]: fences brokers, busy partitions first.
 //! - [`producer_ids`]: hands out producer ids from the block this broker was given.
 //! - [`registration`]: what this broker says of itself; [`epoch_file`]: what it remembers of that.
 //! - [`voter_file`]: notices that the log of a voter was deleted.
@@ -23,6 +24,7 @@
 mod controller;
 mod duty_change;
 pub(crate) mod epoch_file;
+mod fencing;
 pub(crate) mod handle;
 pub(crate) mod log_answer;
 mod log_copy;

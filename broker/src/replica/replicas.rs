@@ -90,6 +90,7 @@ impl Replicas {
                 unflushed,
                 space,
                 copy_limits: Arc::new(CopyLimits::new(&config.replication)),
+                busy: Arc::default(),
                 to_follow: Arc::default(),
                 isr_due: Arc::default(),
                 resigning: Arc::default(),
@@ -321,6 +322,11 @@ impl Replicas {
         let catalog = self.catalog.read();
         let mut slots = catalog.slots();
         slots.any(|(_, _, slot)| matches!(slot, Slot::Offline(_)))
+    }
+
+    /// At most `count_max` partitions that got records lately, by topic id and index.
+    pub(crate) fn busy(&self, count_max: usize) -> Vec<(Uuid, i32)> {
+        self.services.busy.list(self.now_ms(), count_max)
     }
 
     pub(super) fn now_ms(&self) -> i64 {

@@ -15,6 +15,7 @@
 //! | presets of fields a version lacks | Kafka has some empty, we have null | [`PRESET_EMPTY`] |
 //! | error codes | plain numbers in the oracle | compared by number |
 //! | tagged fields whose size lies | the oracle accepts them | unit tests of `Decoder` |
+//! | busy partitions in a heartbeat | our own tagged field | golden frames |
 //! | Envelope | we have added tagged fields | `hostile_frames`, golden frames |
 //! | nulls where the version has none | the oracle panics or errs as it likes | `hostile_frames` |
 #![allow(clippy::unwrap_used)]
@@ -30,8 +31,10 @@ use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages as theirs;
 use kafka_protocol::protocol::{Decodable, Encodable, Message as TheirMessage};
 use odradek_protocol::messages as ours;
+use odradek_protocol::messages::broker_heartbeat::BrokerHeartbeatRequest;
 use odradek_protocol::primitives::{Sample, SampleSource};
 use odradek_protocol::{ApiKey, Decoder, Encoder, ErrorCode, Format, Message};
+use std::any::Any;
 use std::fmt::{Debug, Write};
 
 /// Random values for each message and version.
@@ -61,7 +64,12 @@ const BEYOND_OURS: &[(ApiKey, &str)] = &[
 /// How we print fields of versions above the oracle's. Each is at its default.
 const BEYOND_THEIRS: &[(ApiKey, &str)] = &[
     (ApiKey::ApiVersions, ", cluster_id: None, node_id: -1"),
+    (ApiKey::BrokerHeartbeat, ", busy_partitions: []"),
     (ApiKey::WriteTxnMarkers, ", transaction_version: 0"),
+    (
+        ApiKey::TxnOffsetCommit,
+        ", topic_id: 00000000-0000-0000-0000-000000000000",
+    ),
 ];
 
 /// Nullable fields that Kafka presets with an empty value where the version lacks them, and we with
@@ -143,7 +151,7 @@ fn every_api_of_kafka_is_checked() {
 
 fn check<Ours, Theirs>(key: ApiKey)
 where
-    Ours: Message + Sample + Debug + PartialEq,
+    Ours: Message + Sample + Debug + PartialEq + Any,
     Theirs: Encodable + Decodable + Debug + TheirMessage,
 {
     assert_eq!(Ours::KEY, key, "the message belongs to another API");
@@ -165,7 +173,11 @@ where
                 version,
                 flexible: Ours::flexible(version),
             };
-            check_value::<Ours, Theirs>(&Ours::sample(&mut source, format), version);
+            let mut value = Ours::sample(&mut source, format);
+            if let Some(beat) = <dyn Any>::downcast_mut::<BrokerHeartbeatRequest>(&mut value) {
+                beat.busy_partitions.clear();
+            }
+            check_value::<Ours, Theirs>(&value, version);
         }
     }
 }

@@ -132,7 +132,8 @@ impl Partition {
         // Some of the records may be in the log even if others failed.
         let log_end = self.view.log_end_offset();
         let committed = self.high_watermark();
-        self.standing.followed(epoch, told.high_watermark, log_end);
+        self.standing
+            .followed(epoch, told.high_watermark, Offset(log_end));
         // This frees the memory of ended transactions. A follower may get no fetch that does it.
         self.last_stable();
         if committed < self.high_watermark() {

@@ -33,13 +33,8 @@ pub(super) fn change_brokers(
     rules: ElectionRules,
 ) -> Vec<Record> {
     let brokers: Vec<_> = changes.iter().map(|it| BrokerId(it.broker_id)).collect();
+    let after = with_brokers(image, &changes);
     let mut records: Vec<_> = changes.into_iter().map(Record::from).collect();
-    let mut after = image.clone();
-    for record in &records {
-        after
-            .apply(record.clone(), image.applied_index)
-            .expect("the registration of a broker needs nothing else to be there");
-    }
     // Passing over 10 000 partitions takes less than half a millisecond, deciding on 3 300 of them
     // about three (measured). An index from brokers to partitions would save the smaller part, and
     // cost memory and time at every other change.
@@ -56,6 +51,20 @@ pub(super) fn change_brokers(
         }
     }
     records
+}
+
+/// The image with these states of brokers, and with unchanged partitions.
+pub(super) fn with_brokers(
+    image: &MetadataImage,
+    changes: &[RegisterBrokerRecord],
+) -> MetadataImage {
+    let mut after = image.clone();
+    for change in changes {
+        after
+            .apply(change.clone().into(), image.applied_index)
+            .expect("the registration of a broker needs nothing else to be there");
+    }
+    after
 }
 
 /// The broker, if `broker_epoch` is its current registration.

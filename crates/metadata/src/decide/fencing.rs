@@ -1,15 +1,18 @@
 //! Fencing: a broker that seems to be dead leads no partition and is in no in-sync set. This ends
 //! when it is alive and has applied the metadata.
 
+use std::collections::BTreeSet;
+
 use odradek_protocol::BrokerId;
+use uuid::Uuid;
 
 use super::{
     Refusal,
-    broker_change::{change_broker, change_brokers, registered},
-    election::{ElectionRules, Event},
+    broker_change::{change_broker, change_brokers, registered, with_brokers},
+    election::{Brokers, ElectionRules, Event, next_state},
 };
 use crate::{
-    image::{MetadataImage, registration_record},
+    image::{MetadataImage, partition_record, registration_record},
     records::{Record, RegisterBrokerRecord},
 };
 
@@ -24,18 +27,49 @@ pub fn fence(
     brokers: &[(BrokerId, u64)],
     rules: ElectionRules,
 ) -> Vec<Record> {
+    change_brokers(image, as_fenced(image, brokers), Event::Review, rules)
+}
+
+/// Gives some partitions the state that [`fence`] would give them, without fencing anybody. The
+/// cost does not depend on the number of other partitions.
+///
+/// Only partitions that keep an in-sync replica change. So the result is also valid if the brokers
+/// are never fenced. Unknown partitions are ignored.
+pub fn fail_over(
+    image: &MetadataImage,
+    brokers: &[(BrokerId, u64)],
+    partitions: &BTreeSet<(Uuid, i32)>,
+    rules: ElectionRules,
+) -> Vec<Record> {
+    let after = with_brokers(image, &as_fenced(image, brokers));
+    let active = Brokers::of(&after);
+    let changes = partitions.iter().filter_map(|&(topic_id, index)| {
+        let topic = after.topic_by_id(topic_id)?;
+        let partition = topic.partition(index)?;
+        partition.isr.iter().find(|id| after.is_active(**id))?;
+        let rules = rules.of_topic(&after, &topic.name);
+        let next = next_state(partition, Event::Review, &active, rules)?;
+        Some(partition_record(topic_id, index, &next).into())
+    });
+    changes.collect()
+}
+
+fn as_fenced(image: &MetadataImage, brokers: &[(BrokerId, u64)]) -> Vec<RegisterBrokerRecord> {
     let known = brokers
         .iter()
         .filter_map(|(broker, broker_epoch)| registered(image, *broker, *broker_epoch).ok());
-    let changes: Vec<_> = known
+    known
         .filter(|known| !known.fenced)
         .map(|known| RegisterBrokerRecord {
             fenced: true,
             ..registration_record(known)
         })
-        .collect();
-    change_brokers(image, changes, Event::Review, rules)
+        .collect()
 }
+
+/// The last entry of the metadata log that a broker has acted on.
+#[derive(Debug, Clone, Copy)]
+pub struct AppliedIndex(pub u64);
 
 /// Unfences a broker that is alive and has applied the metadata log up to `applied_index`.
 ///
@@ -46,7 +80,7 @@ pub fn unfence(
     image: &MetadataImage,
     broker: BrokerId,
     broker_epoch: u64,
-    applied_index: u64,
+    AppliedIndex(applied_index): AppliedIndex,
     rules: ElectionRules,
 ) -> Result<Vec<Record>, Refusal> {
     let known = registered(image, broker, broker_epoch)?;
@@ -77,6 +111,25 @@ mod tests {
         assert_eq!(cluster.partition(0).leader_epoch, LeaderEpoch(1));
         // It only followed here, so the leader goes on in its epoch.
         assert_eq!(cluster.partition(1).leader_epoch, LeaderEpoch(0));
+    }
+
+    #[test]
+    fn busy_partitions_fail_over_first_and_end_in_the_same_state() {
+        let layout: &[&[i32]] = &[&[1, 2, 3], &[2, 1], &[1], &[1, 3, 2]];
+        let (mut cluster, mut at_once) = (Cluster::new(3, layout), Cluster::new(3, layout));
+        let topic = cluster.image.topics.iter().next().unwrap().id;
+        let busy = [0, 1, 2, 99].map(|index| (topic, index)).into();
+        let early = |epoch| fail_over(&cluster.image, &[(BrokerId(1), epoch)], &busy, RULES);
+        assert_eq!(early(cluster.epoch(1) - 1), []);
+        cluster.commit(early(cluster.epoch(1)));
+        let leaders = [0, 1, 2, 3].map(|index| cluster.state(index).0.unwrap());
+        assert_eq!(leaders, [2, 2, 1, 1]);
+
+        cluster.fence(1);
+        at_once.fence(1);
+        for index in 0..4 {
+            assert_eq!(cluster.partition(index), at_once.partition(index));
+        }
     }
 
     /// Brokers 2 and 3 lost power, broker 1 only its process. Fenced one after the other, broker 1
@@ -114,7 +167,16 @@ mod tests {
         cluster.fence(1);
         assert_eq!(cluster.state(0), (None, vec![], vec![1]));
         let epoch = cluster.epoch(1);
-        let unfence = |index| unfence(&cluster.image, BrokerId(1), epoch, index, RULES).unwrap();
+        let unfence = |index| {
+            unfence(
+                &cluster.image,
+                BrokerId(1),
+                epoch,
+                AppliedIndex(index),
+                RULES,
+            )
+            .unwrap()
+        };
         assert_eq!(unfence(epoch - 1), []);
         assert_eq!(unfence(epoch).len(), 2);
         cluster.unfence(1);
@@ -126,7 +188,13 @@ mod tests {
     fn a_heartbeat_of_an_earlier_registration_is_refused() {
         let cluster = Cluster::new(1, &[]);
         let refused = |broker, epoch| {
-            let result = unfence(&cluster.image, BrokerId(broker), epoch, 99, RULES);
+            let result = unfence(
+                &cluster.image,
+                BrokerId(broker),
+                epoch,
+                AppliedIndex(99),
+                RULES,
+            );
             result.unwrap_err().code
         };
         assert_eq!(refused(1, 0), ErrorCode::StaleBrokerEpoch);

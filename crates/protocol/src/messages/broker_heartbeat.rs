@@ -20,6 +20,17 @@ message! {
         pub want_shut_down: bool;
         /// Its log directories that have failed (KIP-858).
         pub offline_log_dirs: Vec<Uuid>, tag 0 in 1..;
+        /// Its replicas that got records lately. Apache Kafka does not have this field; the tag is
+        /// far above those that Kafka uses.
+        pub busy_partitions: Vec<BusyPartition>, tag 10000 in 1..;
+    }
+
+    /// A partition that clients are writing to.
+    pub struct BusyPartition {
+        /// The id of its topic.
+        pub topic_id: Uuid;
+        /// Its index.
+        pub partition: i32;
     }
 
     /// What the controller makes of it.

@@ -4,7 +4,7 @@
 use super::{check_request, check_response};
 use bytes::Bytes;
 use odradek_protocol::messages::broker_heartbeat::{
-    BrokerHeartbeatRequest, BrokerHeartbeatResponse,
+    BrokerHeartbeatRequest, BrokerHeartbeatResponse, BusyPartition,
 };
 use odradek_protocol::messages::broker_registration::{
     BrokerRegistrationRequest, BrokerRegistrationResponse, Feature, Listener,
@@ -390,6 +390,25 @@ fn a_registration() {
         ],
         &response,
     );
+}
+
+#[test]
+fn a_heartbeat_with_a_busy_partition() {
+    let request = BrokerHeartbeatRequest {
+        busy_partitions: vec![BusyPartition {
+            topic_id: Uuid::from_u128(5),
+            partition: 3,
+        }],
+        ..Default::default()
+    };
+    let frame = [
+        "00000041",
+        "003f0001000000010006676f6c64656e00",
+        "00000000ffffffffffffffff00000000000000000000",
+        "01904e16",
+        "02000000000000000000000000000000050000000300",
+    ];
+    check_request(1, 1, &frame, &request);
 }
 
 #[test]

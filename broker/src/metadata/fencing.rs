@@ -1,0 +1,34 @@
+//! Fences brokers in two entries of the metadata log, so that clients do not wait for idle
+//! partitions (docs/adr/0017-busy-partitions-first.md).
+
+use std::collections::BTreeSet;
+
+use odradek_protocol::BrokerId;
+use uuid::Uuid;
+
+use super::{
+    handle::MetadataHandle,
+    request::{ChangeError, Request},
+};
+
+impl MetadataHandle {
+    /// Fences brokers together, if this broker is the active controller. Each broker is named with
+    /// the epoch of its registration. The `busy` partitions fail over first.
+    pub(crate) async fn fence(
+        &self,
+        brokers: Vec<(BrokerId, u64)>,
+        busy: BTreeSet<(Uuid, i32)>,
+    ) -> Result<(), ChangeError> {
+        if !busy.is_empty() {
+            let brokers = brokers.clone();
+            self.ask(|reply| Request::FailOver {
+                brokers,
+                busy,
+                reply,
+            })
+            .await?;
+        }
+        self.ask(|reply| Request::Fence { brokers, reply }).await?;
+        Ok(())
+    }
+}
