@@ -8,17 +8,24 @@ use std::{collections::BTreeSet, process::Command};
 use super::Findings;
 use crate::workspace;
 
+const SHIPPED: &[&str] = &[
+    "--edges=no-dev",
+    "--package=odradek-broker",
+    "--package=odradek-cli",
+];
+
 /// Two builds that follow each other, as flags of `cargo tree`, and where to name a feature that
 /// only the second has.
 const BUILDS: &[(&[&str], &[&str], &str)] = &[
     (
         &["--edges=no-dev", "--package=odradek-broker"],
-        &[
-            "--edges=no-dev",
-            "--package=odradek-broker",
-            "--package=odradek-cli",
-        ],
+        SHIPPED,
         "[workspace.dependencies] of Cargo.toml",
+    ),
+    (
+        &["--edges=no-dev", "--package=odradek-cli"],
+        SHIPPED,
+        "[dependencies] of crates/cli/Cargo.toml",
     ),
     (
         &["--edges=no-dev", "--workspace"],
