@@ -1,9 +1,10 @@
 //! Planted faults: each must be noticed by the test that exists for it.
 //!
-//! `tests/mutants/NAME.patch` begins with what the fault is and a line `Caught by: cargo …`; the
+//! `tests/mutants/NAME.patch` begins with what the fault is and lines `Caught by: cargo …`; the
 //! patch follows. The faults are planted in a copy of the workspace, never in the workspace itself.
 
 use std::{
+    collections::BTreeSet,
     fs::{self, File},
     os::unix::process::CommandExt,
     path::{Path, PathBuf},
@@ -29,7 +30,7 @@ pub(crate) struct Arguments {
     check: bool,
 }
 
-/// One planted fault.
+/// One planted fault with one of the tests that must notice it.
 struct Mutant {
     name: String,
     patch: PathBuf,
@@ -50,13 +51,15 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     for mutant in &mutants {
         apply(mutant, workspace::root(), &["--check"])?;
     }
-    println!("{} patches apply", mutants.len());
+    let patches: BTreeSet<_> = mutants.iter().map(|it| &it.name).collect();
+    println!("{} patches apply", patches.len());
     if arguments.check {
         return Ok(());
     }
     let copy = workspace::target_folder("mutants")?.join("workspace");
     workspace::copy_to(&copy)?;
-    for mutant in &mutants {
+    let mut tried = BTreeSet::new();
+    for mutant in mutants.iter().filter(|it| tried.insert(&it.test)) {
         let outcome = mutant.run_test(&copy)?;
         ensure!(
             outcome == Outcome::Passed,
@@ -99,13 +102,16 @@ fn read_all(names: &[String]) -> anyhow::Result<Vec<Mutant>> {
             && (names.is_empty() || names.iter().any(|wanted| wanted == name))
         {
             let patch = workspace::root().join(&file);
-            let test = test_of(&fs::read_to_string(&patch)?)
-                .with_context(|| format!("{file}: write `{CAUGHT_BY}…` above the patch"))?;
-            mutants.push(Mutant {
+            let tests = tests_of(&fs::read_to_string(&patch)?);
+            ensure!(
+                !tests.is_empty(),
+                "{file}: write `{CAUGHT_BY}…` above the patch"
+            );
+            mutants.extend(tests.into_iter().map(|test| Mutant {
                 name: name.to_owned(),
-                patch,
+                patch: patch.clone(),
                 test,
-            });
+            }));
         }
     }
     for name in names {
@@ -115,12 +121,12 @@ fn read_all(names: &[String]) -> anyhow::Result<Vec<Mutant>> {
     Ok(mutants)
 }
 
-/// The arguments of cargo that the head of a patch names.
-fn test_of(patch: &str) -> Option<Vec<String>> {
+/// The arguments of cargo for each test that the head of a patch names.
+fn tests_of(patch: &str) -> Vec<Vec<String>> {
     let head = patch.lines().take_while(|line| !line.starts_with("--- "));
-    let mut named = head.filter_map(|line| line.strip_prefix(CAUGHT_BY));
-    let arguments = named.next()?.split_whitespace().map(str::to_owned);
-    Some(arguments.collect())
+    let named = head.filter_map(|line| line.strip_prefix(CAUGHT_BY));
+    let words = |line: &str| line.split_whitespace().map(str::to_owned).collect();
+    named.map(words).collect()
 }
 
 fn apply(mutant: &Mutant, root: &Path, flags: &[&str]) -> anyhow::Result<()> {
@@ -172,15 +178,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_test_is_named_above_the_patch() {
-        let patch = "A flush does not sync.\n\nCaught by: cargo test -p a b\n\n--- a/x\n+++ b/x\n";
-        assert_eq!(
-            test_of(patch).expect("it is named"),
-            ["test", "-p", "a", "b"]
-        );
-        assert_eq!(
-            test_of("A flush does not sync.\n--- a/x\nCaught by: cargo"),
-            None
-        );
+    fn tests_are_named_above_the_patch() {
+        let patch = "No sync.\n\nCaught by: cargo test a\nCaught by: cargo xtask sim\n\n--- a/x\n";
+        assert_eq!(tests_of(patch), [["test", "a"], ["xtask", "sim"]]);
+        assert!(tests_of("No sync.\n--- a/x\nCaught by: cargo test").is_empty());
     }
 }
