@@ -90,6 +90,8 @@ fn measure(program: &Program, load: &Path, port: u16, figures: &mut Figures) -> 
         &["produce", "--topic", "copied", "--bytes", &bytes],
     )?;
 
+    // The warm-up has filled the warm memory with its page cache.
+    warm()?;
     let (cpu, busy) = (cluster.cpu()?, machine_busy_seconds()?);
     let bytes = GB.to_string();
     let report = client(
@@ -107,6 +109,7 @@ fn measure(program: &Program, load: &Path, port: u16, figures: &mut Figures) -> 
     add(row, "all brokers user+system s/GB", spent.total() / gb);
     add(row, OTHERS, (others / seconds).max(0.0));
 
+    warm()?;
     let report = client(load, &cluster, &["latency", "--topic", "copied"])?;
     let row = "ack latency at 5 000/s, 3 replicas";
     for (figure, field) in [("p50 ms", "p50_ms"), ("p99 ms", "p99_ms")] {
