@@ -3,6 +3,8 @@
 //!
 //! - [`records`]: what was acknowledged stays, whoever is killed.
 //! - [`degraded`]: what clients and operators are told while replicas are missing.
+//! - [`disks`]: replicas that are damaged, deleted or without space.
+//! - [`host_names`]: voters whose name gets another address.
 //! - [`coordination`]: groups and new topics while a coordinator or the controller is gone.
 //! - [`transactions`]: whole or not at all, whoever is killed.
 //! - [`membership`]: who belongs to the cluster, and who does not.
@@ -20,8 +22,10 @@
 mod balance;
 mod coordination;
 mod degraded;
+mod disks;
 mod encryption;
 mod followers;
+mod host_names;
 mod listeners;
 mod membership;
 mod moves;
