@@ -12,6 +12,8 @@ use crate::crd::scalar::Scalar;
 
 /// The keys of `spec.config` that the operator changes without a restart, with their defaults.
 const DYNAMIC_KEYS: &[(&str, &str)] = &[
+    (THROTTLED_RATES[0], "9223372036854775807"),
+    (THROTTLED_RATES[1], "9223372036854775807"),
     ("log.cleaner.backoff.ms", "15000"),
     ("log.cleaner.dedupe.buffer.size", "134217728"),
     ("log.cleaner.delete.retention.ms", "86400000"),
@@ -37,6 +39,7 @@ const DYNAMIC_KEYS: &[(&str, &str)] = &[
     ("log.roll.ms", "604800000"),
     ("log.segment.bytes", "1073741824"),
     ("log.segment.delete.delay.ms", "60000"),
+    ("max.connection.creation.rate", "2147483647"),
     ("max.connections", "2147483647"),
     ("max.connections.per.ip", "2147483647"),
     ("message.max.bytes", "1048588"),
@@ -63,7 +66,8 @@ pub(crate) const THROTTLED_REPLICAS: [&str; 2] = [
     "follower.replication.throttled.replicas",
 ];
 
-const THROTTLED_RATES: [&str; 2] = [
+/// The keys of the brokers that limit the speed of throttled replicas.
+pub(crate) const THROTTLED_RATES: [&str; 2] = [
     "leader.replication.throttled.rate",
     "follower.replication.throttled.rate",
 ];
@@ -189,6 +193,21 @@ mod tests {
             };
             assert!(says(key, &format!("| `{default}`")), "{key}");
         }
+    }
+
+    #[test]
+    fn every_dynamic_key_of_the_broker_is_known_unless_config_must_not_set_it() {
+        let rows = include_str!("../../docs/configuration.md").lines();
+        let rows = rows.filter(|row| row.contains("; *running*"));
+        let keys = rows.filter_map(|row| row.split('`').nth(1));
+        let others: Vec<_> = keys.filter(|key| !is_dynamic(key)).collect();
+        let managed = [
+            "listeners",
+            "advertised.listeners",
+            "listener.security.protocol.map",
+            "min.insync.replicas",
+        ];
+        assert_eq!(others, managed);
     }
 
     #[test]

@@ -10,11 +10,11 @@ use std::collections::BTreeMap;
 use kube::Resource;
 use odradek_client::Error;
 
-use super::{Context, observe::Observed, plan::startup, validate::ValidCluster};
+use super::{Context, observe::Observed, plan::startup, task::Task, validate::ValidCluster};
 use crate::{
     brokers::Brokers,
     crd::cluster::KafkaCluster,
-    dynamic_configs::{is_dynamic, means_the_same, value_when_unset},
+    dynamic_configs::{THROTTLED_RATES, is_dynamic, means_the_same, value_when_unset},
     kubernetes::events::tell,
 };
 
@@ -26,6 +26,11 @@ pub(super) async fn reconfigure<B: Brokers>(
     observed: &Observed,
 ) -> Result<(), Error> {
     let mut changes = wanted(cluster, observed);
+    // `scale` owns the rates until its last task has ended.
+    let mut tasks = observed.volumes().filter_map(|claim| claim.task);
+    if tasks.any(|task| matches!(task, Task::Fill | Task::Leave)) {
+        changes.retain(|key, _| !THROTTLED_RATES.contains(&key.as_str()));
+    }
     if changes.is_empty() || observed.ready() == 0 {
         return Ok(());
     }

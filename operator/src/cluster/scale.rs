@@ -300,7 +300,8 @@ impl<B: Brokers> Scaling<'_, B> {
         }
         let note = "every broker has its share of the partitions";
         self.tell("PartitionsMoved", note).await;
-        Ok(None)
+        // One more reconciliation restores the throttle rates of `spec.config`.
+        Ok(Some(Activity::silent(MOVING, note)))
     }
 
     /// Begins the next moves. `None` if the partitions are spread evenly.
@@ -350,6 +351,9 @@ impl<B: Brokers> Scaling<'_, B> {
     async fn throttle(&self, is_moving: bool) -> Result<(), Error> {
         let bootstrap = self.cluster.names.bootstrap_host();
         let rate = (self.resource.spec.rebalance.throttle_mibps as u64) << 20;
+        // This rate at the brokers means that all topics are throttled. With one byte less, the
+        // same number of MiB in `spec.config` is not mistaken for it.
+        let rate = rate.saturating_sub(1);
         self.context
             .brokers
             .throttle(&bootstrap, is_moving.then_some(rate))

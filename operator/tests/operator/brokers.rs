@@ -19,6 +19,11 @@ use odradek_operator::{
 };
 use parking_lot::Mutex;
 
+pub(crate) const RATES: [&str; 2] = [
+    "leader.replication.throttled.rate",
+    "follower.replication.throttled.rate",
+];
+
 /// One cluster; clones share it.
 #[derive(Clone, Default)]
 pub(crate) struct MemoryBrokers {
@@ -315,8 +320,13 @@ impl Brokers for MemoryBrokers {
     }
 
     async fn throttle(&self, _: &str, rate: Option<u64>) -> Result<(), Error> {
+        let text = rate.map(|rate| rate.to_string());
+        if self.defaults.lock().get(RATES[0]) == text.as_ref() {
+            return Ok(());
+        }
         *self.throttle.lock() = rate;
-        Ok(())
+        let changes = RATES.map(|key| (key.to_owned(), text.clone()));
+        self.set_defaults("", changes.into()).await
     }
 
     async fn elect(&self, _: &str, partitions: BTreeSet<TopicPartition>) -> Result<(), Error> {

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::world::World;
+use super::{brokers::RATES, world::World};
 
 #[tokio::test]
 async fn features_are_finalized_only_after_the_roll_and_the_wait() {
@@ -100,4 +100,34 @@ async fn the_disruption_budget_follows_the_replicas_also_with_a_mistyped_key() {
             expected
         );
     }
+}
+
+#[tokio::test]
+async fn throttle_rates_roll_nothing_and_give_way_to_a_move() {
+    let world = World::new(json!({ "replicas": 4 })).await;
+    let rates = || RATES.map(|key| world.brokers.defaults.lock()[key].clone());
+    let [leader, follower] = RATES;
+    world.change(json!({ "config": { leader: 104_857_600, follower: 7 } }));
+    assert!(world.settle().await.is_empty());
+    assert_eq!(rates(), ["104857600", "7"]);
+
+    world.brokers.put_orders(vec![vec![3]]);
+    *world.brokers.moves_hang.lock() = true;
+    world.change(json!({ "replicas": 3 }));
+    world.settle().await;
+    assert_eq!(rates(), ["104857599"; 2]);
+    world.server.take_requests();
+    world.reconcile().await;
+    let requests = world.server.take_requests();
+    assert!(
+        requests.iter().all(|it| it.starts_with("GET")),
+        "{requests:?}"
+    );
+    *world.brokers.moves_hang.lock() = false;
+    world.settle().await;
+    assert_eq!(rates(), ["104857600", "7"]);
+
+    world.change(json!({ "config": { leader: null, follower: null } }));
+    assert!(world.settle().await.is_empty());
+    assert_eq!(rates(), ["9223372036854775807"; 2]);
 }
