@@ -61,6 +61,19 @@ impl Step {
             refusal: None,
         }
     }
+
+    /// The result if retained volumes need more brokers than the specification has.
+    fn too_few_replicas(observed: &Observed, needed: usize) -> Self {
+        let message = format!(
+            "the retained volumes belong to a cluster of {needed} brokers: set spec.replicas to \
+             {needed}, and lower it when the cluster is ready. To begin without the records, \
+             delete all volume claims of the cluster"
+        );
+        let reason = "TooFewReplicas";
+        let mut step = Self::none(observed, Invalid { reason, message });
+        step.plan.replicas = needed;
+        step
+    }
 }
 
 /// Takes the next step, unless the specification is invalid or the API server refuses a write.
@@ -74,6 +87,9 @@ pub async fn advance<B: Brokers>(
         Ok(valid) => valid,
         Err(invalid) => return Ok(Step::none(observed, invalid)),
     };
+    if let Some(needed) = plan::retained_brokers(&valid, observed) {
+        return Ok(Step::too_few_replicas(observed, needed));
+    }
     valid.startup.set_network(security.network.clone());
     valid.evictions = budget::evictions(context, &valid.names, observed).await;
     let client = &context.client;
@@ -143,6 +159,7 @@ async fn plan_writes<B: Brokers>(
     let (held, obstacle) = scale::hold(context, cluster, observed).await.unzip();
     let cluster = ValidCluster {
         replicas: held.unwrap_or(cluster.replicas),
+        second_may_vote: votes::second_may_vote(context, cluster, observed).await,
         ..cluster.clone()
     };
     let mut plan = plan::plan(&cluster, observed, &zones, &(context.new_token)());

@@ -7,11 +7,13 @@ use kube::{
 use serde_json::{Value, json};
 
 use super::{
+    build::CLUSTER_ID,
     names::Names,
     observe::{Claim, api, claims, pods},
     plan::{Obstacle, Write},
     task::{TASK, Task},
 };
+use crate::kubernetes::{manifest::Kind, secret::encode};
 
 /// The field manager: the name under which Kubernetes notes which fields the operator has set.
 pub const FIELD_MANAGER: &str = "odradek-operator";
@@ -75,6 +77,13 @@ async fn carry_out(client: &Client, names: &Names, write: &Write) -> (String, ku
             let api = api(client, names, *kind);
             let result = api.patch(name, &manager(), &patch).await;
             (format!("adopt {} {name}", kind.text()), result.map(|_| ()))
+        }
+        Write::CopyClusterId { uid, cluster_id } => {
+            let data = json!({ CLUSTER_ID: encode(cluster_id) });
+            let patch = Patch::Merge(json!({ "metadata": { "uid": uid }, "data": data }));
+            let (api, name) = (api(client, names, Kind::Secret), names.brokers());
+            let result = api.patch(&name, &manager(), &patch).await;
+            (format!("write Secret {name}"), result.map(|_| ()))
         }
         Write::Grow { claim, size } => {
             let spec = json!({ "resources": { "requests": { "storage": size } } });

@@ -19,6 +19,7 @@ use super::{
 use crate::kubernetes::{
     difference::differs,
     manifest::{Kind, Manifest, Origin},
+    secret::{encode, entry},
 };
 
 /// What is to be written, in this order, and what is left undone.
@@ -47,6 +48,13 @@ pub enum Write {
         uid: String,
         /// The reference to the cluster.
         owner: Value,
+    },
+    /// Writes the cluster id to the cluster's Secret, and keeps the other entries.
+    CopyClusterId {
+        /// The identity of the Secret: no other Secret of that name is written.
+        uid: String,
+        /// The id on the volume claims.
+        cluster_id: String,
     },
     /// Asks for a larger volume.
     Grow {
@@ -91,14 +99,20 @@ pub fn plan(cluster: &ValidCluster, observed: &Observed, zones: &[String], token
     let layout = layout(observed).unwrap_or_else(|| Layout::new(zones.to_vec()));
     let startup = startup(cluster, observed);
     plan.replicas = replicas(cluster, observed, &layout);
-    let voters = Voters::wanted(observed.quorum().as_ref(), plan.replicas);
+    let voters = match plan.replicas {
+        2 => Voters::of_two(cluster.second_may_vote),
+        brokers => Voters::wanted(observed.quorum().as_ref(), brokers),
+    };
     let cluster = ValidCluster {
         replicas: plan.replicas,
         ..cluster.clone()
     };
     let wanted = build::manifests(&cluster, &startup, &layout, &voters);
     delete_unwanted(&cluster, observed, &wanted, &mut plan);
-    let secret = build::secret(&cluster, token);
+    let mut secret = build::secret(&cluster, token);
+    if let Some(quorum) = observed.quorum() {
+        secret.document["data"][build::CLUSTER_ID] = encode(&quorum.cluster_id);
+    }
     match observed.objects.get(&(secret.kind, secret.name.clone())) {
         None => plan.writes.push(Write::Apply(secret)),
         Some(existing) => {
@@ -109,6 +123,7 @@ pub fn plan(cluster: &ValidCluster, observed: &Observed, zones: &[String], token
                 return plan;
             }
             plan.writes.extend(adopt(&secret, existing));
+            plan.writes.extend(copy_cluster_id(observed, existing));
         }
     }
     for manifest in wanted {
@@ -171,6 +186,14 @@ fn replicas(cluster: &ValidCluster, observed: &Observed, layout: &Layout) -> usi
     ids.map(|id| id + 1).fold(cluster.replicas, usize::max)
 }
 
+/// How many brokers the retained volumes need, if a cluster is applied again with fewer.
+pub(super) fn retained_brokers(cluster: &ValidCluster, observed: &Observed) -> Option<usize> {
+    let mut sets = observed.sets.values();
+    let is_new = sets.all(|set| !is_ours(&cluster.origin, set));
+    let needed = replicas(cluster, observed, &layout(observed)?);
+    (is_new && cluster.replicas < needed).then_some(needed)
+}
+
 fn annotation<'a>(object: &'a Value, name: &str) -> Option<&'a str> {
     object.pointer("/metadata/annotations")?.get(name)?.as_str()
 }
@@ -205,7 +228,7 @@ fn keep_immutable_fields(wanted: &mut Value, existing: &Value) {
     }
 }
 
-/// The Secret is never written again, so that its token stays, but it may have lost its owner.
+/// The Secret is never applied again, so that its token stays, but it may have lost its owner.
 fn adopt(secret: &Manifest, existing: &Value) -> Option<Write> {
     let uid = existing["metadata"]["uid"].as_str()?;
     owners(existing).is_empty().then(|| Write::Adopt {
@@ -214,6 +237,14 @@ fn adopt(secret: &Manifest, existing: &Value) -> Option<Write> {
         uid: uid.to_owned(),
         owner: secret.document["metadata"]["ownerReferences"][0].clone(),
     })
+}
+
+/// The Secret exists before the cluster has an id.
+fn copy_cluster_id(observed: &Observed, secret: &Value) -> Option<Write> {
+    let cluster_id = observed.quorum()?.cluster_id;
+    let uid = secret["metadata"]["uid"].as_str()?.to_owned();
+    let is_current = entry(secret, build::CLUSTER_ID).as_ref() == Some(&cluster_id);
+    (!is_current).then_some(Write::CopyClusterId { uid, cluster_id })
 }
 
 fn owners(object: &Value) -> &[Value] {

@@ -17,6 +17,8 @@ use super::{
     restart::Restart,
     round::{Next, Round},
     validate::ValidCluster,
+    voters::SECOND,
+    votes::second_starts_as_controller,
 };
 use crate::{brokers::Brokers, crd::cluster::KafkaCluster};
 
@@ -29,8 +31,8 @@ pub async fn roll<B: Brokers>(
     observed: &Observed,
     plan: &mut Plan,
 ) -> Result<Option<Activity>, WriteError> {
-    let promoted = promoted(context, cluster, observed).await;
-    let Some(round) = Round::new(cluster, observed, plan.replicas, promoted) else {
+    let wrong_role = with_wrong_role(context, cluster, observed).await;
+    let Some(round) = Round::new(cluster, observed, plan.replicas, wrong_role) else {
         return Ok(None);
     };
     let controller = controller(context, &round).await;
@@ -57,28 +59,25 @@ pub async fn roll<B: Brokers>(
     }))
 }
 
-/// The second broker of a cluster that had two, while it still runs without the role of a
-/// controller. The ConfigMap has that role as soon as it has a file for the third broker.
-async fn promoted<B: Brokers>(
+/// The second broker, if it must restart for another role after a change between two and three
+/// brokers. A controller without a vote may go on as long as it serves.
+async fn with_wrong_role<B: Brokers>(
     context: &Context<B>,
     cluster: &ValidCluster,
     observed: &Observed,
 ) -> Option<usize> {
-    const SECOND: usize = 1;
-    if cluster.replicas < 3 || observed.ready() < 3 {
-        return None;
-    }
     let name = layout(observed)?.pods(&cluster.names, SECOND + 1).pop()?;
-    let pod = observed
-        .pods
-        .iter()
-        .find(|it| it.ready && it.name == name)?;
-    let membership = context
-        .brokers
-        .membership(&admin_address(pod)?)
-        .await
-        .ok()?;
-    membership.is_broker_only.then_some(SECOND)
+    let pod = observed.pods.iter().find(|it| it.name == name)?;
+    let needs_role = second_starts_as_controller(cluster, observed)?;
+    let is_due = if needs_role {
+        pod.ready && 3 <= cluster.replicas && 3 <= observed.ready()
+    } else {
+        !pod.ready && pod.running_since.is_some() && !pod.is_on_silent_node()
+    };
+    let address = admin_address(pod).filter(|_| is_due)?;
+    let membership = context.brokers.membership(&address).await.ok()?;
+    let has_role = !membership.is_broker_only;
+    (has_role != needs_role).then_some(SECOND)
 }
 
 /// The active controller, if a broker knows it. Without it only the order is different; the

@@ -51,12 +51,12 @@ impl Broker<'_> {
 }
 
 impl<'a> Round<'a> {
-    /// None if no broker needs a restart. The broker `promoted` must restart as a controller.
+    /// None if no broker needs a restart. The broker `wrong_role` must restart for its role.
     pub(super) fn new(
         cluster: &ValidCluster,
         observed: &'a Observed,
         replicas: usize,
-        promoted: Option<usize>,
+        wrong_role: Option<usize>,
     ) -> Option<Self> {
         let wanted = startup(cluster, observed);
         let is_outdated = |pod: &BrokerPod| {
@@ -73,7 +73,7 @@ impl<'a> Round<'a> {
             let pod = observed.pods.iter().find(|pod| pod.name == name);
             Broker {
                 id,
-                is_outdated: pod.is_some_and(is_outdated) || promoted == Some(id),
+                is_outdated: pod.is_some_and(is_outdated) || wrong_role == Some(id),
                 is_drained: observed.task(&name) == Some(Task::Restart),
                 pod,
                 name,

@@ -45,6 +45,8 @@ pub struct ValidCluster {
     pub startup: Startup,
     /// How many brokers Kubernetes may evict at once.
     pub evictions: usize,
+    /// Whether the second of two brokers may still have a vote on the metadata.
+    pub second_may_vote: bool,
 }
 
 /// Why a specification cannot be carried out.
@@ -84,6 +86,7 @@ pub fn validate(
         pod_monitor: spec.pod_monitor,
         startup: Startup::wanted(spec, &surroundings.image),
         evictions: 1,
+        second_may_vote: false,
         names,
     })
 }

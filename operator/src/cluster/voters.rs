@@ -8,6 +8,9 @@ use std::collections::BTreeSet;
 
 use crate::brokers::Quorum;
 
+/// The broker that votes in a cluster of three brokers, and not in a cluster of two.
+pub(super) const SECOND: usize = 1;
+
 /// The ids of the brokers that vote.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Voters(BTreeSet<usize>);
@@ -17,6 +20,11 @@ impl Voters {
     pub fn of_new(brokers: usize) -> Self {
         let voters = if brokers < 3 { 1 } else { 3 };
         Self((0..voters).collect())
+    }
+
+    /// The controllers of a cluster of two brokers.
+    pub fn of_two(second_votes: bool) -> Self {
+        Self((0..=usize::from(second_votes)).collect())
     }
 
     /// Those with which a cluster began.

@@ -12,9 +12,12 @@ use super::{
     observe::Observed,
     plan::{Obstacle, Plan, layout},
     validate::ValidCluster,
-    voters::Voters,
+    voters::{SECOND, Voters},
 };
-use crate::brokers::{Brokers, Quorum, Voter};
+use crate::{
+    brokers::{Brokers, Quorum, Voter},
+    kubernetes::manifest::Kind,
+};
 
 /// Gives or takes one vote, if that is to be done. Adds to the obstacles of `plan` why it cannot
 /// be.
@@ -38,13 +41,48 @@ pub(super) async fn balance<B: Brokers>(
         }
     };
     let wanted = wanted(quorum, plan.replicas);
-    if let Err(error) = change(context, cluster, observed, &wanted, &present, plan.replicas).await {
+    if let Err(error) = change(context, cluster, observed, &wanted, &present, plan).await {
         plan.obstacles.push(Obstacle {
             reason: "WaitingForBrokers",
             message: format!("the votes on the metadata are not as they should be: {error}"),
             passes: true,
         });
     }
+}
+
+/// Whether the second broker needs the role of a controller. A voter that starts without the role
+/// stops a quorum of two. A controller outside the quorum gets no metadata, and is never ready.
+pub(super) async fn second_may_vote<B: Brokers>(
+    context: &Context<B>,
+    cluster: &ValidCluster,
+    observed: &Observed,
+) -> bool {
+    if 2 < cluster.replicas {
+        return true;
+    }
+    let bootstrap = cluster.names.bootstrap_host();
+    if 0 < observed.ready()
+        && let Ok(voters) = context.brokers.voters(&bootstrap).await
+    {
+        return voters.iter().any(|it| usize::try_from(it.id) == Ok(SECOND));
+    }
+    // Without an answer the role stays. Without a ConfigMap the volumes show the earlier size.
+    second_starts_as_controller(cluster, observed).unwrap_or_else(|| {
+        let quorum = observed.quorum();
+        Voters::wanted(quorum.as_ref(), observed.volumes().count()).contains(SECOND)
+    })
+}
+
+/// The role in the second broker's file; `None` if the ConfigMap has no such file.
+pub(super) fn second_starts_as_controller(
+    cluster: &ValidCluster,
+    observed: &Observed,
+) -> Option<bool> {
+    let names = &cluster.names;
+    let pod = layout(observed)?.pods(names, SECOND + 1).pop()?;
+    let files = observed.objects.get(&(Kind::ConfigMap, names.brokers()))?;
+    let file = files["data"][format!("{pod}.properties")].as_str()?;
+    Some(file.contains("process.roles=broker,controller"))
 }
 
 /// Who shall vote in a cluster of so many brokers.
@@ -63,8 +101,9 @@ async fn change<B: Brokers>(
     observed: &Observed,
     wanted: &[usize],
     present: &[Voter],
-    replicas: usize,
+    plan: &mut Plan,
 ) -> Result<(), Error> {
+    let replicas = plan.replicas;
     let (names, brokers) = (&cluster.names, &context.brokers);
     let bootstrap = names.bootstrap_host();
     let has_vote = |id: usize| present.iter().any(|it| usize::try_from(it.id) == Ok(id));
@@ -98,9 +137,11 @@ async fn change<B: Brokers>(
         tracing::info!(pod = pods[id], "a broker votes on the metadata now");
         return Ok(());
     }
+    // A broker that loses its vote while it is away gets no metadata when it is back.
+    let serves = |name: &str| observed.pods.iter().any(|it| it.ready && it.name == name);
     let extra = present.iter().copied().find(|voter| {
         let id = usize::try_from(voter.id).unwrap_or(usize::MAX);
-        id < replicas && !wanted.contains(&id)
+        id < replicas && !wanted.contains(&id) && serves(&pods[id])
     });
     if let Some(voter) = extra {
         brokers.remove_voter(&bootstrap, voter).await?;
@@ -108,6 +149,12 @@ async fn change<B: Brokers>(
             broker = voter.id,
             "a broker does not vote on the metadata any more"
         );
+        // No event announces that the broker's file needs another role now.
+        plan.obstacles.push(Obstacle {
+            reason: "WaitingForBrokers",
+            message: format!("broker {} gives up its vote on the metadata", voter.id),
+            passes: true,
+        });
     }
     Ok(())
 }

@@ -7,7 +7,9 @@ use kube::runtime::controller::Action;
 use odradek_operator::{brokers::Quorum, cluster::reconcile};
 use serde_json::{Value, json};
 
-use super::{api_server::ApiServer, brokers::MemoryBrokers, operator};
+use super::{api_server::ApiServer, brokers::MemoryBrokers, operator, world::World};
+
+const SECRET: &str = "/api/v1/namespaces/default/secrets/demo-brokers";
 
 /// Reconciles once with an operator that was just started.
 async fn look(server: &ApiServer) -> Result<(), String> {
@@ -435,4 +437,60 @@ async fn volumes_are_retained_from_the_moment_somebody_says_so() {
         server.put_cluster(json!({ "replicas": 1, "deletionPolicy": "Delete" }));
         settle(&server).await;
     }
+}
+
+#[tokio::test]
+async fn the_secret_has_the_cluster_id_of_the_claims() {
+    let world = World::new(json!({})).await;
+    let server = &world.server;
+    // "a token" and "a-cluster".
+    let expected = json!({ "admin-token": "YSB0b2tlbg==", "cluster-id": "YS1jbHVzdGVy" });
+    assert_eq!(server.get(SECRET).unwrap()["data"], expected);
+    let mut context = operator(server, &world.brokers);
+    context.new_cluster_id = || "another-cluster".to_owned();
+    context.new_token = || "another token".to_owned();
+    for wrong in [Value::Null, json!("b3RoZXI=")] {
+        server.patch(SECRET, json!({ "data": { "cluster-id": wrong } }));
+        for _ in 0..2 {
+            reconcile("demo", "default", &context).await.unwrap();
+        }
+        assert_eq!(server.take_writes(), [format!("PATCH {SECRET}")]);
+        assert_eq!(server.get(SECRET).unwrap()["data"], expected);
+    }
+    server.delete_cluster();
+    server.put_cluster(json!({}));
+    reconcile("demo", "default", &context).await.unwrap();
+    let secret = server.get(SECRET).unwrap();
+    assert_eq!(secret["data"]["cluster-id"], expected["cluster-id"]);
+}
+
+#[tokio::test]
+async fn a_secret_of_another_owner_gets_no_cluster_id() {
+    let world = World::new(json!({})).await;
+    let owner = json!({ "apiVersion": "v1", "kind": "Pod", "name": "other", "uid": "other" });
+    let patch = json!({ "metadata": { "ownerReferences": [owner] }, "data": null });
+    world.server.patch(SECRET, patch);
+    let before = world.server.get(SECRET);
+    world.settle().await;
+    assert_eq!(world.reason("Stalled"), "NameTaken");
+    assert_eq!(world.server.get(SECRET), before);
+}
+
+#[tokio::test]
+async fn fewer_replicas_than_retained_members_stall_and_removed_brokers_do_not_count() {
+    let world = World::new(json!({ "replicas": 5 })).await;
+    world.change(json!({ "replicas": 4 }));
+    world.settle().await;
+    world.server.delete_cluster();
+    world.server.put_cluster(json!({ "replicas": 3 }));
+    world.settle().await;
+    assert_eq!(world.reason("Stalled"), "TooFewReplicas");
+    let status = world.server.cluster()["status"].to_string();
+    assert!(status.contains("set spec.replicas to 4"), "{status}");
+    assert_eq!(world.server.get(&World::pod(0)), None);
+
+    world.change(json!({ "replicas": 4 }));
+    world.settle().await;
+    assert_eq!(world.reason("Ready"), "AllBrokersReady");
+    assert!(world.server.get(&World::claim(4)).is_some());
 }

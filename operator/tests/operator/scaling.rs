@@ -3,7 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use odradek_operator::{brokers::Order, cluster::reconcile};
+use odradek_client::Uuid;
+use odradek_operator::{
+    brokers::{Order, Voter},
+    cluster::reconcile,
+};
 use serde_json::{Value, json};
 
 use super::{api_server::ApiServer, brokers::MemoryBrokers, operator, world::World};
@@ -224,5 +228,51 @@ async fn only_the_second_of_two_brokers_restarts_to_become_a_controller() {
         world.server.run_pods();
     }
     assert_eq!(restarted, ["demo-broker-1"]);
+    assert_eq!(world.reason("Ready"), "AllBrokersReady");
+}
+
+fn second_starts_as_controller(world: &World) -> bool {
+    let path = "/api/v1/namespaces/default/configmaps/demo-brokers";
+    let files = world.server.get(path).expect("the cluster was created");
+    let file = files["data"]["demo-broker-1.properties"].to_string();
+    file.contains("process.roles=broker,controller")
+}
+
+#[tokio::test]
+async fn the_second_of_two_brokers_is_a_controller_exactly_as_long_as_it_votes() {
+    for founders in [1, 3] {
+        let world = World::new(json!({ "replicas": founders })).await;
+        scale(&world.server, &world.brokers, 3);
+        world.settle().await;
+        // The controller takes the vote of the third broker, and the second broker restarts.
+        let directory_id = Uuid::from_u128(1);
+        *world.brokers.voters.lock() = [0, 1].map(|id| Voter { id, directory_id }).into();
+        world.make_unready(1);
+        world.change(json!({ "replicas": 2 }));
+        world.settle().await;
+        assert_eq!(world.server.wanted_pods(), 2);
+        assert!(second_starts_as_controller(&world));
+        world.make_unready(0);
+        world.settle().await;
+        assert!(second_starts_as_controller(&world), "no broker answers");
+
+        world.server.delete(&World::pod(0));
+        world.server.delete(&World::pod(1));
+        assert!(world.settle().await.is_empty());
+        assert_eq!(world.brokers.voters.lock().len(), 1);
+        assert!(!second_starts_as_controller(&world));
+    }
+}
+
+#[tokio::test]
+async fn a_controller_without_a_vote_restarts_only_if_it_does_not_serve() {
+    let world = World::new(json!({ "replicas": 3 })).await;
+    world.change(json!({ "replicas": 2 }));
+    assert!(world.settle().await.is_empty());
+    world.make_unready(1);
+    "starting: no controller".clone_into(&mut world.brokers.readiness.lock());
+    assert_eq!(world.reconcile().await, ["demo-broker-1"]);
+    *world.brokers.second_is_broker_only.lock() = true;
+    assert!(world.settle().await.is_empty());
     assert_eq!(world.reason("Ready"), "AllBrokersReady");
 }

@@ -22,6 +22,9 @@ use crate::kubernetes::{
 /// The entry of the Secret with which the operator proves itself at the brokers' admin port.
 pub const ADMIN_TOKEN: &str = "admin-token";
 
+/// The entry of the Secret with a copy of the cluster id. The operator trusts only the claims.
+pub const CLUSTER_ID: &str = "cluster-id";
+
 /// The folder of the data, inside the volume: the root of a volume has entries of its own, such as
 /// `lost+found`.
 const DATA: &str = "/var/lib/odradek/data";
@@ -137,7 +140,7 @@ fn escape(text: &str, is_key: bool) -> String {
 /// Where the Secret is mounted.
 pub(super) const SECRETS: &str = "/etc/odradek-secrets";
 
-/// The Secret of a cluster. It is written once and never again: the token is drawn at random.
+/// The Secret of a cluster. It is applied only once, because the token is drawn at random.
 pub fn secret(cluster: &ValidCluster, token: &str) -> Manifest {
     let document = json!({
         "type": "Opaque",

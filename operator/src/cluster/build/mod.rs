@@ -17,7 +17,7 @@ mod pods;
 
 use serde_json::json;
 
-pub use self::configuration::{ADMIN_TOKEN, Place, properties, secret};
+pub use self::configuration::{ADMIN_TOKEN, CLUSTER_ID, Place, properties, secret};
 use super::{
     layout::{BrokerSet, Layout},
     startup::Startup,
@@ -27,7 +27,7 @@ use super::{
 use crate::kubernetes::manifest::{Kind, Manifest};
 
 /// All objects of a cluster in the order in which they are written, without its Secret, which is
-/// written only once ([`secret`]).
+/// applied only once ([`secret`]).
 ///
 /// `startup` is with what brokers are started, which differs from `cluster.startup` while a change
 /// waits.
