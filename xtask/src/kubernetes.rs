@@ -27,13 +27,20 @@ const KIND_CLUSTER: &str = "KIND_CLUSTER_NAME";
 /// The cluster that is made for scenarios, apart from those that people have.
 const OUR_KIND_CLUSTER: &str = "odradek-e2e";
 
+/// The variable that tells scenarios who made the cluster.
+const MAKER: &str = "MAKER";
+const SOMEBODY: &str = "somebody";
+
+/// Runs a command to its end. Tests record the command instead.
+type Run = Box<dyn Fn(&mut Command) -> anyhow::Result<()>>;
+
 /// Where scenarios run.
-#[derive(Debug)]
 pub(crate) struct Kubernetes {
     kubeconfig: PathBuf,
     maker: Maker,
     /// Whether it was started for this run, and ends with it.
     is_ours: bool,
+    run: Run,
 }
 
 /// Who made the cluster. This decides what can be done to its nodes.
@@ -45,25 +52,40 @@ enum Maker {
     Kind,
 }
 
+/// The kubeconfig and the maker of the cluster for this run.
+fn choose(kubeconfig: Option<&Path>, has_fixture: bool) -> anyhow::Result<(PathBuf, Maker)> {
+    Ok(match kubeconfig {
+        // Scenarios run in another folder.
+        Some(file) => (std::path::absolute(file)?, Maker::Somebody),
+        None if has_fixture => (work_folder()?.join("state/kubeconfig"), Maker::Scripts),
+        None => (
+            workspace::target_folder("e2e")?.join("kubeconfig"),
+            Maker::Kind,
+        ),
+    })
+}
+
 impl Kubernetes {
     /// That of the file, or else the one on this machine, which is started if it does not run.
     pub(crate) fn find(kubeconfig: Option<&Path>) -> anyhow::Result<Self> {
-        let (kubeconfig, maker) = if let Some(file) = kubeconfig {
-            (file.to_owned(), Maker::Somebody)
-        } else if env::var_os(FIXTURE).is_some() {
-            (work_folder()?.join("state/kubeconfig"), Maker::Scripts)
-        } else {
-            let file = workspace::target_folder("e2e")?.join("kubeconfig");
-            (file, Maker::Kind)
-        };
+        let (kubeconfig, maker) = choose(kubeconfig, env::var_os(FIXTURE).is_some())?;
+        Self::start(kubeconfig, maker, Box::new(workspace::run))
+    }
+
+    fn start(kubeconfig: PathBuf, maker: Maker, run: Run) -> anyhow::Result<Self> {
         let mut found = Self {
             kubeconfig,
             maker,
             is_ours: false,
+            run,
         };
-        if maker != Maker::Somebody && !found.answers() {
-            found.start()?;
-            found.is_ours = true;
+        match maker {
+            Maker::Kind => found.create_with_kind()?,
+            Maker::Scripts if !found.answers() => {
+                (found.run)(&mut script("up")?)?;
+                found.is_ours = true;
+            }
+            Maker::Scripts | Maker::Somebody => {}
         }
         Ok(found)
     }
@@ -74,34 +96,33 @@ impl Kubernetes {
         self.kubeconfig.exists() && workspace::output(ask).is_ok()
     }
 
-    fn start(&self) -> anyhow::Result<()> {
-        if self.maker == Maker::Scripts {
-            return workspace::run(&mut script("up")?);
-        }
+    fn create_with_kind(&mut self) -> anyhow::Result<()> {
         // It asks the container engine, so it fails without one.
-        let engine = workspace::output(Command::new("kind").args(["get", "clusters"]));
+        let engine = (self.run)(self.command("kind").args(["get", "clusters"]));
         engine.with_context(|| {
             format!(
                 "find a Kubernetes: give --kubeconfig, set {FIXTURE}, or install kind and start a \
                  container engine"
             )
         })?;
-        // One that does not answer is left of a run that was killed.
-        workspace::run(self.command("kind").args(["delete", "cluster"]))?;
+        // A run that was killed leaves its cluster, perhaps with stopped nodes.
+        self.stop()?;
+        // From here on, a failure deletes the cluster too.
+        self.is_ours = true;
         let mut create = self.command("kind");
         create.args(["create", "cluster", "--wait", "3m", "--config"]);
-        workspace::run(create.arg(workspace::root().join("tests/e2e/kind.yaml")))?;
+        (self.run)(create.arg(workspace::root().join("tests/e2e/kind.yaml")))?;
         // The operator reads the zones of nodes that are ready.
         let mut ready = self.command("kubectl");
         let ready = ready.args(["wait", "--for=condition=Ready", "nodes", "--all"]);
-        workspace::run(ready.arg("--timeout=3m"))
+        (self.run)(ready.arg("--timeout=3m"))
     }
 
     fn stop(&self) -> anyhow::Result<()> {
         match self.maker {
             Maker::Somebody => Ok(()),
-            Maker::Scripts => workspace::run(&mut script("down")?),
-            Maker::Kind => workspace::run(self.command("kind").args(["delete", "cluster"])),
+            Maker::Scripts => (self.run)(&mut script("down")?),
+            Maker::Kind => (self.run)(self.command("kind").args(["delete", "cluster"])),
         }
     }
 
@@ -111,9 +132,11 @@ impl Kubernetes {
         let mut command = Command::new("env");
         command.env("KUBECONFIG", &self.kubeconfig).arg(program);
         match self.maker {
-            Maker::Somebody => {}
+            Maker::Somebody => {
+                command.env(MAKER, SOMEBODY);
+            }
             Maker::Scripts => {
-                command.env("MAKER", "scripts");
+                command.env(MAKER, "scripts");
                 if let Ok(folder) = work_folder() {
                     let mut path = OsString::from(folder.join("bin"));
                     path.push(":");
@@ -123,20 +146,23 @@ impl Kubernetes {
             }
             Maker::Kind => {
                 command
-                    .env("MAKER", "kind")
+                    .env(MAKER, "kind")
                     .env(KIND_CLUSTER, OUR_KIND_CLUSTER);
             }
         }
         command
     }
 
-    /// Puts an image on all nodes.
+    /// Puts an image on all nodes. The nodes of `--kubeconfig` must have it already.
     pub(crate) fn load_image(&self, archive: &Path) -> anyhow::Result<()> {
-        let mut load = loading(archive)?;
-        if self.maker == Maker::Kind {
-            load.env(KIND_CLUSTER, OUR_KIND_CLUSTER);
+        match self.maker {
+            Maker::Somebody => Ok(()),
+            Maker::Scripts => (self.run)(script("import-image")?.arg(archive)),
+            Maker::Kind => {
+                let mut kind = self.command("kind");
+                (self.run)(kind.args(["load", "image-archive"]).arg(archive))
+            }
         }
-        workspace::run(&mut load)
     }
 }
 
@@ -152,10 +178,10 @@ impl Drop for Kubernetes {
 
 /// Puts an image on all nodes of the cluster that the environment's variables name.
 pub(crate) fn load_image(archive: &Path) -> anyhow::Result<()> {
-    workspace::run(&mut loading(archive)?)
-}
-
-fn loading(archive: &Path) -> anyhow::Result<Command> {
+    if env::var_os(MAKER).is_some_and(|maker| maker == SOMEBODY) {
+        println!("not loaded: the nodes of --kubeconfig must have the image already");
+        return Ok(());
+    }
     let mut command = if env::var_os(FIXTURE).is_some() {
         script("import-image")?
     } else {
@@ -168,8 +194,7 @@ fn loading(archive: &Path) -> anyhow::Result<Command> {
         kind.args(["load", "image-archive"]);
         kind
     };
-    command.arg(archive);
-    Ok(command)
+    workspace::run(command.arg(archive))
 }
 
 fn script(name: &str) -> anyhow::Result<Command> {
@@ -183,5 +208,62 @@ fn work_folder() -> anyhow::Result<PathBuf> {
     match env::var_os(WORK_FOLDER) {
         Some(folder) => Ok(folder.into()),
         None => workspace::target_folder("kubernetes"),
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use std::{cell::RefCell, ffi::OsStr, rc::Rc};
+
+    use super::*;
+
+    /// The verbs of the commands of a run that loads one image. The verb `failing` fails.
+    fn verbs(maker: Maker, failing: &'static str) -> String {
+        let verbs = Rc::new(RefCell::new(Vec::new()));
+        let seen = Rc::clone(&verbs);
+        let run = move |command: &mut Command| {
+            for (name, value) in [("KUBECONFIG", "file"), (KIND_CLUSTER, OUR_KIND_CLUSTER)] {
+                let expected = (OsStr::new(name), Some(OsStr::new(value)));
+                assert!(command.get_envs().any(|it| it == expected), "{command:?}");
+            }
+            let verb = command.get_args().nth(1).unwrap().to_str().unwrap();
+            seen.borrow_mut().push(verb.to_owned());
+            ensure!(verb != failing, "{verb} has failed");
+            Ok(())
+        };
+        let started = Kubernetes::start("file".into(), maker, Box::new(run));
+        let loaded = started.and_then(|it| it.load_image(Path::new("image.tar")));
+        assert_eq!(loaded.is_ok(), failing.is_empty());
+        verbs.take().join(" ")
+    }
+
+    #[test]
+    fn a_kubeconfig_is_chosen_before_the_fixture_and_the_fixture_before_kind() {
+        let file = Path::new("/given");
+        assert_eq!(
+            choose(Some(file), true).unwrap(),
+            (file.to_owned(), Maker::Somebody)
+        );
+        assert_eq!(choose(None, true).unwrap().1, Maker::Scripts);
+        assert_eq!(choose(None, false).unwrap().1, Maker::Kind);
+    }
+
+    #[test]
+    fn a_cluster_of_kind_is_deleted_also_after_a_failure() {
+        for (failing, expected) in [
+            ("", "get delete create wait load delete"),
+            ("load", "get delete create wait load delete"),
+            ("wait", "get delete create wait delete"),
+            ("create", "get delete create delete"),
+            ("get", "get"),
+        ] {
+            assert_eq!(verbs(Maker::Kind, failing), expected);
+        }
+    }
+
+    #[test]
+    fn the_nodes_of_a_given_kubeconfig_are_left_alone() {
+        assert_eq!(verbs(Maker::Somebody, ""), "");
     }
 }
