@@ -58,6 +58,7 @@ const CLASSES: &[(&str, &str)] = &[
         "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
     ),
     ("topics", "org.apache.kafka.tools.TopicCommand"),
+    ("transactions", "org.apache.kafka.tools.TransactionsCommand"),
 ];
 
 /// One set of tools.

@@ -34,6 +34,9 @@ enum Command {
         /// Only those whose transaction has been open for longer, in ms.
         #[arg(long, value_name = "MS")]
         duration_filter: Option<i64>,
+        /// Only the ids that match this regular expression as a whole.
+        #[arg(long, value_name = "PATTERN")]
+        transactional_id_pattern: Option<String>,
     },
     /// Print what is known of a transactional id.
     Describe {
@@ -100,7 +103,10 @@ impl From<Partition> for TopicPartition {
 pub(crate) async fn run(options: Options) -> Outcome {
     let admin = Admin::new(options.connection.config("kafka-transactions"));
     let done = match options.command {
-        Command::List { duration_filter } => list(&admin, duration_filter).await,
+        Command::List {
+            duration_filter,
+            transactional_id_pattern,
+        } => list(&admin, duration_filter, transactional_id_pattern.as_deref()).await,
         Command::Describe { transactional_id } => describe(&admin, &transactional_id).await,
         Command::DescribeProducers { partition } => {
             describe_producers(&admin, partition.into()).await
@@ -143,8 +149,12 @@ pub(crate) async fn run(options: Options) -> Outcome {
     }
 }
 
-async fn list(admin: &Admin, longer_than_ms: Option<i64>) -> Result<(), String> {
-    let listed = admin.list_transactions(longer_than_ms).await;
+async fn list(
+    admin: &Admin,
+    longer_than_ms: Option<i64>,
+    id_pattern: Option<&str>,
+) -> Result<(), String> {
+    let listed = admin.list_transactions(longer_than_ms, id_pattern).await;
     let listed = listed.map_err(|error| format!("Failed to list transactions: {error}"))?;
     let rows = listed.into_iter().map(|it| {
         let (coordinator, producer) = (it.coordinator_id.to_string(), it.producer_id.to_string());
@@ -353,7 +363,7 @@ async fn find_hanging(admin: &Admin, search: Search, minutes_max: i64) -> Result
 /// What coordinators know of transactions, by producer id.
 async fn known_transactions(admin: &Admin) -> Result<BTreeMap<i64, TransactionDescription>, Error> {
     let mut known = BTreeMap::new();
-    for listed in admin.list_transactions(None).await? {
+    for listed in admin.list_transactions(None, None).await? {
         match admin.describe_transaction(&listed.id).await {
             Ok(description) => {
                 known.insert(listed.producer_id, description);

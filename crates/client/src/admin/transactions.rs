@@ -12,10 +12,13 @@ use odradek_protocol::messages::{
 
 use super::{Admin, leaders::Question, offsets::ByPartition};
 use crate::{
-    TopicPartition,
+    ErrorCode, TopicPartition,
     cluster::{Target, coordinators::Kind},
     error::Error,
 };
+
+/// From this version on ListTransactions has a pattern.
+const PATTERN_VERSION: i16 = 2;
 
 /// A transactional id as it is listed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -62,10 +65,12 @@ pub struct OpenTransaction {
 
 impl Admin {
     /// The transactional ids of all coordinators. With `longer_than_ms` only those whose
-    /// transaction has been open for longer.
+    /// transaction has been open for longer. With `id_pattern` only those that match this regular
+    /// expression as a whole (KIP-1152).
     pub async fn list_transactions(
         &self,
         longer_than_ms: Option<i64>,
+        id_pattern: Option<&str>,
     ) -> Result<Vec<TransactionListing>, Error> {
         let cluster = self.describe_cluster().await?;
         let mut transactions = Vec::new();
@@ -73,9 +78,19 @@ impl Admin {
             let listed = self.ask(
                 "list transactions",
                 Target::Broker(coordinator_id),
-                |_| {
+                |connection| {
+                    let version = connection.version_of::<ListTransactionsRequest>()?;
+                    if id_pattern.is_some() && version < PATTERN_VERSION {
+                        let message = "this broker is too old to filter by a pattern".to_owned();
+                        Error::check(
+                            "list transactions",
+                            ErrorCode::UnsupportedVersion,
+                            Some(message),
+                        )?;
+                    }
                     Ok(ListTransactionsRequest {
                         duration_filter: longer_than_ms.unwrap_or(-1),
+                        transactional_id_pattern: id_pattern.map(str::to_owned),
                         ..Default::default()
                     })
                 },
