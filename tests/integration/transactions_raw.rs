@@ -1,7 +1,9 @@
 //! Transactions as the wire shows them: the newer protocol (KIP-890), and everything that no client
 //! library would do.
 
-use std::process::Command;
+mod offsets;
+
+use std::{process::Command, time::Instant};
 
 use odradek_protocol::{
     ErrorCode, Uuid,
@@ -17,12 +19,7 @@ use odradek_protocol::{
         find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse},
         init_producer_id::{InitProducerIdRequest, InitProducerIdResponse},
         list_transactions::{ListTransactionsRequest, ListTransactionsResponse},
-        offset_fetch::{OffsetFetchRequest, OffsetFetchRequestTopic, OffsetFetchResponse},
         produce::ProduceResponse,
-        txn_offset_commit::{
-            TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
-            TxnOffsetCommitResponse,
-        },
         write_txn_markers::{
             WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
             WriteTxnMarkersResponse,
@@ -125,35 +122,6 @@ impl Producer {
         };
         let answer: AddPartitionsToTxnResponse = self.wire.call(3, &request);
         answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
-    }
-
-    /// Commits an offset of the group `readers` for partition 0, in the newer protocol.
-    fn commit_offset(&mut self, topic: &str, committed_offset: i64) {
-        let find = FindCoordinatorRequest {
-            key: "readers".to_owned(),
-            ..Default::default()
-        };
-        let request = TxnOffsetCommitRequest {
-            transactional_id: self.transactional_id.to_owned(),
-            group_id: "readers".to_owned(),
-            producer_id: self.id,
-            producer_epoch: self.epoch,
-            topics: vec![TxnOffsetCommitRequestTopic {
-                name: topic.to_owned(),
-                partitions: vec![TxnOffsetCommitRequestPartition {
-                    committed_offset,
-                    ..Default::default()
-                }],
-            }],
-            ..Default::default()
-        };
-        let code = wait::until("the group has a coordinator", || {
-            let _: FindCoordinatorResponse = self.wire.call(3, &find);
-            let answer: TxnOffsetCommitResponse = self.wire.call(5, &request);
-            let code = answer.topics[0].partitions[0].error_code;
-            (!code.retriable()).then_some(code)
-        });
-        assert_eq!(code, ErrorCode::None);
     }
 
     fn describe(&mut self) -> TransactionState {
@@ -492,39 +460,39 @@ async fn the_last_stable_offset_is_the_same_after_a_kill_and_after_a_stop() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_successor_of_a_dead_consumer_waits_for_the_time_out_of_its_transaction() {
-    // The first process never looks for time-outs, so the test has no race with them.
-    let (mut broker, _, mut producer) = start(&[(TIMEOUT_CHECK, "3600000")]).await;
-    producer.renew(1);
-    producer.commit_offset("t", 3);
-    producer.epoch = producer.end(5, true).producer_epoch;
-    producer.commit_offset("t", 7);
-    let request = OffsetFetchRequest {
-        group_id: "readers".to_owned(),
-        topics: Some(vec![OffsetFetchRequestTopic {
-            name: "t".to_owned(),
-            partition_indexes: vec![0],
-        }]),
-        require_stable: true,
-        ..Default::default()
+async fn the_admin_port_counts_open_transactions_and_shows_the_age_of_the_oldest() {
+    let (broker, id, mut old) = start(&[]).await;
+    let mut young = Producer::begin(&broker, "q");
+    let page = |path| http::get(broker.admin_port(), path).unwrap().1;
+    let gauge = |name: &str| -> u64 {
+        let (metrics, prefix) = (page("/metrics"), format!("odradek_transactions_{name} "));
+        let value = metrics.lines().find_map(|line| line.strip_prefix(&prefix));
+        value.unwrap().parse().unwrap()
     };
-    let answer: OffsetFetchResponse = producer.wire.call(7, &request);
-    assert_eq!(
-        answer.topics[0].partitions[0].error_code,
-        ErrorCode::UnstableOffsetCommit
+    let begun = Instant::now();
+    assert_eq!(old.produce(12, "t", id, 0), ErrorCode::None);
+    wait::until("the transaction is a second old", || {
+        (1 <= gauge("oldest_seconds")).then_some(())
+    });
+    assert_eq!(young.produce(12, "t", id, 0), ErrorCode::None);
+    assert_eq!(gauge("open"), 2);
+    let oldest = gauge("oldest_seconds");
+    assert!(
+        (1..=begun.elapsed().as_secs() + 1).contains(&oldest),
+        "{oldest}"
+    );
+    let status: serde_json::Value = serde_json::from_str(&page("/v1/broker")).unwrap();
+    assert!(
+        1000 <= status["held_back_partitions"][0]["age_ms"]
+            .as_u64()
+            .unwrap()
     );
 
-    broker.kill();
-    broker.set(TIMEOUT_CHECK, "50");
-    broker.start_again();
-    let mut wire = Wire::connect(&broker);
-    let offset = wait::until("the offset is stable", || {
-        let answer: OffsetFetchResponse = wire.call(7, &request);
-        let partition = answer.topics.first()?.partitions.first()?;
-        let is_refused = answer.error_code.is_error() || partition.error_code.is_error();
-        (!is_refused).then_some(partition.committed_offset)
-    });
-    assert_eq!(offset, 3);
+    for producer in [&mut old, &mut young] {
+        assert_eq!(producer.end(5, true).error_code, ErrorCode::None);
+        producer.wait_for_state("CompleteCommit");
+    }
+    assert_eq!(["open", "oldest_seconds", "ending"].map(gauge), [0; 3]);
 }
 
 /// The steps of docs/operations.md.
@@ -550,9 +518,10 @@ async fn a_hanging_transaction_is_found_and_aborted() {
     };
     assert!(tool("list").contains("Ongoing"));
     assert!(tool("describe --transactional-id p").contains("t-0"));
+    assert!(tool("list --transactional-id-pattern p.*").contains("Ongoing"));
+    assert!(!tool("list --transactional-id-pattern q.*").contains("Ongoing"));
     assert_eq!(hanging(), 0);
     let page = |path| http::get(broker.admin_port(), path).unwrap().1;
-    assert!(page("/metrics").contains("\nodradek_transactions_open 1"));
     let held_back = || {
         let status: serde_json::Value = serde_json::from_str(&page("/v1/broker")).unwrap();
         status["held_back_partitions"][0].clone()
@@ -569,5 +538,6 @@ async fn a_hanging_transaction_is_found_and_aborted() {
     assert_eq!(held_back()["producer_id"], producer.id);
     assert!(page("/metrics").contains("_partitionswithlatetransactionscount 1"));
     tool("abort --topic t --partition 0 --start-offset 0");
+    assert!(page("/metrics").contains("_partitionswithlatetransactionscount 0"));
     assert_eq!(read_committed(&mut producer.wire, id), (2, 2, 1));
 }

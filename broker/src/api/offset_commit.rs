@@ -50,6 +50,7 @@ fn commit(request: OffsetCommitRequest) -> Commit {
         let partitions = topic.partitions.into_iter();
         partitions.map(move |partition| NewPosition {
             topic: name.clone(),
+            topic_id: None,
             partition: partition.partition_index,
             offset: partition.committed_offset,
             leader_epoch: LeaderEpoch::from_wire(partition.committed_leader_epoch),

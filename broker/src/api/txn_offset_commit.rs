@@ -8,8 +8,8 @@ use std::time::Duration;
 use odradek_protocol::{
     ErrorCode, LeaderEpoch, TopicPartition,
     messages::txn_offset_commit::{
-        TxnOffsetCommitRequest, TxnOffsetCommitResponse, TxnOffsetCommitResponsePartition,
-        TxnOffsetCommitResponseTopic,
+        TxnOffsetCommitRequest, TxnOffsetCommitRequestTopic, TxnOffsetCommitResponse,
+        TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
     },
 };
 use odradek_storage::producer_state::Confirmation;
@@ -29,6 +29,10 @@ use crate::coordinator::{
 
 /// From this version on the group's coordinator adds its partition to the transaction (KIP-890).
 const ADDS_PARTITION_FROM: i16 = 5;
+/// From this version on clients know `TransactionAbortable`.
+const ABORTABLE_FROM: i16 = 4;
+/// From this version on topics go by id, and clients know `GroupIdNotFound` (KIP-1319).
+const TOPIC_IDS_FROM: i16 = 6;
 
 /// How long the coordinator of the transaction may take for its answer.
 const CONFIRMATION_TIME_MAX: Duration = Duration::from_secs(5);
@@ -36,39 +40,79 @@ const CONFIRMATION_TIME_MAX: Duration = Duration::from_secs(5);
 /// Stages positions. An error of the group or of the transaction is told for each of them.
 pub(super) async fn handle(
     ctx: &RequestContext,
-    request: TxnOffsetCommitRequest,
+    mut request: TxnOffsetCommitRequest,
 ) -> TxnOffsetCommitResponse {
-    let mut topics: Vec<_> = request
-        .topics
-        .iter()
-        .map(|topic| TxnOffsetCommitResponseTopic {
-            name: topic.name.clone(),
-            partitions: topic
-                .partitions
-                .iter()
-                .map(|partition| TxnOffsetCommitResponsePartition {
-                    partition_index: partition.partition_index,
-                    error_code: ErrorCode::None,
-                })
-                .collect(),
-        })
-        .collect();
-    let answers = topics.iter_mut().flat_map(|topic| &mut topic.partitions);
-    match transaction(ctx, &request).await {
-        Ok(transaction) => {
-            let staged = commit(request, transaction);
-            let outcomes = ctx.services.coordinator.commit_offsets(staged).await;
-            for (answer, outcome) in answers.zip(outcomes) {
-                if let Err(error) = outcome {
-                    answer.error_code = error_code::of_position(&error);
-                }
-            }
-        }
-        Err(code) => answers.for_each(|answer| answer.error_code = code),
-    }
+    let unknown = resolve_topic_ids(ctx, &mut request.topics);
+    let mut topics = stage(ctx, request).await;
+    topics.extend(unknown);
     TxnOffsetCommitResponse {
         topics,
         ..Default::default()
+    }
+}
+
+/// Fills in the names of topics. Removes the topics with unknown ids, and returns their answers.
+fn resolve_topic_ids(
+    ctx: &RequestContext,
+    topics: &mut Vec<TxnOffsetCommitRequestTopic>,
+) -> Vec<TxnOffsetCommitResponseTopic> {
+    let mut unknown = Vec::new();
+    if TOPIC_IDS_FROM <= ctx.api_version {
+        let image = ctx.services.metadata.image();
+        topics.retain_mut(|topic| {
+            let found = image.topic_by_id(topic.topic_id);
+            match found {
+                Some(found) => topic.name = found.name.to_string(),
+                None => unknown.push(answer(topic, ErrorCode::UnknownTopicId)),
+            }
+            found.is_some()
+        });
+    }
+    unknown
+}
+
+async fn stage(
+    ctx: &RequestContext,
+    request: TxnOffsetCommitRequest,
+) -> Vec<TxnOffsetCommitResponseTopic> {
+    if request.topics.is_empty() {
+        return Vec::new();
+    }
+    let confirmed = transaction(ctx, &request).await;
+    let code = confirmed.as_ref().err().copied().unwrap_or(ErrorCode::None);
+    let mut topics: Vec<_> = request.topics.iter().map(|it| answer(it, code)).collect();
+    let Ok(transaction) = confirmed else {
+        return topics;
+    };
+    let staged = commit(request, transaction);
+    let outcomes = ctx.services.coordinator.commit_offsets(staged).await;
+    let answers = topics.iter_mut().flat_map(|topic| &mut topic.partitions);
+    for (answer, outcome) in answers.zip(outcomes) {
+        answer.error_code = match outcome.map_err(|error| error_code::of_position(&error)) {
+            Ok(()) => ErrorCode::None,
+            Err(ErrorCode::GroupIdNotFound) if ctx.api_version < TOPIC_IDS_FROM => {
+                ErrorCode::IllegalGeneration
+            }
+            Err(code) => code,
+        };
+    }
+    topics
+}
+
+/// The same code for each partition of the topic.
+fn answer(
+    topic: &TxnOffsetCommitRequestTopic,
+    error_code: ErrorCode,
+) -> TxnOffsetCommitResponseTopic {
+    let partitions = topic.partitions.iter();
+    let partitions = partitions.map(|it| TxnOffsetCommitResponsePartition {
+        partition_index: it.partition_index,
+        error_code,
+    });
+    TxnOffsetCommitResponseTopic {
+        name: topic.name.clone(),
+        topic_id: topic.topic_id,
+        partitions: partitions.collect(),
     }
 }
 
@@ -112,8 +156,7 @@ async fn transaction(
     match refused {
         None => Ok(in_transaction(Some(Confirmation { asked_at }))),
         Some(ErrorCode::ProducerFenced) => Err(ErrorCode::InvalidProducerEpoch),
-        // Clients before the newer protocol do not know it.
-        Some(ErrorCode::TransactionAbortable) if ctx.api_version < ADDS_PARTITION_FROM => {
+        Some(ErrorCode::TransactionAbortable) if ctx.api_version < ABORTABLE_FROM => {
             Err(ErrorCode::InvalidTxnState)
         }
         // Every client asks again after this one.
@@ -125,9 +168,11 @@ async fn transaction(
 fn commit(request: TxnOffsetCommitRequest, transaction: InTransaction) -> Commit {
     let positions = request.topics.into_iter().flat_map(|topic| {
         let name = topic.name;
+        let topic_id = Some(topic.topic_id).filter(|id| !id.is_nil());
         let partitions = topic.partitions.into_iter();
         partitions.map(move |partition| NewPosition {
             topic: name.clone(),
+            topic_id,
             partition: partition.partition_index,
             offset: partition.committed_offset,
             leader_epoch: LeaderEpoch::from_wire(partition.committed_leader_epoch),

@@ -127,7 +127,7 @@ api_keys! {
     /// Notes in partitions how transactions ended.
     WriteTxnMarkers = 27, versions 1..=2, flexible 1..;
     /// Stores positions that count once their transaction is committed.
-    TxnOffsetCommit = 28, versions 0..=5, flexible 3..;
+    TxnOffsetCommit = 28, versions 0..=6, flexible 3..;
     /// Access control entries that match a filter.
     DescribeAcls = 29, versions 1..=3, flexible 2..;
     /// Adds access control entries.

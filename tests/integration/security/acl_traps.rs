@@ -26,6 +26,7 @@ use odradek_protocol::{
         sasl_handshake::SaslHandshakeRequest,
         txn_offset_commit::{
             TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
+            TxnOffsetCommitResponse,
         },
     },
     records::BatchBuilder,
@@ -286,21 +287,32 @@ fn either_of_two_rights_gives_a_producer_id_or_a_new_topic() {
 #[test]
 fn the_transactional_id_is_checked_first_then_the_group_then_the_topic() {
     let scene = Scene::new();
-    let request = TxnOffsetCommitRequest {
+    let mut request = TxnOffsetCommitRequest {
         transactional_id: "x".to_owned(),
         group_id: "g".to_owned(),
         topics: vec![TxnOffsetCommitRequestTopic {
             name: "secret".to_owned(),
+            topic_id: scene.secret,
             partitions: vec![TxnOffsetCommitRequestPartition::default()],
         }],
         ..Default::default()
     };
-    let code = || call(&mut scene.alice(), &request).topics[0].partitions[0].error_code;
-    assert_eq!(code(), TransactionalIdAuthorizationFailed);
+    let codes = |request: &TxnOffsetCommitRequest| {
+        let by_name: TxnOffsetCommitResponse = scene.alice().call(5, request);
+        let by_id = call(&mut scene.alice(), request);
+        assert_eq!(by_id.topics[0].topic_id, request.topics[0].topic_id);
+        [by_name, by_id].map(|it| it.topics[0].partitions[0].error_code)
+    };
+    assert_eq!(codes(&request), [TransactionalIdAuthorizationFailed; 2]);
     scene.allow("Write --transactional-id x");
-    assert_eq!(code(), GroupAuthorizationFailed);
+    assert_eq!(codes(&request), [GroupAuthorizationFailed; 2]);
     scene.allow("Read --group g");
-    assert_eq!(code(), TopicAuthorizationFailed);
+    assert_eq!(codes(&request), [TopicAuthorizationFailed; 2]);
+    scene.allow("Read --topic secret");
+    // The request reaches the handler, and no group has a coordinator yet.
+    assert_eq!(codes(&request), [ErrorCode::NotCoordinator; 2]);
+    request.topics[0].topic_id = Uuid::from_u128(77);
+    assert_eq!(codes(&request)[1], ErrorCode::UnknownTopicId);
 }
 
 #[test]

@@ -28,7 +28,7 @@ use odradek_protocol::{
     },
 };
 
-use super::{Guarded, Judge, Verdict, amended, take_out};
+use super::{Guarded, Judge, Verdict, amended, take_out, take_out_failed};
 
 impl Judge {
     fn may_to_transaction(&self, operation: Operation, id: &str) -> bool {
@@ -129,13 +129,12 @@ impl Guarded for TxnOffsetCommitRequest {
         } else if !judge.may_to_group(Operation::Read, &self.group_id) {
             ErrorCode::GroupAuthorizationFailed
         } else {
-            let denied = take_out(&mut self.topics, |topic| {
-                judge.may_to_topic(Operation::Read, &topic.name)
+            let denied = take_out_failed(&mut self.topics, |topic| {
+                judge.check_topic(Operation::Read, &topic.name, topic.topic_id)
             });
             return amended(denied, |response: &mut TxnOffsetCommitResponse, denied| {
                 let refused = denied.into_iter();
-                let refused =
-                    refused.map(|topic| not_committed(topic, ErrorCode::TopicAuthorizationFailed));
+                let refused = refused.map(|(topic, code)| not_committed(topic, code));
                 response.topics.extend(refused);
             });
         };
@@ -154,6 +153,7 @@ fn not_committed(
     let partitions = topic.partitions.into_iter();
     TxnOffsetCommitResponseTopic {
         name: topic.name,
+        topic_id: topic.topic_id,
         partitions: partitions
             .map(|it| TxnOffsetCommitResponsePartition {
                 partition_index: it.partition_index,

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use odradek_protocol::{
-    EncodeError, LeaderEpoch, group_records::StateKey, records::control::Outcome,
+    EncodeError, LeaderEpoch, Uuid, group_records::StateKey, records::control::Outcome,
 };
 
 use super::{CommittedOffset, tombstone};
@@ -40,6 +40,8 @@ pub(crate) struct Commit {
 #[derive(Debug)]
 pub(crate) struct NewPosition {
     pub(crate) topic: String,
+    /// If the client names the id, a newer topic of the same name does not get the position.
+    pub(crate) topic_id: Option<Uuid>,
     pub(crate) partition: i32,
     pub(crate) offset: i64,
     /// The leader epoch of the last record read, if the client tells it.
@@ -164,6 +166,7 @@ impl Coordinator {
         outcomes.extend(commit.positions.iter().map(|position| {
             let topic = image
                 .topic(&position.topic)
+                .filter(|topic| position.topic_id.is_none_or(|id| id == topic.id))
                 .filter(|topic| topic.partition(position.partition).is_some())
                 .ok_or(PositionError::UnknownTopicOrPartition)?;
             let metadata = position.metadata.as_deref().unwrap_or_default();
@@ -246,6 +249,8 @@ fn validate(shard: &Arc<Shard>, state: &mut ShardState, commit: &Commit) -> Resu
     });
     let valid = valid.unwrap_or(if commit.generation < 0 {
         Ok(())
+    } else if commit.transaction.is_some() {
+        Err(GroupError::NotFound)
     } else {
         Err(GroupError::IllegalGeneration)
     });

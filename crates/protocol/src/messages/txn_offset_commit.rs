@@ -2,10 +2,11 @@
 
 use crate::ErrorCode;
 use crate::message::message;
+use uuid::Uuid;
 
 message! {
     /// The positions, and the transaction they belong to.
-    pub struct TxnOffsetCommitRequest for TxnOffsetCommit, versions 0..=5, flexible 3.. {
+    pub struct TxnOffsetCommitRequest for TxnOffsetCommit, versions 0..=6, flexible 3.. {
         /// The transactional id.
         pub transactional_id: String;
         /// The group.
@@ -27,7 +28,9 @@ message! {
     /// Positions in one topic.
     pub struct TxnOffsetCommitRequestTopic {
         /// The topic's name.
-        pub name: String;
+        pub name: String, in ..=5;
+        /// The topic's id (KIP-1319).
+        pub topic_id: Uuid, in 6..;
         /// The positions.
         pub partitions: Vec<TxnOffsetCommitRequestPartition>;
     }
@@ -45,7 +48,7 @@ message! {
     }
 
     /// What became of each position.
-    pub struct TxnOffsetCommitResponse for TxnOffsetCommit, versions 0..=5, flexible 3.. {
+    pub struct TxnOffsetCommitResponse for TxnOffsetCommit, versions 0..=6, flexible 3.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
         /// One entry for each topic of the request.
@@ -55,7 +58,9 @@ message! {
     /// What became of the positions in one topic.
     pub struct TxnOffsetCommitResponseTopic {
         /// The topic's name.
-        pub name: String;
+        pub name: String, in ..=5;
+        /// The topic's id (KIP-1319).
+        pub topic_id: Uuid, in 6..;
         /// One entry for each partition of the request.
         pub partitions: Vec<TxnOffsetCommitResponsePartition>;
     }

@@ -14,6 +14,7 @@ mod fetch;
 mod metadata;
 mod placement;
 mod produce;
+mod transactions;
 mod voters;
 
 use bytes::Bytes;

@@ -30,6 +30,9 @@ const FEATURE: (&str, i16) = ("transaction.version", 2);
 /// Higher versions of AddPartitionsToTxn are for brokers.
 const NAME_VERSION_MAX: i16 = 3;
 
+/// Higher versions of TxnOffsetCommit need topic ids, and applications give us names.
+const OFFSETS_VERSION_MAX: i16 = 5;
+
 /// Higher versions of EndTxn raise the epoch.
 const END_VERSION_MAX: i16 = 4;
 
@@ -161,6 +164,7 @@ impl TransactionCoordinator {
         let topics = by_topic(positions).map(|(name, partitions)| TxnOffsetCommitRequestTopic {
             name: name.to_string(),
             partitions,
+            ..Default::default()
         });
         let request = TxnOffsetCommitRequest {
             transactional_id: self.transactional_id().to_owned(),
@@ -175,7 +179,9 @@ impl TransactionCoordinator {
         let cluster = Arc::clone(self.link.cluster());
         let coordinator = CoordinatorLink::new(cluster, Kind::Group, group.group_id.clone());
         let attempt = async || {
-            let answer = coordinator.call(|_| Ok(request.clone())).await?;
+            let answer = coordinator
+                .call_up_to(OFFSETS_VERSION_MAX, &request)
+                .await?;
             for topic in answer.topics {
                 for partition in topic.partitions {
                     let place = format!("commit {}-{}", topic.name, partition.partition_index);

@@ -31,9 +31,9 @@ probes! {
     "AddPartitionsToTxn with the id", [TOPIC], [TRANSACTION], up to 3: add_partition();
     "AddOffsetsToTxn", [TRANSACTION], []: add_offsets();
     "AddOffsetsToTxn with the id", [GROUP], [TRANSACTION]: add_offsets();
-    "TxnOffsetCommit", [TRANSACTION], []: commit();
-    "TxnOffsetCommit with the id", [GROUP], [TRANSACTION]: commit();
-    "TxnOffsetCommit with id and group", [TOPIC], [TRANSACTION, GROUP]: commit();
+    "TxnOffsetCommit", [TRANSACTION], [], up to 5: commit();
+    "TxnOffsetCommit with the id", [GROUP], [TRANSACTION], up to 5: commit();
+    "TxnOffsetCommit with id and group", [TOPIC], [TRANSACTION, GROUP], up to 5: commit();
     "EndTxn", [TRANSACTION], []: EndTxnRequest {
         transactional_id: text("transaction"),
         producer_id: PRODUCER_ID,
@@ -84,6 +84,7 @@ fn commit() -> TxnOffsetCommitRequest {
         topics: vec![TxnOffsetCommitRequestTopic {
             name: text("topic"),
             partitions: vec![TxnOffsetCommitRequestPartition::default()],
+            ..Default::default()
         }],
         ..Default::default()
     }
