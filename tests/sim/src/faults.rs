@@ -65,6 +65,8 @@ pub(crate) enum Event {
     UnansweredEnd,
     /// A request arrived after the end of its transaction.
     LateRequest,
+    /// A batch was refused because its partition was not added to the transaction.
+    UnaddedProduce,
 }
 
 impl Event {
@@ -109,6 +111,7 @@ impl Event {
         Self::Abort,
         Self::UnansweredEnd,
         Self::LateRequest,
+        Self::UnaddedProduce,
     ];
 }
 
@@ -145,6 +148,7 @@ impl fmt::Display for Event {
             Self::Abort => "aborted transactions",
             Self::UnansweredEnd => "commits and aborts without an answer",
             Self::LateRequest => "requests that came after the end of their transaction",
+            Self::UnaddedProduce => "refused batches for partitions outside of the transaction",
         })
     }
 }

@@ -1,5 +1,6 @@
 //! A transactional producer of either protocol. It commits, aborts, restarts in the middle of a
-//! transaction, and sends requests late. When the trouble ends, it leaves its transaction open.
+//! transaction, sends requests late, and writes to a partition that it has not added. When the
+//! trouble ends, it leaves its transaction open.
 //!
 //! - [`requests`]: the steps of a transaction on the wire.
 
@@ -31,6 +32,8 @@ pub(crate) struct Transactor {
     asked: Option<Asked>,
     /// The identity with which the last transaction was ended, and whether that was a commit.
     last_end: Option<(Identity, bool)>,
+    /// No transaction was planned since InitProducerId gave the present epoch.
+    has_unused_epoch: bool,
     not_before_ms: u64,
     has_stopped: bool,
     destination: Option<usize>,
@@ -51,6 +54,7 @@ impl Transactor {
             steps: [Step::Init].into(),
             asked: None,
             last_end: None,
+            has_unused_epoch: false,
             not_before_ms: 0,
             has_stopped: false,
             destination: None,
@@ -63,6 +67,10 @@ impl Transactor {
         let is_late = world.random.u32(..3) == 0;
         let steps = &mut self.steps;
         if !self.session.is_newer {
+            // In a used epoch a deposed coordinator may still know the partition, and confirm it.
+            if std::mem::take(&mut self.has_unused_epoch) {
+                steps.push_back(Step::UnaddedProduce);
+            }
             steps.extend([Step::AddPartitions, Step::AddOffsets]);
         }
         steps.push_back(Step::Produce(0));
@@ -111,7 +119,7 @@ impl Transactor {
     fn host_for(&self, step: Step, world: &World) -> Option<usize> {
         let topic = match step {
             Step::Produce(partition) => return world.leader_of(TOPIC, partition),
-            Step::LateProduce => return world.leader_of(TOPIC, 0),
+            Step::LateProduce | Step::UnaddedProduce => return world.leader_of(TOPIC, 0),
             Step::CommitOffset | Step::FetchOffset => OFFSETS_TOPIC,
             _ => TRANSACTIONS_TOPIC,
         };
@@ -159,6 +167,16 @@ impl Client for Transactor {
         let code = self.session.take_answer(step, answer, &mut world.ledger)?;
         match (step, code) {
             (Step::LateEnd { .. } | Step::LateProduce, _) => world.count(Event::LateRequest),
+            (Step::UnaddedProduce, ErrorCode::None) => {
+                return Err(format!(
+                    "a batch was accepted without AddPartitionsToTxn: {:?}",
+                    self.session
+                ));
+            }
+            (Step::UnaddedProduce, ErrorCode::TransactionAbortable) => {
+                world.count(Event::UnaddedProduce);
+            }
+            (Step::Init, ErrorCode::None) => self.has_unused_epoch = true,
             (Step::End { is_commit }, ErrorCode::None) => {
                 self.last_end = Some((identity, is_commit));
                 if is_commit {

@@ -51,6 +51,8 @@ pub(super) enum Step {
     },
     /// A record for partition 0 that arrives after the abort of its transaction.
     LateProduce,
+    /// A record for partition 0 in an epoch in which no partition was added yet.
+    UnaddedProduce,
 }
 
 /// What a producer puts into its requests.
@@ -75,7 +77,7 @@ impl Session {
 
     fn version(&self, step: Step) -> i16 {
         let (older, newer) = match step {
-            Step::Produce(_) | Step::LateProduce => (11, 12),
+            Step::Produce(_) | Step::LateProduce | Step::UnaddedProduce => (11, 12),
             Step::FetchOffset => (7, 7),
             _ => (3, 5),
         };
@@ -98,7 +100,7 @@ impl Session {
             Step::AddPartitions => encode(&self.add_partitions(), version),
             Step::AddOffsets => encode(&self.add_offsets(), version),
             Step::Produce(partition) => encode(&self.produce(partition, now_ms), version),
-            Step::LateProduce => encode(&self.produce(0, now_ms), version),
+            Step::LateProduce | Step::UnaddedProduce => encode(&self.produce(0, now_ms), version),
             Step::CommitOffset => encode(&self.commit_offset(), version),
             Step::End { is_commit } => encode(&self.end(self.identity, is_commit), version),
             Step::LateEnd {
@@ -128,7 +130,7 @@ impl Session {
                 answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
             }
             Step::AddOffsets => decode::<AddOffsetsToTxnRequest>(answer, version)?.error_code,
-            Step::Produce(_) | Step::LateProduce => {
+            Step::Produce(_) | Step::LateProduce | Step::UnaddedProduce => {
                 let answer = decode::<ProduceRequest>(answer, version)?;
                 let partition = &answer.responses[0].partition_responses[0];
                 if !partition.error_code.is_error() {
@@ -231,6 +233,7 @@ impl Session {
             topics: vec![TxnOffsetCommitRequestTopic {
                 name: TOPIC.to_owned(),
                 partitions: vec![partition],
+                ..Default::default()
             }],
             ..Default::default()
         }
