@@ -247,12 +247,14 @@ fn validate(shard: &Arc<Shard>, state: &mut ShardState, commit: &Commit) -> Resu
     let valid = shard.on_group(state, &commit.group, |group, now, effects| {
         group.validate_commit(claim, now, effects)
     });
-    let valid = valid.unwrap_or(if commit.generation < 0 {
-        Ok(())
-    } else if commit.transaction.is_some() {
-        Err(GroupError::NotFound)
-    } else {
-        Err(GroupError::IllegalGeneration)
+    let valid = valid.unwrap_or_else(|| {
+        if commit.generation < 0 {
+            Ok(())
+        } else if commit.transaction.is_some() {
+            Err(GroupError::NotFound)
+        } else {
+            Err(GroupError::IllegalGeneration)
+        }
     });
     match valid {
         // The transaction is of the new generation, and its client takes this error for fatal.
