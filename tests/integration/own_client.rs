@@ -435,3 +435,25 @@ async fn topics_are_created_described_grown_and_deleted() {
     assert_eq!(gone.code(), Some(ErrorCode::UnknownTopicOrPartition));
     assert!(!admin.list_topics().await.unwrap().contains_key("t"));
 }
+
+/// On one thread the fetcher always plans its next request before the poll takes the records.
+#[tokio::test]
+async fn an_idle_partition_does_not_delay_a_partition_with_more_records() {
+    let broker = Broker::start();
+    create(&broker, "uneven", 2).await;
+    let producer = producer(&broker, &[]);
+    for value in ["a", "b", "c"] {
+        let record = ProducerRecord::new("uneven", value).partition(0);
+        producer.send(record).await.unwrap().wait().await.unwrap();
+    }
+    let mut consumer = Consumer::new(ConsumerConfig {
+        offset_reset: OffsetReset::Earliest,
+        // Each response has one batch, and one long poll fails the test.
+        partition_max_bytes: 1,
+        fetch_max_wait: 2 * PATIENCE,
+        ..ConsumerConfig::new(cluster(&broker))
+    });
+    let both = [0, 1].map(|partition| TopicPartition::new("uneven", partition));
+    consumer.assign(&both).unwrap();
+    assert_eq!(values(&read(&mut consumer, 3).await), ["a", "b", "c"]);
+}

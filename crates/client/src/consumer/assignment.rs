@@ -63,6 +63,8 @@ pub(crate) struct Assigned {
     pub(crate) validated_in: Option<LeaderEpoch>,
     /// The broker to which the leader has sent this consumer, and until when it reads there.
     pub(crate) nearer: Option<(i32, Instant)>,
+    /// The end of the readable records, as the last response told it; 0 before the first one.
+    pub(crate) end_offset: i64,
 }
 
 /// All partitions that are read.
@@ -91,6 +93,7 @@ impl Assignment {
                 not_before: None,
                 validated_in: None,
                 nearer: None,
+                end_offset: 0,
             });
             self.by_place.insert(place, assigned);
         }
@@ -124,6 +127,7 @@ impl Assignment {
             not_before: None,
             validated_in: None,
             nearer: None,
+            end_offset: 0,
         };
         true
     }

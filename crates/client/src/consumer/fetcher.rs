@@ -3,7 +3,7 @@
 //! One task, the only writer of the sessions.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, HashMap, HashSet},
     sync::Arc,
 };
 
@@ -141,9 +141,18 @@ impl Fetcher {
     }
 
     /// Sends a request to every broker that leads something wanted and is not busy.
+    ///
+    /// A request leaves out the partitions whose records wait for a poll. If all other partitions
+    /// are at their end, the broker would hold the request for `fetch.max.wait.ms`, and the
+    /// partitions that were left out would wait as long. Such a request is sent after the poll.
     fn fetch(&mut self, image: &ClusterImage, now: Instant) {
         let mut by_broker: HashMap<i32, Asked> = HashMap::new();
+        let (mut buffered, mut with_more) = (HashSet::new(), HashSet::new());
         for (place, assigned) in self.shared.assignment.lock().iter() {
+            if assigned.chunk.is_some() && !assigned.paused {
+                let partition = image.partition(&place.topic, place.partition);
+                buffered.extend(partition.and_then(|it| Some(assigned.broker(it.leader?, now))));
+            }
             let Some(position) = assigned.wants(now) else {
                 continue;
             };
@@ -162,13 +171,17 @@ impl Fetcher {
                 bytes_max: self.config.partition_max_bytes,
             };
             let broker = assigned.broker(leader, now);
+            if position.offset < assigned.end_offset {
+                with_more.insert(broker);
+            }
             let asked = by_broker.entry(broker).or_default();
             asked.insert(place.clone(), (wanted, assigned.turn));
         }
         for (id, asked) in by_broker {
             let broker = self.brokers.entry(id).or_default();
             let is_due = broker.not_before.is_none_or(|not_before| not_before <= now);
-            if !broker.busy && is_due {
+            let would_block = buffered.contains(&id) && !with_more.contains(&id);
+            if !broker.busy && is_due && !would_block {
                 broker.busy = true;
                 self.send(id, asked);
             }
@@ -304,6 +317,10 @@ impl Fetcher {
                 assigned.nearer = Some((data.preferred_read_replica, until));
             }
             ErrorCode::None => {
+                assigned.end_offset = match self.config.isolation {
+                    IsolationLevel::ReadCommitted => data.last_stable_offset,
+                    IsolationLevel::ReadUncommitted => data.high_watermark,
+                };
                 let Records::Inline(records) = data.records else {
                     return;
                 };
