@@ -324,3 +324,25 @@ fn prove(wire: &mut Wire, user: &str, password: &str) -> Vec<u8> {
     let (client, first) = Introduction::new(ScramHash::Sha256, user, password.into(), nonce);
     client.prove(&say(wire, &first).auth_bytes).unwrap().1
 }
+
+#[test]
+fn the_user_of_add_scram_logs_in_to_a_new_cluster() {
+    let port = port::unused();
+    let setup = Setup::default()
+        .listener("SASL_PLAINTEXT", port)
+        .set("sasl.enabled.mechanisms", "SCRAM-SHA-256,SCRAM-SHA-512");
+    let _broker = setup.start_on(|folder| {
+        let file = folder.with_extension("properties");
+        std::fs::write(&file, format!("log.dirs={}", folder.display())).unwrap();
+        let mut format = std::process::Command::new(odradek_tests::broker::binary());
+        format.args(["format", "--standalone", "-t", "MkU3OEVBNTcwNTJENDM2QA"]);
+        format.args(["--add-scram", "SCRAM-SHA-256=[name=first,password=a]"]);
+        let formatted = odradek_tests::broker::run(format.arg("--config").arg(file));
+        assert!(formatted.status.success(), "{formatted:?}");
+    });
+    wait::until("the user is known", || {
+        let mut wire = connect(port);
+        let proof = prove(&mut wire, "first", "a");
+        (say(&mut wire, &proof).error_code == ErrorCode::None).then_some(())
+    });
+}
