@@ -2,7 +2,7 @@
 //! registers their addresses with the cluster.
 //!
 //! **Invariant:** a listener of the file that was removed at run time accepts nobody after a
-//! restart, not even for a moment.
+//! restart, not even for a moment. The same holds for a user of PLAIN.
 //! **Invariant:** a listener keeps its connections while its name, address and protocol stay.
 
 use std::{error::Error, mem, net::SocketAddr, sync::Arc, time::Duration};
@@ -14,9 +14,11 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     api::context::Services,
     config::{Config, listeners::Listener as Configured},
+    error_chain::ErrorChain,
     metadata::registration,
     network::{
         Network,
+        gate::Gate,
         listener::{ConnectionLimits, Listener},
     },
     observation::ListenerAddress,
@@ -44,9 +46,21 @@ pub(crate) struct ClientPorts {
 /// A listener that accepts clients.
 struct Open {
     configured: Configured,
+    gate: Arc<Gate>,
+    /// The source of the keys of TLS and SASL that the gate uses.
+    config: Arc<Config>,
     bound: SocketAddr,
     closing: CancellationToken,
     accepting: JoinHandle<()>,
+}
+
+impl Open {
+    fn has_security_of(&self, config: &Config) -> bool {
+        let name = &self.configured.name;
+        self.config
+            .settings
+            .is_same_for_listener(&config.settings, name)
+    }
 }
 
 impl ClientPorts {
@@ -57,12 +71,21 @@ impl ClientPorts {
             Arc::clone(&self.services.config),
             self.services.metadata.image(),
         );
-        let mut wanted = self.wanted(&image).unwrap_or_else(|| only_for_peers(&file));
+        let mut wanted = self
+            .wanted(&image)
+            .unwrap_or_else(|| Arc::new(file.only_for_peers(&image.configs)));
         let (addresses, mut open) = (self.addresses.borrow().clone(), Vec::new());
         for ((configured, listener), at) in file.listeners.open.iter().zip(listeners).zip(addresses)
         {
-            if let Some(configured) = with_same_socket(&wanted, configured) {
-                open.push(self.accept(configured, listener, at.bound));
+            if let Some(configured) = with_same_socket(&wanted, configured)
+                && (file
+                    .settings
+                    .is_same_for_listener(&wanted.settings, &configured.name)
+                    || self
+                        .protect(&listener.gate, &wanted, &configured.name)
+                        .await)
+            {
+                open.push(self.accept(&wanted, configured, listener, at.bound));
             }
         }
         self.apply(&wanted, &mut open).await;
@@ -78,10 +101,11 @@ impl ClientPorts {
             loop {
                 let changed = images.wait_for(|it| file.listener_values(&it.configs) != applied);
                 let changed = async { changed.await.is_ok() };
+                let done = open.iter().filter(|it| it.has_security_of(&wanted)).count();
                 tokio::select! {
                     biased; // A change first.
                     is_running = changed => if !is_running { return },
-                    () = sleep(REOPEN_PAUSE), if open.len() < wanted.listeners.open.len() => {}
+                    () = sleep(REOPEN_PAUSE), if done < wanted.listeners.open.len() => {}
                 }
                 let image = self.services.metadata.image();
                 applied = file.listener_values(&image.configs);
@@ -102,8 +126,13 @@ impl ClientPorts {
 
     /// Closes first, because a new listener may need the port of an old one.
     async fn apply(&self, wanted: &Arc<Config>, open: &mut Vec<Open>) {
-        for old in mem::take(open) {
+        for mut old in mem::take(open) {
             if let Some(configured) = with_same_socket(wanted, &old.configured) {
+                if old.has_security_of(wanted)
+                    || self.protect(&old.gate, wanted, &configured.name).await
+                {
+                    old.config = Arc::clone(wanted);
+                }
                 open.push(Open { configured, ..old });
             } else {
                 old.closing.cancel();
@@ -131,28 +160,52 @@ impl ClientPorts {
         self.addresses.send_replace(addresses.collect());
     }
 
+    /// Gives the keys of TLS and SASL in `config` to a gate. Returns whether the gate uses them.
+    async fn protect(&self, gate: &Arc<Gate>, config: &Config, name: &str) -> bool {
+        let (gate, security) = (Arc::clone(gate), config.security[name].clone());
+        let error = match self.services.disk.run(move || gate.change(&security)).await {
+            Ok(Ok(())) => {
+                tracing::info!("changed TLS and SASL of the listener {name}");
+                return true;
+            }
+            Ok(Err(error)) => ErrorChain(&error).to_string(),
+            Err(error) => error.to_string(),
+        };
+        tracing::error!("cannot change TLS and SASL of the listener {name}: {error}");
+        false
+    }
+
     async fn open(
         &self,
         config: Arc<Config>,
         configured: Configured,
     ) -> Result<Open, Box<dyn Error + Send + Sync>> {
-        let (runtime, new) = (Handle::current(), configured.clone());
+        let (runtime, wanted, new) = (Handle::current(), Arc::clone(&config), configured.clone());
         let opening = self.services.disk.run(move || {
             let _inside = runtime.enter();
-            preflight::open_listener(&config, &new)
+            preflight::open_listener(&wanted, &new)
         });
         let listener = opening.await??;
         let bound = listener.local_address()?;
         tracing::info!("opened the listener {} on {bound}", configured.name);
-        Ok(self.accept(configured, listener, bound))
+        Ok(self.accept(&config, configured, listener, bound))
     }
 
-    fn accept(&self, configured: Configured, listener: Listener, bound: SocketAddr) -> Open {
+    fn accept(
+        &self,
+        config: &Arc<Config>,
+        configured: Configured,
+        listener: Listener,
+        bound: SocketAddr,
+    ) -> Open {
         let (network, limits) = (Arc::clone(&self.network), Arc::clone(&self.limits));
         let (tracker, closing) = (&self.tasks.tracker, self.tasks.stop.child_token());
+        let gate = Arc::clone(&listener.gate);
         let accepting = listener.accept(network, limits, tracker.clone(), closing.clone());
         Open {
             configured,
+            gate,
+            config: Arc::clone(config),
             bound,
             closing,
             accepting: tracker.spawn(accepting),
@@ -169,6 +222,13 @@ impl ClientPorts {
             ..
         } = &*self.services;
         let addresses = self.addresses.borrow().clone();
+        // Other nodes need this address, so the old registration stays until the listener is open.
+        if addresses
+            .iter()
+            .all(|it| it.name != config.listeners.inter_broker)
+        {
+            return;
+        }
         let advertised: Vec<_> = addresses
             .iter()
             .map(|it| (it.name.as_str(), it.advertised.clone()))
@@ -189,15 +249,6 @@ impl ClientPorts {
             sleep(RETRY_PAUSE).await;
         }
     }
-}
-
-/// The configuration if the stored listeners are invalid. Any other listener of the file may have
-/// been removed or protected since, so it stays closed.
-fn only_for_peers(file: &Config) -> Arc<Config> {
-    let mut config = file.clone();
-    let open = &mut config.listeners.open;
-    open.retain(|it| it.name == file.listeners.inter_broker);
-    Arc::new(config)
 }
 
 /// The listener of `config` that differs from `old` at most in its advertised address.

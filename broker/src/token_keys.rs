@@ -64,6 +64,13 @@ impl TokenKeys {
         }
     }
 
+    /// Begins with the keys of `old` if they are from the same URL: the provider may be down now.
+    pub(crate) fn inherit(&self, old: &Self) {
+        if self.config.keys.to_string() == old.config.keys.to_string() {
+            self.keys.send_replace(Arc::clone(&old.keys.borrow()));
+        }
+    }
+
     /// Checks a token with the present keys. `now_ms` is in milliseconds since 1970.
     pub(crate) fn verify(&self, token: &str, now_ms: i64) -> Result<Claims, TokenError> {
         let keys = Arc::clone(&self.keys.borrow());

@@ -3,7 +3,7 @@
 use std::{slice, sync::Arc, time::Duration};
 
 use odradek_metadata::{
-    ConfigResource, ResourceKind,
+    ConfigResource, ConfigsImage, ResourceKind,
     decide::{
         Refusal,
         alter_configs::{Alteration, Changes, alter_configs},
@@ -18,7 +18,10 @@ use odradek_protocol::{
 };
 
 use super::{config_resource, context::RequestContext, error_code, topic_log};
-use crate::config::schema::Schema;
+use crate::{
+    config::{Config, schema::Schema},
+    error_chain::ErrorChain,
+};
 
 /// How long an answer waits until the change is in force here. It stays made, whatever happens.
 const IN_FORCE_MAX: Duration = Duration::from_secs(10);
@@ -60,9 +63,9 @@ pub(super) fn read(ctx: &RequestContext, resource: AlterConfigsResource) -> Aske
     (target, Changes::Replace(configs.collect()))
 }
 
-/// Refuses listeners that do not fit the configuration file of this broker. The controller checks
-/// everything else.
-pub(super) fn check_listeners(
+/// Refuses listeners that do not fit the configuration file of this broker, and certificates that
+/// it cannot read. The controller checks everything else.
+pub(super) async fn check_listeners(
     ctx: &RequestContext,
     alteration: &Alteration,
 ) -> Result<(), Refusal> {
@@ -80,8 +83,26 @@ pub(super) fn check_listeners(
     if config.listener_values(&after.configs) == config.listener_values(&before.configs) {
         return Ok(());
     }
-    let checked = config.with_listeners(&after.configs).map(drop);
-    checked.map_err(|problem| Refusal::new(ErrorCode::InvalidRequest, problem.to_string()))
+    let config = Arc::clone(config);
+    let check = move || check_files(&config, &before.configs, &after.configs);
+    let checked = ctx.services.disk.run(check).await;
+    let checked = checked.unwrap_or_else(|lost| Err(lost.to_string()));
+    checked.map_err(|problem| Refusal::new(ErrorCode::InvalidRequest, problem))
+}
+
+/// Checks the new listeners, and reads the certificates of those whose keys change. Blocks.
+fn check_files(file: &Config, before: &ConfigsImage, after: &ConfigsImage) -> Result<(), String> {
+    let old = file.overlaid(before);
+    let new = file.with_listeners(after).map_err(|it| it.to_string())?;
+    for name in new.listeners.open.iter().map(|it| &it.name) {
+        if let Some(tls) = &new.security[name].tls
+            && !new.settings.is_same_for_listener(&old.settings, name)
+            && let Err(error) = tls.settings.server(tls.client_auth)
+        {
+            return Err(format!("for the listener {name}: {}", ErrorChain(&error)));
+        }
+    }
+    Ok(())
 }
 
 /// The resource of that type and name, if it can be configured here.
@@ -119,12 +140,14 @@ pub(super) async fn alter(
 ) -> Vec<(ErrorCode, Option<String>)> {
     let (mut outcomes, mut alterations) = (Vec::new(), Vec::new());
     for (resource, changes) in asked {
-        outcomes.push(resource.and_then(|resource| {
-            let alteration = Alteration { resource, changes };
-            check_listeners(ctx, &alteration)?;
-            alterations.push(alteration);
-            Ok(())
-        }));
+        outcomes.push(match resource {
+            Ok(resource) => {
+                let alteration = Alteration { resource, changes };
+                let checked = check_listeners(ctx, &alteration).await;
+                checked.map(|()| alterations.push(alteration))
+            }
+            Err(refusal) => Err(refusal),
+        });
     }
     let topics: Vec<_> = alterations.iter().map(topic_change).collect();
     let metadata = &ctx.services.metadata;

@@ -158,7 +158,7 @@ fn failed(name: String, refusal: Refusal) -> CreatableTopicResult {
 
 fn described(config: EffectiveConfig) -> CreatableTopicConfigs {
     CreatableTopicConfigs {
-        name: config.name.to_owned(),
+        name: config.name.into_owned(),
         value: config.value,
         read_only: config.is_read_only,
         config_source: config.source,

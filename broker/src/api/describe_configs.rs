@@ -60,7 +60,9 @@ fn describe(
     }
     let in_force = config.overlaid(&image.configs);
     if described.kind == ResourceKind::Broker {
-        return Ok(effective_config::of_broker(&in_force));
+        let mut configs = effective_config::of_broker(&in_force);
+        configs.extend(effective_config::of_listeners(&own));
+        return Ok(configs);
     }
     topic_name::check(name)
         .map_err(|error| Refusal::new(ErrorCode::InvalidTopicException, error.to_string()))?;
@@ -74,7 +76,7 @@ fn describe(
 /// Null asks for every key, and so does an empty list.
 fn is_wanted(resource: &DescribeConfigsResource, config: &EffectiveConfig) -> bool {
     match &resource.configuration_keys {
-        Some(keys) if !keys.is_empty() => keys.iter().any(|key| key == config.name),
+        Some(keys) if !keys.is_empty() => keys.iter().any(|key| *key == config.name),
         _ => true,
     }
 }
@@ -88,14 +90,14 @@ fn described(
         .into_iter()
         .filter(|_| request.include_synonyms);
     DescribeConfigsResourceResult {
-        name: config.name.to_owned(),
+        name: config.name.into_owned(),
         value: config.value,
         read_only: config.is_read_only,
         config_source: config.source,
         is_sensitive: config.is_sensitive,
         synonyms: synonyms
             .map(|synonym| DescribeConfigsSynonym {
-                name: synonym.name.to_owned(),
+                name: synonym.name.into_owned(),
                 value: synonym.value,
                 source: synonym.source,
             })

@@ -5,11 +5,14 @@
 //! is what clients have set for it, else for all brokers, else what its file says. The places that
 //! could have given the value are its synonyms, the winning one first.
 
+use std::borrow::Cow;
+
 use odradek_metadata::ConfigMap;
 
 use crate::config::{
     Config,
     raw::Origin,
+    security::ListenerKey,
     settings::Setting,
     table::{Key, Kind, Status, Update, accepted},
     topic::{TOPIC_KEYS, TopicKey},
@@ -25,7 +28,7 @@ const SOURCE_DEFAULT: i8 = 5;
 /// One key with its value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct EffectiveConfig {
-    pub(super) name: &'static str,
+    pub(super) name: Cow<'static, str>,
     /// Absent when unset or secret.
     pub(super) value: Option<String>,
     pub(super) source: i8,
@@ -43,7 +46,7 @@ pub(super) struct EffectiveConfig {
 /// One place that sets a value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Synonym {
-    pub(super) name: &'static str,
+    pub(super) name: Cow<'static, str>,
     pub(super) value: Option<String>,
     pub(super) source: i8,
 }
@@ -58,7 +61,7 @@ pub(super) fn of_topic(config: &Config, overrides: &ConfigMap) -> Vec<EffectiveC
 
 fn of_topic_key(config: &Config, overrides: &ConfigMap, key: &'static TopicKey) -> EffectiveConfig {
     let own = overrides.get(key.name).map(|value| Synonym {
-        name: key.name,
+        name: key.name.into(),
         value: Some(value.to_string()),
         source: SOURCE_TOPIC,
     });
@@ -73,7 +76,7 @@ fn of_topic_key(config: &Config, overrides: &ConfigMap, key: &'static TopicKey) 
         ),
     };
     EffectiveConfig {
-        name: key.name,
+        name: key.name.into(),
         value,
         source,
         is_sensitive: false,
@@ -126,6 +129,25 @@ pub(super) fn of_broker(config: &Config) -> Vec<EffectiveConfig> {
         .collect()
 }
 
+/// The keys behind `listener.name.NAME.` that clients have set for this broker, without secrets.
+pub(super) fn of_listeners(configs: &ConfigMap) -> impl Iterator<Item = EffectiveConfig> {
+    configs.iter().filter_map(|(name, value)| {
+        let general = of_key(ListenerKey::parse(name)?.general, SOURCE_BROKER);
+        let own = Synonym {
+            name: name.to_string().into(),
+            value: (!general.is_sensitive).then(|| value.to_string()),
+            source: SOURCE_BROKER,
+        };
+        Some(EffectiveConfig {
+            name: own.name.clone(),
+            value: own.value.clone(),
+            is_read_only: false,
+            synonyms: vec![own],
+            ..general
+        })
+    })
+}
+
 /// The keys that clients have set for all brokers.
 pub(super) fn of_all_brokers(configs: &ConfigMap) -> Vec<EffectiveConfig> {
     let set = configs
@@ -134,7 +156,7 @@ pub(super) fn of_all_brokers(configs: &ConfigMap) -> Vec<EffectiveConfig> {
     set.map(|(key, value)| EffectiveConfig {
         value: Some(value.clone()),
         synonyms: vec![Synonym {
-            name: key.name,
+            name: key.name.into(),
             value: Some(value),
             source: SOURCE_ALL_BROKERS,
         }],
@@ -146,7 +168,7 @@ pub(super) fn of_all_brokers(configs: &ConfigMap) -> Vec<EffectiveConfig> {
 /// What is known of a broker's key besides its value.
 fn of_key(key: &'static Key, source: i8) -> EffectiveConfig {
     EffectiveConfig {
-        name: key.name,
+        name: key.name.into(),
         value: None,
         source,
         is_sensitive: key.kind == Kind::Password,
@@ -176,12 +198,12 @@ fn source_of(origin: &Origin) -> i8 {
 fn places(setting: &Setting) -> impl Iterator<Item = Synonym> {
     let name = setting.key.name;
     let written = setting.written().map(move |(origin, value)| Synonym {
-        name,
+        name: name.into(),
         value: value.map(str::to_owned),
         source: source_of(origin),
     });
     let default = setting.key.default.map(|value| Synonym {
-        name,
+        name: name.into(),
         value: Some(value.to_owned()),
         source: SOURCE_DEFAULT,
     });
@@ -228,7 +250,7 @@ mod tests {
         config
             .synonyms
             .iter()
-            .map(|place| (place.name, value(place), place.source))
+            .map(|place| (&*place.name, value(place), place.source))
             .collect()
     }
 

@@ -203,13 +203,16 @@ pub(crate) fn start(
         !services.metadata.is_active_controller() || forward::may_outlast_controller(key);
     if !is_broker && forward::is_for_controller(key) && is_for_others {
         let ctx = context(services, connection, request);
-        if own_listeners::are_refused(&ctx, request)? {
-            return start_here(services, connection, request);
-        }
-        let frame = request.frame.clone();
-        return Ok(Box::pin(
-            async move { forward::forward(&ctx, key, frame).await },
-        ));
+        let (own, request) = (own_listeners::alteration(&ctx, request)?, request.clone());
+        return Ok(Box::pin(async move {
+            if let Some(own) = own
+                && alter_configs::check_listeners(&ctx, &own).await.is_err()
+            {
+                // The handler makes the same check, and answers with the refusal.
+                return start_here(&ctx.services, &ctx.connection, &request)?.await;
+            }
+            forward::forward(&ctx, key, request.frame).await
+        }));
     }
     start_here(services, connection, request)
 }

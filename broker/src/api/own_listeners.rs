@@ -1,4 +1,4 @@
-//! Finds requests with bad listeners for this broker, before they are forwarded.
+//! Finds changes of this broker, so that it can check its listeners before they are forwarded.
 //!
 //! The controller does not have the configuration file of this broker, and would store the change.
 
@@ -16,11 +16,11 @@ use super::{
     incremental_alter_configs,
 };
 
-/// Whether this broker has to answer the request itself, with a refusal.
-pub(super) fn are_refused(
+/// The part of a request that changes this broker's configuration.
+pub(super) fn alteration(
     ctx: &RequestContext,
     request: &Request,
-) -> Result<bool, CloseConnection> {
+) -> Result<Option<Alteration>, CloseConnection> {
     let me = ctx.services.config.node_id.to_string();
     let is_me = |kind, name: &str| kind == ResourceKind::Broker.code() && name == me;
     // The guard removes the resources that the client may not change.
@@ -44,7 +44,7 @@ pub(super) fn are_refused(
         _ => None,
     };
     let Some((Ok(resource), changes)) = asked else {
-        return Ok(false);
+        return Ok(None);
     };
-    Ok(alter_configs::check_listeners(ctx, &Alteration { resource, changes }).is_err())
+    Ok(Some(Alteration { resource, changes }))
 }

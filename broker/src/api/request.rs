@@ -40,7 +40,7 @@ pub(crate) fn request_bytes_max(api_key: i16, configured_max: usize) -> usize {
 }
 
 /// A request that may be started. See [`Request::parse`].
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Request {
     pub(super) header: RequestHeader,
     /// Header and body, without the length in front.

@@ -48,6 +48,8 @@ enum Failure {
     Exchange(#[from] LoginFailure),
     #[error("Cannot change principals or mechanisms during re-authentication")]
     Changed,
+    #[error("Authentication failed: the mechanism is no longer enabled")]
+    Disabled,
 }
 
 /// The users of a listener at one moment.
@@ -68,7 +70,8 @@ pub(super) async fn handshake(
             ..Default::default()
         };
     };
-    let mechanisms = &session.rules.config.mechanisms;
+    let rules = session.rules();
+    let mechanisms = &rules.config.mechanisms;
     let chosen = mechanisms.iter().find(|it| it.name() == request.mechanism);
     let error_code = if let Some(mechanism) = chosen {
         session.begin(*mechanism, ctx.api_version == 0);
@@ -138,7 +141,10 @@ async fn advance(
     exchange: Exchange,
     message: &[u8],
 ) -> Result<(Vec<u8>, Option<Duration>), Failure> {
-    let (services, rules, mechanism) = (&ctx.services, &*session.rules, exchange.mechanism());
+    let (services, rules, mechanism) = (&ctx.services, session.rules(), exchange.mechanism());
+    if !rules.config.mechanisms.contains(&mechanism) {
+        return Err(Failure::Disabled);
+    }
     if let (Mechanism::OAuthBearer, Some(keys)) = (mechanism, &rules.token_keys)
         && let Some(login) = oauth::Login::decode(message)
     {
@@ -147,7 +153,7 @@ async fn advance(
     let (image, now_ms) = (services.metadata.image(), services.clock.now_ms());
     let nonce = services.random.uuid().simple().to_string();
     let users = Users {
-        rules,
+        rules: &rules,
         image,
         now_ms,
     };

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use odradek_protocol::ApiKey;
 use odradek_security::{exchange::Exchange, mechanism::Mechanism};
 use parking_lot::Mutex;
-use tokio::time::Instant;
+use tokio::{sync::watch, time::Instant};
 
 use super::CloseConnection;
 use crate::{config::security::ListenerSasl, token_keys::TokenKeys};
@@ -25,7 +25,7 @@ pub(crate) struct SaslRules {
 /// The login of one connection.
 #[derive(Debug)]
 pub(crate) struct SaslSession {
-    pub(super) rules: Arc<SaslRules>,
+    rules: watch::Receiver<Arc<SaslRules>>,
     state: Mutex<State>,
 }
 
@@ -52,9 +52,14 @@ impl SaslRules {
 
 impl SaslSession {
     /// The session of a new connection.
-    pub(crate) fn new(rules: Arc<SaslRules>) -> Self {
+    pub(crate) fn new(rules: watch::Receiver<Arc<SaslRules>>) -> Self {
         let state = Mutex::default();
         Self { rules, state }
+    }
+
+    /// The present rules of the listener: a removed user cannot log in on an old connection.
+    pub(super) fn rules(&self) -> Arc<SaslRules> {
+        Arc::clone(&self.rules.borrow())
     }
 
     /// Whether a login has failed. Then the connection must be closed.

@@ -2,16 +2,28 @@
 //! with.
 //!
 //! A key's value is the one set for this broker, else the one set for all brokers, else the one of
-//! the file, else the table's default. Only keys of [`Update::WhileRunning`] are looked for.
+//! the file, else the table's default. Only keys of [`Update::WhileRunning`] are looked for,
+//! and the keys of TLS and SASL behind `listener.name.NAME.`.
 //!
 //! [`Update::WhileRunning`]: super::table::Update::WhileRunning
 
 use std::sync::Arc;
 
-use odradek_metadata::{ConfigResource, ConfigsImage};
+use odradek_metadata::{ConfigMap, ConfigResource, ConfigsImage};
 use parking_lot::RwLock;
 
-use super::{Config, listeners, problem::Problem, raw::Origin, security};
+use super::{
+    Config, listeners,
+    problem::Problem,
+    quorum::QuorumRole,
+    raw::Origin,
+    security::{self, ADMIN_LISTENER, ListenerKey},
+};
+
+/// Whether a key changes the listeners or their protection. Each broker has its own values.
+pub(super) fn is_of_listeners(key: &str) -> bool {
+    listeners::DYNAMIC_KEYS.contains(&key) || ListenerKey::parse(key).is_some()
+}
 
 impl Config {
     /// This configuration with what `configs` says over it.
@@ -23,6 +35,13 @@ impl Config {
         ] {
             for (name, value) in &configs.of(&resource) {
                 settings.overlay(name, value, origin.clone());
+            }
+        }
+        for (name, value) in &self.listener_values(configs) {
+            if let Some(key) = ListenerKey::parse(name)
+                && let Ok(value) = key.general.kind.canonical(value)
+            {
+                settings.set_of_listener(key.listener, key.key, value);
             }
         }
         self.with_settings(settings)
@@ -47,13 +66,50 @@ impl Config {
                 config.security.insert(listener.name.clone(), security);
             }
         }
+        for name in self.listener_values(configs).keys() {
+            if ListenerKey::parse(name).is_some_and(|key| self.needs_restart(key, &config)) {
+                problems.push(Problem {
+                    place: name.to_string(),
+                    what: "the admin port and the connections between nodes need a restart to \
+                           change"
+                        .to_owned(),
+                    remedy: "see \"Change TLS and SASL\" in docs/security.md".to_owned(),
+                });
+            }
+        }
         problems.into_iter().next().map_or(Ok(config), Err)
     }
 
+    /// The admin port, the controller listener and the connections to other nodes are needed before
+    /// the metadata is read. So they use only the file.
+    fn needs_restart(&self, key: ListenerKey<'_>, new: &Self) -> bool {
+        let name = key.listener.to_ascii_uppercase();
+        if name == self.listeners.inter_broker && self.quorum != QuorumRole::Alone {
+            return !security::keeps_peer_login(&self.settings, &new.settings, &name, key.key);
+        }
+        name == ADMIN_LISTENER || name == self.listeners.of_controllers.0
+    }
+
+    /// The configuration if the stored listeners are invalid. Any other listener of the file may
+    /// have been removed or protected since, so it stays closed.
+    pub(crate) fn only_for_peers(&self, configs: &ConfigsImage) -> Self {
+        let mut config = self.overlaid(configs);
+        let open = &mut config.listeners.open;
+        open.retain(|it| it.name == self.listeners.inter_broker);
+        for listener in &*open {
+            if let Some(security) = security::resolve(&config.settings, listener, &mut Vec::new()) {
+                config.security.insert(listener.name.clone(), security);
+            }
+        }
+        config
+    }
+
     /// The values of the listener keys that `configs` has for this broker.
-    pub(crate) fn listener_values(&self, configs: &ConfigsImage) -> [Option<Arc<str>>; 3] {
+    pub(crate) fn listener_values(&self, configs: &ConfigsImage) -> ConfigMap {
         let own = configs.of(&ConfigResource::broker(self.node_id));
-        listeners::DYNAMIC_KEYS.map(|key| own.get(key).cloned())
+        own.into_iter()
+            .filter(|(key, _)| is_of_listeners(key))
+            .collect()
     }
 
     /// Whether a change of this resource's configuration may change this broker's.
@@ -93,7 +149,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use std::path::Path;
 
-    use odradek_metadata::{ConfigMap, MetadataImage, records::ConfigRecord};
+    use odradek_metadata::{MetadataImage, records::ConfigRecord};
 
     use super::*;
 
@@ -157,6 +213,40 @@ mod tests {
         let with = |value| config.with_listeners(&configs(&[("1", "listeners", value)]));
         assert!(with(both).is_ok());
         assert!(with("PLAINTEXT://127.0.0.1:1").is_err());
+    }
+
+    #[test]
+    fn the_listener_between_brokers_changes_only_its_other_plain_users() {
+        let jaas = "listener.name.sasl_plaintext.plain.sasl.jaas.config";
+        let users = |users| format!("PlainLoginModule required username=me password=a {users};");
+        let file = format!(
+            "listeners=SASL_PLAINTEXT://127.0.0.1:1,CONTROLLER://127.0.0.1:2\n\
+             controller.listener.names=CONTROLLER\n\
+             controller.quorum.voters=1@127.0.0.1:2,2@127.0.0.1:3,3@127.0.0.1:4\n\
+             inter.broker.listener.name=SASL_PLAINTEXT\nsasl.enabled.mechanisms=PLAIN\n\
+             sasl.mechanism.inter.broker.protocol=PLAIN\n{jaas}={}",
+            users("user_me=a")
+        );
+        let config = Config::for_test(Path::new("/data"), &file);
+        let with = |key: &str, value: &str| config.with_listeners(&configs(&[("1", key, value)]));
+        with(jaas, &users("user_me=a user_new=b")).unwrap();
+        for (key, value) in [
+            (jaas, users("user_new=b").as_str()),
+            (
+                "listener.name.sasl_plaintext.sasl.enabled.mechanisms",
+                "SCRAM-SHA-512",
+            ),
+            ("listener.name.controller.ssl.keystore.location", "/new"),
+            ("listener.name.admin.ssl.keystore.location", "/new"),
+        ] {
+            assert!(
+                with(key, value)
+                    .unwrap_err()
+                    .what
+                    .contains("need a restart"),
+                "{key}"
+            );
+        }
     }
 
     #[test]

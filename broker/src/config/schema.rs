@@ -12,7 +12,8 @@ use odradek_metadata::{
 use odradek_protocol::ErrorCode;
 
 use super::{
-    listeners::DYNAMIC_KEYS,
+    dynamic::is_of_listeners,
+    security::{self, ListenerKey},
     table::{Key, Kind, Status, Update},
     topic::{self, TopicKey},
 };
@@ -42,7 +43,7 @@ impl ConfigSchema for Schema {
         match resource.kind {
             ResourceKind::Topic => topic::check(key, value)
                 .map_err(|error| Refusal::new(ErrorCode::InvalidConfig, error.to_string())),
-            ResourceKind::Broker if resource.name.is_empty() && DYNAMIC_KEYS.contains(&key) => {
+            ResourceKind::Broker if resource.name.is_empty() && is_of_listeners(key) => {
                 let message = format!("{key} can be set only for a single broker.");
                 Err(Refusal::new(ErrorCode::InvalidRequest, message))
             }
@@ -66,6 +67,15 @@ impl ConfigSchema for Schema {
 /// Checks a value that a broker, or all of them, shall have.
 fn check_broker_key(name: &str, value: &str) -> Result<String, Refusal> {
     let refuse = |message| Err(Refusal::new(ErrorCode::InvalidRequest, message));
+    if let Some(key) = ListenerKey::parse(name) {
+        return canonical(key.general, name, value);
+    }
+    if name.starts_with("listener.name.") || security::general_key(name).is_some() {
+        return refuse(format!(
+            "{name} cannot be changed while the broker runs. Keys of TLS and SASL change as \
+             listener.name.NAME.KEY, with NAME in small letters."
+        ));
+    }
     let Some(key) = Key::find(name) else {
         let hint = match topic::nearest_broker_key(name) {
             Some(near) => format!("Did you mean {near}?"),
@@ -89,10 +99,14 @@ fn check_broker_key(name: &str, value: &str) -> Result<String, Refusal> {
             return refuse(format!("{name} cannot be honoured: {reason}."));
         }
     }
-    key.kind.canonical(value).or_else(|expected| {
-        refuse(format!(
-            "Invalid value {value:?} for {name}: it must be {expected}."
-        ))
+    canonical(key, name, value)
+}
+
+/// The refusal never quotes a secret, because any text is a legal password.
+fn canonical(key: &Key, name: &str, value: &str) -> Result<String, Refusal> {
+    key.kind.canonical(value).map_err(|expected| {
+        let message = format!("Invalid value {value:?} for {name}: it must be {expected}.");
+        Refusal::new(ErrorCode::InvalidRequest, message)
     })
 }
 
@@ -129,9 +143,14 @@ mod tests {
             ("log.retention.hours", "3"),
             ("compression.type", "gzip"),
             ("ssl.keystore.location", "/tmp/a"),
+            ("listener.name.A.ssl.client.auth", "none"),
+            ("listener.name.a.ssl.client.auth", "maybe"),
         ] {
             check(&broker, key, value, Err(invalid));
         }
+        let key = "listener.name.a.ssl.client.auth";
+        check(&broker, key, "none", Ok("none"));
+        check(&ConfigResource::all_brokers(), key, "none", Err(invalid));
         check(&broker, "retention.ms", "5", Err(ErrorCode::InvalidConfig));
     }
 

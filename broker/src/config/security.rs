@@ -25,8 +25,11 @@ use odradek_security::{
 };
 
 use super::{
-    listeners::Listener, problem::Problem, security_protocol::SecurityProtocol, settings::Settings,
-    table::split_list,
+    listeners::Listener,
+    problem::Problem,
+    security_protocol::SecurityProtocol,
+    settings::Settings,
+    table::{Key, split_list},
 };
 
 const JAAS: &str = "sasl.jaas.config";
@@ -158,6 +161,45 @@ pub(super) fn general_key(key: &str) -> Option<&str> {
     let general = mechanisms.find_map(|it| key.strip_prefix(&prefixed(it, "")));
     let general = general.unwrap_or(key);
     (of_mechanism.contains(&general) || login::KEYS.contains(&general)).then_some(general)
+}
+
+/// A key of the form `listener.name.NAME.KEY` that clients may set while the broker runs.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct ListenerKey<'a> {
+    /// NAME, in small letters.
+    pub(super) listener: &'a str,
+    /// KEY, which may begin with a mechanism.
+    pub(super) key: &'a str,
+    /// The row of the table with the type of the value.
+    pub(crate) general: &'static Key,
+}
+
+impl<'a> ListenerKey<'a> {
+    /// Capitals in NAME are refused, so that each setting has only one key in the metadata.
+    pub(crate) fn parse(name: &'a str) -> Option<Self> {
+        let (listener, key) = name.strip_prefix("listener.name.")?.split_once('.')?;
+        let general = Key::find(general_key(key)?)?;
+        (!listener.contains(char::is_uppercase)).then_some(Self {
+            listener,
+            key,
+            general,
+        })
+    }
+}
+
+/// Whether `new` leaves the login between brokers as `old` has it, on the listener of that name.
+/// Only the other users of PLAIN may differ.
+pub(super) fn keeps_peer_login(old: &Settings, new: &Settings, name: &str, key: &str) -> bool {
+    let [old, new] = [old, new].map(|settings| KeysOfListener { settings, name }.value(key));
+    if key != prefixed(Mechanism::Plain, JAAS) {
+        return old == new;
+    }
+    let login = |text: Option<&str>| {
+        let jaas: JaasConfig = text?.parse().ok()?;
+        let user = format!("user_{}", jaas.option("username")?.reveal());
+        Some(["username", "password", &user].map(|key| jaas.option(key).cloned()))
+    };
+    login(old) == login(new)
 }
 
 /// A key for one mechanism, such as `plain.sasl.jaas.config`.

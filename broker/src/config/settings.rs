@@ -109,6 +109,15 @@ impl Settings {
         self.by_listener.get(&place).map(Secret::reveal)
     }
 
+    /// Whether both have the same keys and values behind `listener.name.NAME.` for this listener.
+    pub(crate) fn is_same_for_listener(&self, other: &Self, listener: &str) -> bool {
+        let [own, other] = [self, other].map(|settings| {
+            let all = settings.by_listener.iter();
+            all.filter(|((name, _), _)| name == listener)
+        });
+        own.eq(other)
+    }
+
     /// An empty value of a key without a default means "unset", as in Kafka's own files.
     pub(super) fn set(&mut self, key: &'static Key, entry: Entry) {
         let unset = entry.value.is_empty() && key.default.is_none();

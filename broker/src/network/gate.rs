@@ -11,7 +11,7 @@ use odradek_security::{
     tls::{TlsError, server::ServerTls},
 };
 use rustls::{ServerConnection, pki_types::CertificateDer};
-use tokio::net::TcpStream;
+use tokio::{net::TcpStream, sync::watch};
 use tokio_util::sync::CancellationToken;
 
 use super::transport::Transport;
@@ -30,8 +30,8 @@ use crate::{
 /// The gate of one listener.
 #[derive(Debug)]
 pub(crate) struct Gate {
-    tls: Option<ListenerCertificates>,
-    sasl: Option<Arc<SaslRules>>,
+    tls: Option<watch::Sender<Arc<ListenerCertificates>>>,
+    sasl: Option<watch::Sender<Arc<SaslRules>>>,
 }
 
 /// The certificates, and what is made of those of clients.
@@ -88,7 +88,26 @@ impl Gate {
             .map(ListenerCertificates::open)
             .transpose()?;
         let sasl = security.sasl.clone().map(SaslRules::new).map(Arc::new);
-        Ok(Self { tls, sasl })
+        Ok(Self {
+            tls: tls.map(Arc::new).map(watch::Sender::new),
+            sasl: sasl.map(watch::Sender::new),
+        })
+    }
+
+    /// Uses new settings of the same protocol for the next handshakes and logins. After an error
+    /// nothing has changed. Blocks.
+    pub(crate) fn change(&self, security: &ListenerSecurity) -> Result<(), TlsError> {
+        if let (Some(tls), Some(new)) = (&self.tls, &security.tls) {
+            tls.send_replace(Arc::new(ListenerCertificates::open(new.clone())?));
+        }
+        if let (Some(sasl), Some(new)) = (&self.sasl, &security.sasl) {
+            let (old, new) = (Arc::clone(&sasl.borrow()), SaslRules::new(new.clone()));
+            if let (Some(old), Some(new)) = (&old.token_keys, &new.token_keys) {
+                new.inherit(old);
+            }
+            sasl.send_replace(Arc::new(new));
+        }
+        Ok(())
     }
 
     /// Lets a client in, or tells why not. Cancellation safe: the client is gone then.
@@ -101,7 +120,7 @@ impl Gate {
         let sasl = self
             .sasl
             .as_ref()
-            .map(|rules| SaslSession::new(Arc::clone(rules)));
+            .map(|rules| SaslSession::new(rules.subscribe()));
         let Some(tls) = self.tls_for(&socket, peer, newcomers).await? else {
             return Ok(Admitted {
                 transport: Transport::plain(socket),
@@ -135,8 +154,16 @@ impl Gate {
         disk: Arc<DiskPool>,
         stopping: CancellationToken,
     ) {
-        if let Some(keys) = self.sasl.as_ref().and_then(|sasl| sasl.token_keys.as_ref()) {
-            stopping.run_until_cancelled(keys.follow(&disk)).await;
+        let disk = &*disk;
+        let follow = |rules: Arc<SaslRules>| async move {
+            if let Some(keys) = &rules.token_keys {
+                keys.follow(disk).await;
+            }
+        };
+        if let Some(sasl) = &self.sasl {
+            stopping
+                .run_until_cancelled(with_newest(sasl, follow))
+                .await;
         }
     }
 
@@ -146,12 +173,12 @@ impl Gate {
         socket: &TcpStream,
         peer: IpAddr,
         newcomers: &Arc<Newcomers>,
-    ) -> Result<Option<&ListenerCertificates>, NotAdmitted> {
+    ) -> Result<Option<Arc<ListenerCertificates>>, NotAdmitted> {
         /// The first byte of a TLS connection (RFC 8446, section 5.1). A Kafka request that begins
         /// with this byte would be longer than 350 MiB.
         const HANDSHAKE: u8 = 22;
-        let tls = self.tls.as_ref();
-        if !tls.is_some_and(|tls| tls.accepts_plaintext) {
+        let tls = self.tls.as_ref().map(|tls| Arc::clone(&tls.borrow()));
+        if !tls.as_ref().is_some_and(|tls| tls.accepts_plaintext) {
             return Ok(tls);
         }
         let (place, mut first) = (newcomers.enter(peer), [0]);
@@ -177,9 +204,30 @@ impl Gate {
         let tell = |tls: &ServerTls| {
             expiry.set(tls.expires_at.cast_signed());
         };
-        tell(&tls.own.now());
         let what = format!("of the listener {listener}");
-        tls.own.follow(&what, &disk, &stopping, tell).await;
+        let (what, disk, stopping) = (&what, &disk, &stopping);
+        let follow = |tls: Arc<ListenerCertificates>| async move {
+            tell(&tls.own.now());
+            tls.own.follow(what, disk, stopping, tell).await;
+        };
+        stopping.run_until_cancelled(with_newest(tls, follow)).await;
+    }
+}
+
+/// Runs `work` with the present value. Each new value cancels the work and starts it again.
+async fn with_newest<T, F: Future<Output = ()>>(
+    values: &watch::Sender<Arc<T>>,
+    work: impl Fn(Arc<T>) -> F,
+) {
+    let mut values = values.subscribe();
+    loop {
+        let value = Arc::clone(&values.borrow_and_update());
+        let changed = tokio::select! {
+            biased; // A change first.
+            changed = values.changed() => changed,
+            () = work(value) => values.changed().await,
+        };
+        changed.expect("the sender is borrowed");
     }
 }
 

@@ -42,7 +42,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 #[derive(Debug)]
 pub(crate) struct Listener {
     name: Arc<str>,
-    gate: Arc<Gate>,
+    pub(crate) gate: Arc<Gate>,
     socket: TcpListener,
     send_buffer_bytes: Option<u32>,
     receive_buffer_bytes: Option<u32>,

@@ -4,6 +4,7 @@
 mod acl_traps;
 mod acls;
 mod admin_port;
+mod changes;
 mod floods;
 mod fuzz_seeds;
 mod listeners;
