@@ -8,6 +8,7 @@
 use std::{
     io,
     net::{Ipv4Addr, SocketAddr},
+    ops::Range,
     pin::pin,
     sync::Arc,
     task::{Context, Poll, Waker},
@@ -203,19 +204,19 @@ impl SimulatedBroker {
         offsets.collect()
     }
 
-    /// The batches of a partition's log from `from` up to `to`, as they are on this broker's disk.
+    /// The batches of a partition's log with these offsets, as they are on this broker's disk.
     /// Fails if the log has other ends.
-    pub fn batches(&self, topic: &str, partition: i32, from: i64, to: i64) -> io::Result<Bytes> {
+    pub fn batches(&self, topic: &str, partition: i32, offsets: Range<i64>) -> io::Result<Bytes> {
         let online = self.node.services.replicas.online();
         let found = online
             .iter()
             .find(|it| &**it.topic() == topic && it.index() == partition);
         let view = found.ok_or(io::ErrorKind::NotFound)?.view();
-        let (mut offset, mut bytes) = (from, BytesMut::new());
-        while offset < to {
+        let (mut offset, mut bytes) = (offsets.start, BytesMut::new());
+        while offset < offsets.end {
             let request = ReadRequest {
                 offset,
-                upper_offset: to,
+                upper_offset: offsets.end,
                 max_bytes: u32::MAX,
                 at_least_one: true,
             };

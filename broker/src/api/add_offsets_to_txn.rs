@@ -6,7 +6,10 @@ use odradek_protocol::{
     messages::add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse},
 };
 
-use super::{context::RequestContext, error_code};
+use super::{
+    context::RequestContext,
+    error_code::{self, FencedFrom},
+};
 use crate::{
     coordinator::{
         Coordinator,
@@ -45,5 +48,5 @@ async fn add(ctx: &RequestContext, request: &AddOffsetsToTxnRequest) -> ErrorCod
         .transactions
         .add_partitions(id, producer, &[partition], version)
         .await;
-    error_code::of_transaction_in(ctx.api_version, 2, &added)
+    error_code::of_transaction_in(ctx.api_version, FencedFrom(2), &added)
 }

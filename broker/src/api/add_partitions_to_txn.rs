@@ -13,7 +13,7 @@ use odradek_protocol::{
 
 use super::{
     context::RequestContext,
-    error_code,
+    error_code::{self, FencedFrom},
     transaction_partitions::{Answers, Question, answer, check_known},
 };
 use crate::coordinator::transaction::state::{ProducerIdentity, TransactionVersion};
@@ -77,7 +77,7 @@ async fn of_client(
                 &partitions,
                 TransactionVersion::Older,
             );
-            let code = error_code::of_transaction_in(ctx.api_version, 2, &added.await);
+            let code = error_code::of_transaction_in(ctx.api_version, FencedFrom(2), &added.await);
             partitions.into_iter().map(|it| (it, code)).collect()
         }
         Err(unknown) => unknown,

@@ -120,7 +120,7 @@ impl Page<'_> {
         };
         let partitions: Vec<_> = self
             .seen_by
-            .partitions(topic, first, self.room)
+            .partitions(topic, first..first.saturating_add(self.room))
             .map(|seen| described(&seen))
             .collect();
         self.room -= partitions.len();

@@ -6,7 +6,10 @@ use odradek_protocol::{
     records::control::Outcome,
 };
 
-use super::{context::RequestContext, error_code};
+use super::{
+    context::RequestContext,
+    error_code::{self, FencedFrom},
+};
 use crate::coordinator::transaction::state::{ProducerIdentity, TransactionVersion};
 
 /// From this version on each transaction has an epoch of its own, and the answer says which is next
@@ -40,7 +43,7 @@ pub(super) async fn handle(ctx: &RequestContext, request: EndTxnRequest) -> EndT
             ..Default::default()
         },
         Err(_) => EndTxnResponse {
-            error_code: error_code::of_transaction_in(ctx.api_version, 2, &ended),
+            error_code: error_code::of_transaction_in(ctx.api_version, FencedFrom(2), &ended),
             ..Default::default()
         },
     }

@@ -223,10 +223,14 @@ pub(crate) fn of_transaction(error: &TransactionError) -> ErrorCode {
     }
 }
 
+/// The first version of an API that knows `PRODUCER_FENCED`.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct FencedFrom(pub(crate) i16);
+
 /// The same for an API whose clients know `ProducerFenced` from `fenced_from` on (KIP-588).
 pub(crate) fn of_transaction_in<T>(
     api_version: i16,
-    fenced_from: i16,
+    FencedFrom(fenced_from): FencedFrom,
     outcome: &Result<T, TransactionError>,
 ) -> ErrorCode {
     match outcome

@@ -20,7 +20,7 @@ use super::{context::RequestContext, error_code, leader_hint::LeaderHints};
 use crate::{
     disk::DiskPool,
     fetch::{
-        SessionCache,
+        SessionCache, SessionId,
         nearest::Nearest,
         pass::{Limits, Looked, MayRead, Pass},
         reading::{Reader, Reading},
@@ -145,7 +145,7 @@ pub(crate) async fn answer(
     } = request;
     let sessions = parts.sessions;
     let opened = sessions.open(
-        session_id,
+        SessionId(session_id),
         session_epoch,
         by_topic_id,
         follower,

@@ -9,7 +9,10 @@ use odradek_protocol::{
     messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse},
 };
 
-use super::{context::RequestContext, error_code};
+use super::{
+    context::RequestContext,
+    error_code::{self, FencedFrom},
+};
 use crate::{coordinator::transaction::state::ProducerIdentity, error_chain::ErrorChain};
 
 /// In place of a producer id or epoch: none.
@@ -55,7 +58,8 @@ async fn producer(
         let renewed = transactions
             .renew_producer(transactional_id, timeout_ms, expected)
             .await;
-        let code = error_code::of_transaction_in(ctx.api_version, FENCED_FROM, &renewed);
+        let code =
+            error_code::of_transaction_in(ctx.api_version, FencedFrom(FENCED_FROM), &renewed);
         return renewed.map_err(|_| code);
     }
     let next = ctx.services.metadata.next_producer_id().await;

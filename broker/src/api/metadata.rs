@@ -231,7 +231,7 @@ impl View<'_> {
     }
 
     fn topic(&self, topic: &TopicImage) -> MetadataResponseTopic {
-        let partitions = self.seen_by.partitions(topic, 0, topic.partitions.len());
+        let partitions = self.seen_by.partitions(topic, 0..topic.partitions.len());
         MetadataResponseTopic {
             error_code: ErrorCode::None,
             name: Some(topic.name.to_string()),

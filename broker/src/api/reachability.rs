@@ -5,6 +5,8 @@
 //! serves nobody, so here it does not count as leader either: the client is told to ask again, as
 //! by an Apache Kafka whose log directory failed, and not sent around in a circle.
 
+use std::ops::Range;
+
 use odradek_metadata::{MetadataImage, PartitionImage, TopicImage};
 use odradek_protocol::{BrokerId, ErrorCode};
 
@@ -31,15 +33,17 @@ pub(super) struct SeenPartition<'a> {
 }
 
 impl<'a> Reachability<'a> {
-    /// At most `count` partitions of `topic`, those from number `first` on.
+    /// The partitions of `topic` with these numbers, as far as they exist.
     pub(super) fn partitions(
         &self,
         topic: &'a TopicImage,
-        first: usize,
-        count: usize,
+        numbers: Range<usize>,
     ) -> impl Iterator<Item = SeenPartition<'a>> {
         let offline_here = (self.offline_here)(&topic.name);
-        let numbered = (0..).zip(&topic.partitions).skip(first).take(count);
+        let numbered = (0..)
+            .zip(&topic.partitions)
+            .take(numbers.end)
+            .skip(numbers.start);
         numbered.map(move |(index, image)| self.see(index, image, offline_here.contains(&index)))
     }
 

@@ -18,4 +18,4 @@ pub(crate) mod reading;
 pub(crate) mod session;
 pub(crate) mod subscription;
 
-pub(crate) use session::SessionCache;
+pub(crate) use session::{SessionCache, SessionId};

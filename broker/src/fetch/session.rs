@@ -159,6 +159,10 @@ impl Drop for Waiting<'_> {
     }
 }
 
+/// The session that a request names; 0 for none.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct SessionId(pub(crate) i32);
+
 impl SessionCache {
     /// An empty cache of at most `slots` sessions; with 0 every fetch is sessionless. `random`
     /// draws their ids.
@@ -195,7 +199,7 @@ impl SessionCache {
     /// `FETCH_SESSION_TOPIC_ID_ERROR`; the client then starts a new session by itself.
     pub(crate) fn open(
         &self,
-        id: i32,
+        SessionId(id): SessionId,
         epoch: i32,
         by_topic_id: bool,
         follower: Option<BrokerId>,
@@ -310,7 +314,7 @@ mod tests {
 
     fn started(cache: &SessionCache, now_ms: i64) -> i32 {
         cache
-            .open(0, INITIAL_EPOCH, true, None, now_ms)
+            .open(SessionId(0), INITIAL_EPOCH, true, None, now_ms)
             .unwrap()
             .session
             .id
@@ -321,12 +325,17 @@ mod tests {
         let cache = SessionCache::new(10, Random::System);
         let id = started(&cache, 0);
         assert!(0 < id);
-        assert!(cache.open(id, 1, true, None, 0).unwrap().incremental);
+        assert!(
+            cache
+                .open(SessionId(id), 1, true, None, 0)
+                .unwrap()
+                .incremental
+        );
         assert_eq!(
-            cache.open(id, 1, true, None, 0).err(),
+            cache.open(SessionId(id), 1, true, None, 0).err(),
             Some(ErrorCode::InvalidFetchSessionEpoch)
         );
-        assert!(cache.open(id, 2, true, None, 0).is_ok());
+        assert!(cache.open(SessionId(id), 2, true, None, 0).is_ok());
     }
 
     #[test]
@@ -342,11 +351,11 @@ mod tests {
         let cache = SessionCache::new(10, Random::System);
         let id = started(&cache, 0);
         assert_eq!(
-            cache.open(id ^ 1, 1, true, None, 0).err(),
+            cache.open(SessionId(id ^ 1), 1, true, None, 0).err(),
             Some(ErrorCode::FetchSessionIdNotFound)
         );
         assert_eq!(
-            cache.open(id, 1, false, None, 0).err(),
+            cache.open(SessionId(id), 1, false, None, 0).err(),
             Some(ErrorCode::FetchSessionTopicIdError)
         );
     }
@@ -356,15 +365,17 @@ mod tests {
         let cache = SessionCache::new(10, Random::System);
         let first = started(&cache, 0);
         let second = cache
-            .open(first, INITIAL_EPOCH, true, None, 0)
+            .open(SessionId(first), INITIAL_EPOCH, true, None, 0)
             .unwrap()
             .session
             .id;
         assert_eq!(
-            cache.open(first, 1, true, None, 0).err(),
+            cache.open(SessionId(first), 1, true, None, 0).err(),
             Some(ErrorCode::FetchSessionIdNotFound)
         );
-        let last = cache.open(second, FINAL_EPOCH, true, None, 0).unwrap();
+        let last = cache
+            .open(SessionId(second), FINAL_EPOCH, true, None, 0)
+            .unwrap();
         assert_eq!((last.session.id, cache.len()), (0, 0));
     }
 
@@ -373,7 +384,7 @@ mod tests {
         let cache = SessionCache::new(1, Random::System);
         let first = started(&cache, 0);
         assert_eq!(started(&cache, EVICTION_IDLE_MS_MIN - 1), 0);
-        cache.open(first, 1, true, None, 10).unwrap();
+        cache.open(SessionId(first), 1, true, None, 10).unwrap();
         assert_eq!(started(&cache, EVICTION_IDLE_MS_MIN), 0);
         assert!(0 < started(&cache, EVICTION_IDLE_MS_MIN + 10));
         assert_eq!(cache.len(), 1);
@@ -384,12 +395,14 @@ mod tests {
         let cache = SessionCache::new(1, Random::System);
         started(&cache, 0);
         let follower = Some(BrokerId(2));
-        let opened = cache.open(0, INITIAL_EPOCH, true, follower, 0).unwrap();
+        let opened = cache
+            .open(SessionId(0), INITIAL_EPOCH, true, follower, 0)
+            .unwrap();
         let late = 3 * EVICTION_IDLE_MS_MIN;
         assert!(0 < started(&cache, EVICTION_IDLE_MS_MIN) && 0 < started(&cache, late));
         assert!(
             cache
-                .open(opened.session.id, 1, true, follower, late)
+                .open(SessionId(opened.session.id), 1, true, follower, late)
                 .is_ok()
         );
     }
@@ -397,14 +410,21 @@ mod tests {
     #[test]
     fn sessions_that_follow_too_much_together_are_ended_one_by_one() {
         let cache = SessionCache::new(10, Random::System);
-        let open = || cache.open(0, INITIAL_EPOCH, true, None, 0).unwrap().session;
+        let open = || {
+            cache
+                .open(SessionId(0), INITIAL_EPOCH, true, None, 0)
+                .unwrap()
+                .session
+        };
         let (first, second) = (open(), open());
         assert!(cache.keep(&first, PARTITIONS_MAX - 10));
         assert!(cache.keep(&second, 10));
         assert!(!cache.keep(&second, 11));
-        assert!(cache.open(second.id, 1, true, None, 0).is_err());
+        assert!(cache.open(SessionId(second.id), 1, true, None, 0).is_err());
         assert!(cache.keep(&first, PARTITIONS_MAX));
-        cache.open(first.id, FINAL_EPOCH, true, None, 0).unwrap();
+        cache
+            .open(SessionId(first.id), FINAL_EPOCH, true, None, 0)
+            .unwrap();
         assert!(cache.keep(&open(), PARTITIONS_MAX));
     }
 }

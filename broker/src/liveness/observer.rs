@@ -16,11 +16,11 @@ use std::{
     time::Duration,
 };
 
-use odradek_metadata::decide::fencing::AppliedIndex;
 use odradek_metadata::{
     BrokerImage,
     decide::{
         controlled_shutdown,
+        fencing::AppliedIndex,
         registration::{Predecessor, Registration},
     },
 };

@@ -62,13 +62,6 @@ impl LogFlusher {
         }
         Ok(state.recovery_point())
     }
-
-    /// Whether `flush.ms` has passed with something unflushed.
-    pub fn is_due(&self, flush_ms: i64, now_ms: i64) -> bool {
-        let state = &self.state;
-        state.recovery_point() < state.log_end_offset()
-            && flush_ms <= now_ms - state.last_flush_ms.load(Ordering::Relaxed)
-    }
 }
 
 /// Syncs everything appended so far, on behalf of the writer.

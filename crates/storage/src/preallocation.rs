@@ -8,6 +8,8 @@
 //! Space is wasted only where there is plenty: a step takes at most one part in [`SPARE_PARTS`] of
 //! what the disk can spare, so that on a small or nearly full disk nothing is preallocated.
 
+use std::ops::Range;
+
 /// The smallest step; below this rate per second nothing is preallocated.
 const STEP_MIN: u64 = 1 << 20;
 /// The largest step: the space that a busy partition may waste.
@@ -54,16 +56,16 @@ impl Preallocation {
         }
     }
 
-    /// A write will make the file end at `end`, and the segment will never be larger than
-    /// `size_max`. The disk can spare `spare_bytes`. Returns what to preallocate first, if
+    /// A write will make the file end at `room.start`, and the segment will never be larger than
+    /// `room.end`. The disk can spare `spare_bytes`. Returns what to preallocate first, if
     /// anything.
     pub(crate) fn before_write(
         &mut self,
-        end: u64,
-        size_max: u64,
+        room: Range<u64>,
         spare_bytes: u64,
         now_ms: i64,
     ) -> Option<Stretch> {
+        let (end, size_max) = (room.start, room.end);
         if end <= self.step_end {
             return None;
         }
@@ -126,7 +128,7 @@ mod tests {
         for n in 0..times {
             end += bytes;
             let now_ms = n as i64 * interval_ms;
-            if let Some(stretch) = preallocation.before_write(end, SEGMENT, u64::MAX, now_ms) {
+            if let Some(stretch) = preallocation.before_write(end..SEGMENT, u64::MAX, now_ms) {
                 assert!(
                     end <= stretch.position,
                     "only space that is not written now"
@@ -154,7 +156,7 @@ mod tests {
         let mut preallocation = Preallocation::new(0, 0, None);
         let size_max = 5 * MIB;
         for end in 1..=5 {
-            if let Some(stretch) = preallocation.before_write(end * MIB, size_max, u64::MAX, 0) {
+            if let Some(stretch) = preallocation.before_write(end * MIB..size_max, u64::MAX, 0) {
                 assert!(stretch.position + stretch.len <= size_max);
             }
         }
@@ -164,10 +166,10 @@ mod tests {
     fn the_next_segment_goes_on_with_the_step_of_the_one_before() {
         let mut first = Preallocation::new(0, 0, None);
         for end in 1..100 {
-            first.before_write(end * MIB, SEGMENT, u64::MAX, 0);
+            first.before_write(end * MIB..SEGMENT, u64::MAX, 0);
         }
         let mut second = Preallocation::new(0, 0, Some(&first));
-        let stretch = second.before_write(MIB, SEGMENT, u64::MAX, 0);
+        let stretch = second.before_write(MIB..SEGMENT, u64::MAX, 0);
         assert_eq!(
             stretch,
             Some(Stretch {
@@ -182,10 +184,10 @@ mod tests {
         let mut preallocation = Preallocation::new(0, 0, None);
         for end in 1..100 {
             let spare_bytes = SPARE_PARTS * STEP_MIN - 1;
-            let stretch = preallocation.before_write(end * MIB, SEGMENT, spare_bytes, 0);
+            let stretch = preallocation.before_write(end * MIB..SEGMENT, spare_bytes, 0);
             assert_eq!(stretch, None);
         }
-        let stretch = preallocation.before_write(100 * MIB, SEGMENT, SPARE_PARTS * STEP_MIN, 0);
+        let stretch = preallocation.before_write(100 * MIB..SEGMENT, SPARE_PARTS * STEP_MIN, 0);
         assert!(stretch.is_some_and(|stretch| stretch.len == STEP_MIN));
     }
 
@@ -193,7 +195,7 @@ mod tests {
     fn a_cut_file_has_nothing_preallocated() {
         let mut preallocation = Preallocation::new(0, 0, None);
         for end in 1..10 {
-            preallocation.before_write(end * MIB, SEGMENT, u64::MAX, 0);
+            preallocation.before_write(end * MIB..SEGMENT, u64::MAX, 0);
         }
         assert!(preallocation.reaches_beyond(9 * MIB));
         preallocation.cut_to(MIB);

@@ -85,7 +85,7 @@ impl SequencedBatch {
     }
 
     fn last_sequence(&self) -> i32 {
-        sequence_after(self.base_sequence, self.last_offset_delta)
+        sequence_after(self.base_sequence, self.last_offset_delta.into())
     }
 }
 
@@ -163,7 +163,7 @@ impl RememberedBatch {
 
     /// The sequence number of its first record.
     pub fn base_sequence(&self) -> i32 {
-        sequence_before(self.last_sequence, self.offset_delta)
+        sequence_before(self.last_sequence, self.offset_delta.into())
     }
 
     fn base_offset(&self) -> i64 {
@@ -512,13 +512,13 @@ impl PendingProducers {
 }
 
 /// The sequence number `count` records after `sequence`; 0 follows `i32::MAX`.
-fn sequence_after(sequence: i32, count: i32) -> i32 {
-    ((i64::from(sequence) + i64::from(count)) & i64::from(i32::MAX)) as i32
+fn sequence_after(sequence: i32, count: i64) -> i32 {
+    ((i64::from(sequence) + count) & i64::from(i32::MAX)) as i32
 }
 
 /// The sequence number `count` records before `sequence`.
-fn sequence_before(sequence: i32, count: i32) -> i32 {
-    ((i64::from(sequence) - i64::from(count)) & i64::from(i32::MAX)) as i32
+fn sequence_before(sequence: i32, count: i64) -> i32 {
+    ((i64::from(sequence) - count) & i64::from(i32::MAX)) as i32
 }
 
 #[cfg(test)]

@@ -206,7 +206,7 @@ impl LogView {
         };
         let verify = |first: BatchAt| {
             let (from, to) = (first.position, segment.size());
-            let mut walk = BatchWalk::verified_from(segment.log(), from, to, from)?;
+            let mut walk = BatchWalk::verified_from(segment.log(), from..to, from)?;
             let mut sound_end = first.header.base_offset;
             loop {
                 match walk.next_batch() {
@@ -285,7 +285,7 @@ impl LogView {
 
 /// The offset behind the last batch of a segment that can be reached from header to header.
 fn end_of_headers(segment: &Segment) -> Result<i64, ReadError> {
-    let mut walk = BatchWalk::headers(segment.log(), 0, segment.size())?;
+    let mut walk = BatchWalk::headers(segment.log(), 0..segment.size())?;
     let mut end = segment.base_offset();
     while let Ok(Some(batch)) = walk.next_batch() {
         end = batch.header.next_offset();
@@ -327,7 +327,7 @@ fn find_start(
     offset: i64,
 ) -> Result<Option<BatchAt>, ReadError> {
     if let Some(served) = segment.positions.was_served(wanted) {
-        let mut walk = BatchWalk::headers(segment.log(), served.position, segment.size())?;
+        let mut walk = BatchWalk::headers(segment.log(), served.position..segment.size())?;
         return walk.next_batch();
     }
     segment.find_batch(offset)
@@ -338,7 +338,7 @@ fn has_records_from(segment: &Segment, start: BatchAt) -> Result<bool, ReadError
     if start.header.record_count != 0 {
         return Ok(true);
     }
-    let mut walk = BatchWalk::headers(segment.log(), start.end_position(), segment.size())?;
+    let mut walk = BatchWalk::headers(segment.log(), start.end_position()..segment.size())?;
     while let Some(batch) = walk.next_batch()? {
         if batch.header.record_count != 0 {
             return Ok(true);

@@ -181,7 +181,7 @@ impl Opening<'_> {
                 let end_offset = next.map_or(base_offset, |next| next.base_offset);
                 let context_files = &self.context.files;
                 let segment =
-                    Segment::existing(context_files, dir, base_offset, end_offset, files.size);
+                    Segment::existing(context_files, dir, base_offset..end_offset, files.size);
                 let is_synced =
                     end_offset < *recovery_point || *previous_stop == PreviousStop::Clean;
                 match next {
@@ -202,7 +202,7 @@ impl Opening<'_> {
         let active = segments.active();
         let entry = active.offset_index.last().map_err(OpenError::Io)?;
         let from = entry.map_or(0, |entry| entry.position).min(active.size());
-        let mut walk = BatchWalk::headers(active.log(), from, active.size())?;
+        let mut walk = BatchWalk::headers(active.log(), from..active.size())?;
         let mut end_offset = active.base_offset();
         while let Some(batch) = walk.next_batch()? {
             end_offset = batch.header.next_offset();
@@ -233,7 +233,7 @@ impl Opening<'_> {
             let trusted = self.trusted_part(segment, index == first)?;
             let (mut writer, end) = self.scan(segment, trusted)?;
             if self.options.previous_stop == PreviousStop::SyncFailed {
-                write_again(segment, trusted.batches_to, end.position)?;
+                write_again(segment, trusted.batches_to..end.position)?;
             }
             let next_base = segments.get(index + 1).map(|next| next.base_offset());
             let is_last = next_base.is_none();
@@ -312,7 +312,7 @@ impl Opening<'_> {
             batches_to,
         } = trusted;
         let size = segment.size();
-        let mut walk = BatchWalk::verified_from(segment.log(), from, size, batches_to)?;
+        let mut walk = BatchWalk::verified_from(segment.log(), from..size, batches_to)?;
         let mut next_offset = segment.base_offset();
         let mut position = from;
         let damage = loop {
@@ -361,7 +361,7 @@ impl Opening<'_> {
         let segment = Segment::without_indexes(files, dir, found.base_offset, found.size)?;
         let segment = Arc::new(segment);
         let mut writer = SegmentWriter::new(Arc::clone(&segment), self.options.now_ms, None)?;
-        let mut walk = BatchWalk::headers(segment.log(), 0, segment.size())?;
+        let mut walk = BatchWalk::headers(segment.log(), 0..segment.size())?;
         // Where the headers end too early, the scan will find out what that means.
         while let Ok(Some(batch)) = walk.next_batch()
             && segment.can_hold(&batch.header)
@@ -518,10 +518,10 @@ impl Opening<'_> {
 }
 
 /// Writes what is between these positions over itself, so that the next sync is about it.
-fn write_again(segment: &Segment, from: u32, to: u32) -> Result<(), IoError> {
+fn write_again(segment: &Segment, positions: Range<u32>) -> Result<(), IoError> {
     let handle = segment.handle()?;
     let mut buffer = vec![0; WRITTEN_AGAIN_AT_ONCE];
-    let (mut position, end) = (u64::from(from), u64::from(to));
+    let (mut position, end) = (u64::from(positions.start), u64::from(positions.end));
     while position < end {
         let len = buffer.len().min((end - position) as usize);
         let piece = buffer.get_mut(..len).unwrap_or_default();

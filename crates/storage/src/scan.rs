@@ -4,7 +4,7 @@
 //! compares checksums. Both hold at most one window of the file in memory, whatever the size of a
 //! batch, and believe nothing: a batch that does not end inside the file is an error.
 
-use std::{io, sync::Arc};
+use std::{io, ops::Range, sync::Arc};
 
 use odradek_protocol::records::{BatchError, BatchHeader, HEADER_LEN, batch::NO_TIMESTAMP};
 
@@ -67,29 +67,28 @@ pub(crate) struct BatchWalk {
 }
 
 impl BatchWalk {
-    /// Reads headers from `position`, where a batch must start, up to `end`.
+    /// Reads headers between these positions. A batch must start at the first one.
     pub(crate) fn headers(
         file: &Arc<CachedFile>,
-        position: u32,
-        end: u32,
+        positions: Range<u32>,
     ) -> Result<Self, ReadError> {
-        Self::verified_from(file, position, end, end)
+        let end = positions.end;
+        Self::verified_from(file, positions, end)
     }
 
     /// As [`headers`](Self::headers), and compares the checksum with the content for every batch
     /// that starts at or behind `verify_from`.
     pub(crate) fn verified_from(
         cached: &Arc<CachedFile>,
-        position: u32,
-        end: u32,
+        positions: Range<u32>,
         verify_from: u32,
     ) -> Result<Self, ReadError> {
         let file = cached.handle().map_err(|source| io_error(cached, source))?;
         Ok(Self {
             cached: Arc::clone(cached),
             file,
-            position: u64::from(position),
-            end: u64::from(end),
+            position: u64::from(positions.start),
+            end: u64::from(positions.end),
             verify_from: u64::from(verify_from),
             window: Vec::new(),
             window_start: 0,
@@ -261,11 +260,11 @@ mod tests {
         let all: Vec<i64> = (0..sizes.len() as i64).collect();
         let end = bytes.len() as u32;
         assert_eq!(
-            offsets(&mut BatchWalk::headers(&file, 0, end).unwrap()).unwrap(),
+            offsets(&mut BatchWalk::headers(&file, 0..end).unwrap()).unwrap(),
             all
         );
         assert_eq!(
-            offsets(&mut BatchWalk::verified_from(&file, 0, end, 0).unwrap()).unwrap(),
+            offsets(&mut BatchWalk::verified_from(&file, 0..end, 0).unwrap()).unwrap(),
             all
         );
     }
@@ -281,7 +280,7 @@ mod tests {
             bytes.len() - 1,
         ] {
             let (_dir, file) = file_of(&bytes[..len]);
-            let mut walk = BatchWalk::headers(&file, 0, len as u32).unwrap();
+            let mut walk = BatchWalk::headers(&file, 0..len as u32).unwrap();
             let error = offsets(&mut walk).unwrap_err();
             assert!(matches!(
                 error,
@@ -300,10 +299,10 @@ mod tests {
         let (_dir, file) = file_of(&bytes);
         let end = bytes.len() as u32;
         assert_eq!(
-            offsets(&mut BatchWalk::headers(&file, 0, end).unwrap()).unwrap(),
+            offsets(&mut BatchWalk::headers(&file, 0..end).unwrap()).unwrap(),
             [0, 1, 2]
         );
-        let error = offsets(&mut BatchWalk::verified_from(&file, 0, end, 0).unwrap()).unwrap_err();
+        let error = offsets(&mut BatchWalk::verified_from(&file, 0..end, 0).unwrap()).unwrap_err();
         assert!(matches!(
             error,
             ReadError::Corrupt {
@@ -318,7 +317,7 @@ mod tests {
         let mut bytes = batches(&[100]);
         bytes.extend([0; 200]);
         let (_dir, file) = file_of(&bytes);
-        let mut walk = BatchWalk::verified_from(&file, 0, bytes.len() as u32, 0).unwrap();
+        let mut walk = BatchWalk::verified_from(&file, 0..bytes.len() as u32, 0).unwrap();
         assert!(offsets(&mut walk).is_err());
     }
 }

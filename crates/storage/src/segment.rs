@@ -10,6 +10,7 @@
 
 use std::{
     io,
+    ops::Range,
     path::{Path, PathBuf},
     sync::{
         Arc,
@@ -130,18 +131,18 @@ impl Segment {
         })
     }
 
-    /// A segment whose files exist; none of them is opened before it is needed. `end_offset` is
+    /// A segment whose files exist; none of them is opened before it is needed. `offsets.end` is
     /// where the next segment starts, or the end of the log.
     pub(crate) fn existing(
         files: &Arc<FileCache>,
         dir: &Path,
-        base_offset: i64,
-        end_offset: i64,
+        offsets: Range<i64>,
         size: u32,
     ) -> Self {
+        let base_offset = offsets.start;
         let path = |suffix| segment_path(dir, base_offset, suffix);
         let end = BatchStart {
-            relative_offset: relative(end_offset, base_offset),
+            relative_offset: count(offsets),
             position: size,
         };
         Self {
@@ -170,7 +171,7 @@ impl Segment {
         let path = |suffix| temporary_path(&segment_path(dir, base_offset, suffix));
         let offset_index = OffsetIndex::create(files, path(OFFSET_INDEX_SUFFIX), base_offset)?;
         let time_index = TimeIndex::create(files, path(TIME_INDEX_SUFFIX), base_offset)?;
-        let segment = Self::existing(files, dir, base_offset, base_offset, size);
+        let segment = Self::existing(files, dir, base_offset..base_offset, size);
         Ok(Self {
             offset_index,
             time_index,
@@ -209,7 +210,7 @@ impl Segment {
 
     /// An offset as indexes and positions count it: relative to the base offset.
     pub(crate) fn relative(&self, offset: i64) -> u32 {
-        relative(offset, self.base_offset)
+        count(self.base_offset..offset)
     }
 
     /// The file that holds the batches.
@@ -282,7 +283,7 @@ impl Segment {
     ) -> Result<BatchWalk, ReadError> {
         let size = self.size();
         if let Some(entry) = entry {
-            let mut walk = BatchWalk::headers(&self.log, entry.position, size)?;
+            let mut walk = BatchWalk::headers(&self.log, entry.position..size)?;
             if let Ok(Some(batch)) = walk.next_batch()
                 && batch.header.last_offset() == entry.last_offset
             {
@@ -294,7 +295,7 @@ impl Segment {
                 "the index is damaged, searching without it"
             );
         }
-        BatchWalk::headers(&self.log, otherwise, size)
+        BatchWalk::headers(&self.log, otherwise..size)
     }
 
     /// The largest timestamp and the last offset of the batch that has it; -1 if no record has a
@@ -323,7 +324,7 @@ impl Segment {
 
     /// The largest timestamp in the first batch, in ms; `None` if there is none.
     pub(crate) fn first_timestamp(&self) -> Result<Option<i64>, ReadError> {
-        let mut walk = BatchWalk::headers(&self.log, 0, self.size())?;
+        let mut walk = BatchWalk::headers(&self.log, 0..self.size())?;
         let first = walk.next_batch()?.map(|batch| batch.header.max_timestamp);
         Ok(first.filter(|timestamp| NO_TIMESTAMP < *timestamp))
     }
@@ -481,8 +482,8 @@ fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     name.into()
 }
 
-fn relative(offset: i64, base_offset: i64) -> u32 {
-    u32::try_from(offset.saturating_sub(base_offset).max(0)).unwrap_or(u32::MAX)
+fn count(offsets: Range<i64>) -> u32 {
+    u32::try_from(offsets.end.saturating_sub(offsets.start).max(0)).unwrap_or(u32::MAX)
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 //! entries. Index entries wait in memory until they stand for [`INDEX_LAG_BYTES`] of log, so that
 //! small appends cost one write and no more.
 
-use std::{io::IoSlice, sync::Arc};
+use std::{io::IoSlice, ops::Range, sync::Arc};
 
 use bytes::Bytes;
 use odradek_protocol::records::HEADER_LEN;
@@ -133,7 +133,7 @@ impl SegmentWriter {
         {
             return true;
         }
-        let waited_ms = self.waited_ms(batch.max_timestamp, now_ms);
+        let waited_ms = self.waited_ms(batch, now_ms);
         let roll_after_ms = config.roll_after_ms().saturating_sub(jitter_ms);
         u64::try_from(waited_ms).is_ok_and(|waited_ms| roll_after_ms < waited_ms)
     }
@@ -157,7 +157,7 @@ impl SegmentWriter {
         let size_max = u64::from(config.segment_bytes);
         let preallocated = self
             .preallocation
-            .before_write(end, size_max, spare_bytes, now_ms);
+            .before_write(end..size_max, spare_bytes, now_ms);
         if let Some(space) = preallocated {
             // Only speed depends on it; a full disk shows in the write.
             let _ = handle.preallocate(space.position, space.len);
@@ -210,13 +210,11 @@ impl SegmentWriter {
     pub(crate) fn index(&mut self, batches: &[PlacedBatch], position: u32, config: &LogConfig) {
         let mut position = position;
         for batch in batches {
-            self.note(
-                position,
-                batch.len(),
-                batch.last_offset,
-                batch.max_timestamp,
-                config,
-            );
+            let time = TimeEntry {
+                timestamp: batch.max_timestamp,
+                last_offset: batch.last_offset,
+            };
+            self.note(position..position + batch.len(), time, config);
             position += batch.len();
         }
         self.segment.set_largest_timestamp(Some(self.largest));
@@ -225,39 +223,26 @@ impl SegmentWriter {
 
     /// Adds the index entry of a batch that was found in the file during recovery.
     pub(crate) fn reindex(&mut self, batch: &BatchAt, config: &LogConfig) {
-        let len = batch.header.total_len() as u32;
-        let BatchAt { position, header } = batch;
-        self.note(
-            *position,
-            len,
-            header.last_offset(),
-            batch.max_timestamp(),
-            config,
-        );
+        let time = TimeEntry {
+            timestamp: batch.max_timestamp(),
+            last_offset: batch.header.last_offset(),
+        };
+        self.note(batch.position..batch.end_position(), time, config);
         self.segment.set_largest_timestamp(Some(self.largest));
         self.write_indexes_if_due();
     }
 
-    fn note(
-        &mut self,
-        position: u32,
-        len: u32,
-        last_offset: i64,
-        max_timestamp: i64,
-        config: &LogConfig,
-    ) {
+    fn note(&mut self, positions: Range<u32>, time: TimeEntry, config: &LogConfig) {
+        let (position, len) = (positions.start, positions.end - positions.start);
         if position == 0 {
-            self.first_timestamp = Some(max_timestamp);
+            self.first_timestamp = Some(time.timestamp);
         }
-        if self.largest.timestamp < max_timestamp {
-            self.largest = TimeEntry {
-                timestamp: max_timestamp,
-                last_offset,
-            };
+        if self.largest.timestamp < time.timestamp {
+            self.largest = time;
         }
         if u64::from(config.index_interval_bytes) < self.bytes_since_entry {
             let entry = OffsetEntry {
-                last_offset,
+                last_offset: time.last_offset,
                 position,
             };
             self.offset_entries
@@ -334,7 +319,7 @@ impl SegmentWriter {
 
     /// How old the segment is by the time of a batch: the distance to its first batch, or to its
     /// creation if that has no timestamp.
-    fn waited_ms(&mut self, max_timestamp: i64, now_ms: i64) -> i64 {
+    fn waited_ms(&mut self, batch: &PlacedBatch, now_ms: i64) -> i64 {
         let first = match self.first_timestamp {
             Some(first) => first,
             None => *self
@@ -342,14 +327,14 @@ impl SegmentWriter {
                 .insert(self.read_first_timestamp().unwrap_or(-1)),
         };
         if 0 <= first {
-            max_timestamp.saturating_sub(first)
+            batch.max_timestamp.saturating_sub(first)
         } else {
             now_ms.saturating_sub(self.created_ms)
         }
     }
 
     fn read_first_timestamp(&self) -> Option<i64> {
-        let mut walk = BatchWalk::headers(self.segment.log(), 0, self.segment.size()).ok()?;
+        let mut walk = BatchWalk::headers(self.segment.log(), 0..self.segment.size()).ok()?;
         let first = walk.next_batch().ok()??;
         Some(first.header.max_timestamp)
     }

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use odradek_protocol::{
-    LeaderEpoch,
+    LeaderEpoch, Offset,
     records::{BatchError, BatchRecords, RecordBatch},
 };
 
@@ -81,7 +81,12 @@ impl LogView {
         }
         let (segment, largest) = newest;
         let walk = segment.walk_to(largest.last_offset)?;
-        first_record(segment, walk, largest.timestamp, segment.base_offset())
+        first_record(
+            segment,
+            walk,
+            largest.timestamp,
+            Offset(segment.base_offset()),
+        )
     }
 
     fn first_at_or_after(&self, timestamp: i64) -> Result<Option<TimestampOffset>, ReadError> {
@@ -95,7 +100,7 @@ impl LogView {
                 log_start_offset.max(entry.last_offset)
             });
             let walk = segment.walk_to(from_offset)?;
-            let found = first_record(segment, walk, timestamp, log_start_offset)?;
+            let found = first_record(segment, walk, timestamp, Offset(log_start_offset))?;
             // The log may start behind the record that made this segment look promising.
             if found.is_some() {
                 return Ok(found);
@@ -111,11 +116,11 @@ fn first_record(
     segment: &Segment,
     mut walk: BatchWalk,
     timestamp: i64,
-    offset_min: i64,
+    offset_min: Offset,
 ) -> Result<Option<TimestampOffset>, ReadError> {
     while let Some(batch) = walk.next_batch()? {
         let header = &batch.header;
-        if header.max_timestamp < timestamp || header.last_offset() < offset_min {
+        if header.max_timestamp < timestamp || header.last_offset() < offset_min.0 {
             continue;
         }
         if let Some((offset, timestamp)) = record_in(segment, &batch, timestamp, offset_min)? {
@@ -136,7 +141,7 @@ fn record_in(
     segment: &Segment,
     batch: &BatchAt,
     timestamp: i64,
-    offset_min: i64,
+    offset_min: Offset,
 ) -> Result<Option<(i64, i64)>, ReadError> {
     let batch = read_batch(segment, batch)?;
     let Ok(records) = BatchRecords::read(&batch) else {
@@ -145,7 +150,7 @@ fn record_in(
     let found = records
         .iter()
         .map_while(Result::ok)
-        .find(|record| timestamp <= record.timestamp && offset_min <= record.offset);
+        .find(|record| timestamp <= record.timestamp && offset_min.0 <= record.offset);
     Ok(found.map(|record| (record.offset, record.timestamp)))
 }
 

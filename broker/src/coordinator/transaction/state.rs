@@ -17,7 +17,7 @@
 //! - Events are judged in this order: a decision that is being carried out, the producer's id, its
 //!   epoch, the state. In another order a producer whose epochs are used up would fence itself.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use odradek_protocol::{
     TopicPartition,
@@ -315,8 +315,9 @@ impl Transaction {
         self.status == TransactionStatus::Ongoing && self.started_ms.is_some_and(is_over)
     }
 
-    /// Whether nothing was heard of the transactional id for `expiration_ms`.
-    pub(crate) fn has_expired(&self, expiration_ms: i64, now_ms: i64) -> bool {
+    /// Whether nothing was heard of the transactional id for `expiration`.
+    pub(crate) fn has_expired(&self, expiration: Duration, now_ms: i64) -> bool {
+        let expiration_ms = i64::try_from(expiration.as_millis()).unwrap_or(i64::MAX);
         let is_idle = self.status != TransactionStatus::Ongoing && !self.is_decided();
         is_idle && self.updated_ms.saturating_add(expiration_ms) <= now_ms
     }

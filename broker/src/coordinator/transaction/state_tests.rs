@@ -199,10 +199,13 @@ fn a_producer_whose_epochs_are_used_up_gets_another_id() {
 fn a_transaction_is_overdue_whether_or_not_it_has_data() {
     let open = ongoing(0, Older);
     assert!(!open.is_overdue(1009) && open.is_overdue(1010));
-    assert!(!open.has_expired(0, i64::MAX));
+    assert!(!open.has_expired(Duration::from_millis(0), i64::MAX));
     let ended = ended(Outcome::Abort, Older);
     assert!(!ended.is_overdue(i64::MAX));
-    assert!(!ended.has_expired(100, 129) && ended.has_expired(100, 130));
+    assert!(
+        !ended.has_expired(Duration::from_millis(100), 129)
+            && ended.has_expired(Duration::from_millis(100), 130)
+    );
 }
 
 #[test]

@@ -58,12 +58,11 @@ impl Transactions {
     /// `transaction.remove.expired.transaction.cleanup.interval.ms`.
     pub(super) async fn forget_expired(&self) {
         let config = &self.config.transactions;
-        let expiration_ms = i64::try_from(config.expiration.as_millis()).unwrap_or(i64::MAX);
         loop {
             sleep(config.expiration_check_interval).await;
             let now_ms = self.clock.now_ms();
             let expired = |id: &Arc<str>, transaction: &super::Transaction| {
-                let has_expired = transaction.has_expired(expiration_ms, now_ms);
+                let has_expired = transaction.has_expired(config.expiration, now_ms);
                 has_expired.then(|| Arc::clone(id))
             };
             for id in self.list_loaded(expired) {
@@ -71,7 +70,7 @@ impl Transactions {
                     continue;
                 };
                 // What the log does not take now is found again the next time.
-                let _ = shard.forget(&id, |it| it.has_expired(expiration_ms, now_ms));
+                let _ = shard.forget(&id, |it| it.has_expired(config.expiration, now_ms));
                 // Other tasks of this thread get their turn.
                 tokio::task::yield_now().await;
             }

@@ -2,7 +2,7 @@
 //! high watermark is.
 //!
 //! Pure: no I/O, no lock, no clock. So the rules that decide what is committed can be read and
-//! tested alone.
+//! tested alone. `uncommitted` is always the range from the high watermark to the leader's log end.
 //!
 //! The leader *proposes* an in-sync set (AlterPartition), and the controller decides. Until the
 //! controller answers, either set may be in force, so the high watermark waits for all replicas of
@@ -15,7 +15,7 @@
 //!   epoch. Then it has every committed record. A follower that has left the in-sync set must first
 //!   have all of the leader's records.
 
-use std::time::Duration;
+use std::{ops::Range, time::Duration};
 
 use odradek_protocol::BrokerId;
 use tokio::time::Instant;
@@ -147,8 +147,8 @@ impl Leader {
 
     /// Whether the high watermark covers everything that earlier leaders may have committed. Before
     /// that, it may be lower than a high watermark that consumers have seen (KIP-207).
-    pub(super) fn has_caught_up(&self, high_watermark: i64, log_end: i64) -> bool {
-        self.epoch_start.unwrap_or(log_end) <= high_watermark
+    pub(super) fn has_caught_up(&self, uncommitted: Range<i64>) -> bool {
+        self.epoch_start.unwrap_or(uncommitted.end) <= uncommitted.start
     }
 
     /// A follower has fetched from the end of its log. Returns whether the follower should now be
@@ -157,8 +157,7 @@ impl Leader {
         &mut self,
         follower: FollowerIdentity,
         log: FollowerLog,
-        high_watermark: i64,
-        log_end: i64,
+        uncommitted: Range<i64>,
         now: Instant,
     ) -> Result<bool, FollowerRefused> {
         let FollowerIdentity {
@@ -172,11 +171,11 @@ impl Leader {
         if follower.is_outdated(broker_epoch) {
             return Err(FollowerRefused::OldIncarnation);
         }
-        follower.fetched(log, broker_epoch, log_end, now);
+        follower.fetched(log, broker_epoch, uncommitted.end, now);
         let follower = *follower;
         Ok(self.proposal == Proposal::None
             && !follower.replica.in_sync
-            && self.may_join(&follower, high_watermark))
+            && self.may_join(&follower, uncommitted.start))
     }
 
     /// Whether a follower has fetched the same records so often that they may be damaged here. Call
@@ -223,10 +222,11 @@ impl Leader {
         Ok(())
     }
 
-    /// Computes the high watermark from the leader's `log_end` and the log ends of its followers.
+    /// Computes the high watermark from the leader's log end and the log ends of its followers.
     ///
-    /// `current` is returned unchanged when it may not move.
-    pub(super) fn high_watermark(&self, current: i64, log_end: i64) -> i64 {
+    /// The current one is returned unchanged when it may not move.
+    pub(super) fn high_watermark(&self, uncommitted: Range<i64>) -> i64 {
+        let (current, log_end) = (uncommitted.start, uncommitted.end);
         if self.in_sync() < self.min_in_sync {
             return current;
         }
@@ -258,20 +258,19 @@ impl Leader {
     /// has no answer yet. Checks which followers keep up.
     pub(super) fn propose(
         &mut self,
-        high_watermark: i64,
-        log_end: i64,
+        uncommitted: Range<i64>,
         now: Instant,
         lag_max: Duration,
     ) -> Option<Vec<FollowerIdentity>> {
         for follower in &mut self.followers {
-            follower.check_lag(log_end, now, lag_max);
+            follower.check_lag(uncommitted.end, now, lag_max);
         }
         if matches!(self.proposal, Proposal::None | Proposal::Refused) {
             let belongs = |follower: &&Follower| {
                 if follower.replica.in_sync {
                     follower.keeps_up
                 } else {
-                    self.may_join(follower, high_watermark)
+                    self.may_join(follower, uncommitted.start)
                 }
             };
             let wanted = self.followers.iter().filter(belongs);

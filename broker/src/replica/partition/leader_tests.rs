@@ -46,18 +46,18 @@ impl Case {
         };
         let fetched = self
             .leader
-            .follower_fetched(follower, to(offset), 3, 9, self.now);
+            .follower_fetched(follower, to(offset), 3..9, self.now);
         fetched.unwrap()
     }
 
     fn high_watermark(&self) -> i64 {
-        self.leader.high_watermark(3, 9)
+        self.leader.high_watermark(3..9)
     }
 
     /// The brokers that should be in sync beside the leader, after so many seconds.
     fn proposes(&mut self, seconds: u64) -> Option<Vec<i32>> {
         let now = self.now + Duration::from_secs(seconds);
-        let wanted = self.leader.propose(self.committed, 9, now, LAG_MAX)?;
+        let wanted = self.leader.propose(self.committed..9, now, LAG_MAX)?;
         Some(wanted.iter().map(|follower| follower.broker.0).collect())
     }
 }
@@ -144,7 +144,7 @@ fn a_proposal_names_the_incarnation_that_had_caught_up_until_there_is_an_answer(
     let mut case = Case::new(&[(2, false)], 1);
     assert!(case.fetches(2, 9));
     let now = case.now;
-    let proposed = case.leader.propose(3, 9, now, LAG_MAX);
+    let proposed = case.leader.propose(3..9, now, LAG_MAX);
     let caught_up = FollowerIdentity {
         broker: BrokerId(2),
         broker_epoch: Some(1),
@@ -156,7 +156,7 @@ fn a_proposal_names_the_incarnation_that_had_caught_up_until_there_is_an_answer(
         ..others(&[(2, false)])[0]
     };
     case.leader.update(&[restarted], 1, now);
-    let again = case.leader.propose(3, 9, now, LAG_MAX);
+    let again = case.leader.propose(3..9, now, LAG_MAX);
     assert_eq!(again, proposed, "the controller refuses this one");
 }
 
@@ -182,11 +182,11 @@ fn who_joins_counts_from_the_proposal_on_and_whatever_the_answer_leaves_open() {
 fn a_refused_follower_holds_up_nobody_and_is_proposed_again_only_by_the_clock() {
     let mut case = Case::new(&[(2, false)], 1);
     case.fetches(2, 9);
-    assert_eq!(case.leader.high_watermark(3, 12), 9);
+    assert_eq!(case.leader.high_watermark(3..12), 9);
     assert_eq!(case.proposes(0), Some(vec![2]));
     case.leader.answered(IsrAnswer::Refused);
     assert!(!case.fetches(2, 9));
-    assert_eq!(case.leader.high_watermark(3, 12), 12);
+    assert_eq!(case.leader.high_watermark(3..12), 12);
     assert_eq!(case.proposes(15), Some(vec![2]));
 }
 
@@ -194,13 +194,13 @@ fn a_refused_follower_holds_up_nobody_and_is_proposed_again_only_by_the_clock() 
 fn the_watermark_waits_for_a_follower_that_keeps_up_so_that_it_can_join_under_load() {
     let mut case = Case::new(&[(2, false)], 1);
     case.fetches(2, 9);
-    assert_eq!(case.leader.high_watermark(3, 12), 9);
+    assert_eq!(case.leader.high_watermark(3..12), 9);
     let fenced = OtherReplica {
         live_epoch: None,
         ..others(&[(2, false)])[0]
     };
     case.leader.update(&[fenced], 1, case.now);
-    assert_eq!(case.leader.high_watermark(3, 12), 12, "it cannot join");
+    assert_eq!(case.leader.high_watermark(3..12), 12, "it cannot join");
 }
 
 #[test]
@@ -212,7 +212,7 @@ fn fetches_of_strangers_and_of_earlier_incarnations_prove_nothing() {
             broker_epoch,
         };
         case.leader
-            .follower_fetched(follower, to(9), 3, 9, case.now)
+            .follower_fetched(follower, to(9), 3..9, case.now)
     };
     assert_eq!(fetched(3, Some(1)), Err(FollowerRefused::NoReplica));
     assert_eq!(fetched(2, Some(0)), Err(FollowerRefused::OldIncarnation));
@@ -222,14 +222,14 @@ fn fetches_of_strangers_and_of_earlier_incarnations_prove_nothing() {
 #[test]
 fn a_new_leader_has_caught_up_once_the_records_of_its_predecessors_are_committed() {
     let case = Case::new(&[(2, true)], 1);
-    assert!(!case.leader.has_caught_up(3, 9));
-    assert!(case.leader.has_caught_up(4, 9));
+    assert!(!case.leader.has_caught_up(3..9));
+    assert!(case.leader.has_caught_up(4..9));
     let fresh = Leader::new(&others(&[(2, true)]), 1, case.now);
     assert!(
-        !fresh.has_caught_up(8, 9),
+        !fresh.has_caught_up(8..9),
         "the log has not noted the epoch yet"
     );
-    assert!(fresh.has_caught_up(9, 9));
+    assert!(fresh.has_caught_up(9..9));
 }
 
 #[test]
@@ -241,7 +241,7 @@ fn records_are_gone_when_every_live_replica_has_dropped_them() {
             broker_epoch: Some(1),
         };
         let log = FollowerLog { start, end: 9 };
-        let fetched = case.leader.follower_fetched(follower, log, 3, 9, case.now);
+        let fetched = case.leader.follower_fetched(follower, log, 3..9, case.now);
         fetched.unwrap();
     };
     drops(&mut case, 2, 5);
@@ -269,8 +269,8 @@ fn no_commit_waits_for_an_idle_follower_that_has_resigned_and_fetches_no_more() 
         broker_epoch: Some(1),
     };
     let log = FollowerLog { start: 0, end: 5 };
-    assert_eq!(leader.follower_fetched(identity, log, 5, 5, now), Ok(false));
+    assert_eq!(leader.follower_fetched(identity, log, 5..5, now), Ok(false));
     leader.update(&[replica(false)], 1, now);
-    assert_eq!(leader.propose(5, 5, now, Duration::from_secs(30)), None);
-    assert_eq!(leader.high_watermark(5, 6), 6);
+    assert_eq!(leader.propose(5..5, now, Duration::from_secs(30)), None);
+    assert_eq!(leader.high_watermark(5..6), 6);
 }

@@ -171,7 +171,7 @@ impl Partition {
         let (start, end) = (view.log_start_offset(), view.log_end_offset());
         let high_watermark = stored.high_watermark.clamp(start, end);
         let now = Instant::now();
-        let standing = Standing::new(services.me, assignment, high_watermark, end, now);
+        let standing = Standing::new(services.me, assignment, high_watermark..end, now);
         enter_epoch(&mut log, &standing)?;
         let append_for = if is_internal(&identity.topic) {
             AppendFor::TheBroker

@@ -15,11 +15,12 @@
 //! Lock order: first the log, then this value.
 
 use std::{
+    ops::Range,
     sync::atomic::{AtomicI64, Ordering},
     time::Duration,
 };
 
-use odradek_protocol::{BrokerId, LeaderEpoch, PartitionEpoch};
+use odradek_protocol::{BrokerId, LeaderEpoch, Offset, PartitionEpoch};
 use parking_lot::Mutex;
 use smallvec::SmallVec;
 use tokio::{sync::oneshot, time::Instant};
@@ -155,15 +156,15 @@ impl Role {
 }
 
 impl Standing {
-    /// The role of the replica on broker `me`. `log_end` is the end of its log, and
-    /// `high_watermark` comes from the checkpoint file.
+    /// The role of the replica on broker `me`. `uncommitted` reaches from the high watermark in
+    /// the checkpoint file to the log end.
     pub(super) fn new(
         me: BrokerId,
         assignment: &Assignment,
-        high_watermark: i64,
-        log_end: i64,
+        uncommitted: Range<i64>,
         now: Instant,
     ) -> Self {
+        let (high_watermark, log_end) = (uncommitted.start, uncommitted.end);
         let standing = Self {
             me,
             state: Mutex::new(State {
@@ -263,7 +264,7 @@ impl Standing {
     pub(super) fn has_caught_up(&self) -> bool {
         let state = self.state.lock();
         match &state.role {
-            Role::Leader(leader) => leader.has_caught_up(state.high_watermark.get(), state.log_end),
+            Role::Leader(leader) => leader.has_caught_up(state.high_watermark.get()..state.log_end),
             Role::Follower => false,
         }
     }
@@ -318,7 +319,7 @@ impl Standing {
             return Err(FollowerRefused::EpochOver);
         }
         let log_end = state.log_end;
-        let should_join = leader.follower_fetched(follower, log, high_watermark, log_end, now)?;
+        let should_join = leader.follower_fetched(follower, log, high_watermark..log_end, now)?;
         let is_stuck = leader.is_stuck(follower.broker);
         let is_awaited = leader.waits_for(follower.broker);
         self.commit(state);
@@ -351,7 +352,7 @@ impl Standing {
             broker: self.me,
             broker_epoch: None,
         };
-        let wanted = leader.propose(high_watermark, state.log_end, now, lag_max);
+        let wanted = leader.propose(high_watermark..state.log_end, now, lag_max);
         let proposal = wanted.map(|followers| IsrProposal {
             leader_epoch: state.leader_epoch,
             partition_epoch: state.partition_epoch,
@@ -436,7 +437,8 @@ impl Standing {
 
     /// The log of this follower now ends at `log_end`. The leader's high watermark, from a response
     /// in `epoch`, is valid up to this end.
-    pub(super) fn followed(&self, epoch: LeaderEpoch, leader_high_watermark: i64, log_end: i64) {
+    pub(super) fn followed(&self, epoch: LeaderEpoch, leader_high_watermark: i64, log_end: Offset) {
+        let Offset(log_end) = log_end;
         let state = &mut *self.state.lock();
         state.log_end = log_end;
         if state.leader_epoch == epoch && matches!(state.role, Role::Follower) && !state.is_frozen {
@@ -487,7 +489,7 @@ impl Standing {
         if let Role::Leader(leader) = &state.role
             && !state.is_frozen
         {
-            let committed = leader.high_watermark(current, state.log_end);
+            let committed = leader.high_watermark(current..state.log_end);
             state.high_watermark.advance_to(committed);
         }
         let high_watermark = state.high_watermark.get();

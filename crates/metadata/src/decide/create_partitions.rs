@@ -82,7 +82,7 @@ fn grow(
     if count <= present {
         return Err(Refusal::new(
             ErrorCode::InvalidPartitions,
-            not_an_increase(topic, present, count),
+            not_an_increase(topic, count),
         ));
     }
     let added = count - present;
@@ -107,8 +107,9 @@ fn grow(
         .collect())
 }
 
-fn not_an_increase(topic: &TopicImage, present: i32, count: i32) -> String {
-    if count == present {
+fn not_an_increase(topic: &TopicImage, count: i32) -> String {
+    let present = topic.partitions.len();
+    if usize::try_from(count) == Ok(present) {
         format!("Topic already has {present} partition(s).")
     } else {
         format!(

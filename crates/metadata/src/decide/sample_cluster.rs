@@ -12,7 +12,7 @@ use super::{
     alter_partition::alter_partition,
     controlled_shutdown::begin_shutdown,
     election::ElectionRules,
-    fencing::{fence, unfence},
+    fencing::{AppliedIndex, fence, unfence},
     placement::first_state,
     reassign_partitions::{Reassignment, reassign_partitions},
     registration::{Predecessor, Registration, register},
@@ -104,7 +104,13 @@ impl Cluster {
 
     pub(crate) fn unfence(&mut self, broker: i32) {
         let (epoch, applied) = (self.epoch(broker), self.image.applied_index);
-        let records = unfence(&self.image, BrokerId(broker), epoch, applied, self.rules);
+        let records = unfence(
+            &self.image,
+            BrokerId(broker),
+            epoch,
+            AppliedIndex(applied),
+            self.rules,
+        );
         self.commit(records.expect("the broker is registered"));
     }
 

@@ -28,6 +28,8 @@ pub(crate) mod swap;
 
 use std::{collections::HashSet, path::PathBuf, sync::Arc};
 
+use odradek_protocol::Offset;
+
 use self::{
     batches::BatchReader,
     filter::{Aborted, Fate, Filter},
@@ -327,8 +329,8 @@ impl Pass<'_> {
         };
         let after = segments.index_of(first.base_offset()).unwrap_or(0) + group.len() - 1;
         let end_offset = segments.end_offset(after, i64::MAX);
-        let mut output =
-            Output::create(self.state, first.base_offset(), self.now_ms).map_err(LogError::Io)?;
+        let mut output = Output::create(self.state, Offset(first.base_offset()), self.now_ms)
+            .map_err(LogError::Io)?;
         filter.markers_dropped.clear();
         let written = self.write_group(group, end_offset, filter, &mut output);
         let new = Arc::clone(output.segment());

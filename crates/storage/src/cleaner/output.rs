@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use odradek_protocol::records::RecordBatch;
+use odradek_protocol::{Offset, records::RecordBatch};
 
 use crate::{
     config::LogConfig,
@@ -34,9 +34,9 @@ pub(super) struct Output {
 
 impl Output {
     /// Creates the files.
-    pub(super) fn create(state: &LogState, base_offset: i64, now_ms: i64) -> Result<Self, IoError> {
+    pub(super) fn create(state: &LogState, base: Offset, now_ms: i64) -> Result<Self, IoError> {
         let files = &state.context.files;
-        let segment = Segment::create_as(files, state.dir(), base_offset, CLEANED_SUFFIX)?;
+        let segment = Segment::create_as(files, state.dir(), base.0, CLEANED_SUFFIX)?;
         let segment = Arc::new(segment);
         Ok(Self {
             writer: SegmentWriter::new(Arc::clone(&segment), now_ms, None)?,

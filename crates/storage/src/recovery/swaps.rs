@@ -76,7 +76,7 @@ fn end_of(files: &Arc<FileCache>, path: &Path, base_offset: i64) -> Result<i64, 
     let size = u32::try_from(len.len)
         .map_err(|_| IoError::on("open", path)(io::ErrorKind::FileTooLarge.into()))?;
     let file = files.file(path, OpenMode::Read);
-    let mut walk = BatchWalk::headers(&file, 0, size)?;
+    let mut walk = BatchWalk::headers(&file, 0..size)?;
     let mut end_offset = base_offset;
     while let Some(batch) = walk.next_batch()? {
         end_offset = batch.header.next_offset();

@@ -46,7 +46,7 @@ impl CommittedLogs {
             *compared = to;
             let name = format!("{}-{}", partition.topic, partition.partition);
             let unreadable = |error| format!("{start} cannot read {name} from {from}: {error}");
-            let bytes = broker.batches(&partition.topic, partition.partition, from, to);
+            let bytes = broker.batches(&partition.topic, partition.partition, from..to);
             let known = self.batches.entry(id).or_default();
             for batch in Batches::new(bytes.map_err(unreadable)?) {
                 let batch = batch.map_err(|error| format!("{name} at {start}: {error}"))?;
