@@ -18,14 +18,14 @@ use crate::{process::wait_at_most, workspace};
 
 const FOLDER: &str = "tests/mutants";
 const CAUGHT_BY: &str = "Caught by: cargo ";
-/// Builds included. A test that a fault keeps from ending has noticed it.
+/// The time limit, including builds. A test that hangs counts as having caught the fault.
 const LIMIT: Duration = Duration::from_mins(30);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
-    /// Only these, by the names of their patches; without names all.
+    /// Run only the patches with these names. The default is all patches.
     names: Vec<String>,
-    /// Only look whether the patches still apply: a matter of seconds.
+    /// Only check that the patches still apply. This takes seconds.
     #[arg(long)]
     check: bool,
 }

@@ -1,4 +1,5 @@
-//! Finds changes of this broker, so that it can check its listeners before they are forwarded.
+//! Finds changes to this broker's configuration, so that the broker can check its listeners
+//! before it forwards the request.
 //!
 //! The controller does not have the configuration file of this broker, and would store the change.
 

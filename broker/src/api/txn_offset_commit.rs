@@ -31,7 +31,7 @@ use crate::coordinator::{
 const ADDS_PARTITION_FROM: i16 = 5;
 /// From this version on clients know `TransactionAbortable`.
 const ABORTABLE_FROM: i16 = 4;
-/// From this version on topics go by id, and clients know `GroupIdNotFound` (KIP-1319).
+/// From this version on, requests use topic ids, and clients know `GroupIdNotFound` (KIP-1319).
 const TOPIC_IDS_FROM: i16 = 6;
 
 /// How long the coordinator of the transaction may take for its answer.

@@ -187,7 +187,7 @@ impl<'a> ListenerKey<'a> {
     }
 }
 
-/// Whether `new` leaves the login between brokers as `old` has it, on the listener of that name.
+/// Whether `new` and `old` have the same login between brokers on the listener of that name.
 /// Only the other users of PLAIN may differ.
 pub(super) fn keeps_peer_login(old: &Settings, new: &Settings, name: &str, key: &str) -> bool {
     let [old, new] = [old, new].map(|settings| KeysOfListener { settings, name }.value(key));

@@ -1,4 +1,4 @@
-//! A queue of jobs and the life of the threads that work it off, first in, first out.
+//! A first-in, first-out queue of jobs, and the loop of the threads that run them.
 
 use std::{
     collections::VecDeque,
@@ -17,7 +17,7 @@ pub(super) struct JobQueue {
     state: Mutex<State>,
     /// Signalled when a job arrives while a thread sleeps, and on closing.
     work: Condvar,
-    /// The same for the tasks that stand for threads in a simulation.
+    /// Wakes the tasks that replace threads in a simulation.
     #[cfg(feature = "simulation")]
     bell: tokio::sync::Notify,
 }
@@ -50,16 +50,16 @@ impl JobQueue {
         self.bell.notify_one();
     }
 
-    /// The life of one thread: take a job, run it, sleep when there is none, end when the queue is
-    /// closed and empty.
+    /// The loop of one thread. It runs jobs, sleeps while the queue is empty, and ends when the
+    /// queue is closed and empty.
     pub(super) fn work(&self) {
         while let Some(job) = self.next() {
             run(job);
         }
     }
 
-    /// The same as a task. A job takes as long as `delays` say, and happens at the end of that
-    /// time, at once.
+    /// The loop of a simulated thread. It waits as long as `delays` says, and then runs the job in
+    /// one step.
     #[cfg(feature = "simulation")]
     pub(super) async fn work_as_task(&self, delays: odradek_quorum::simulation::Delays) {
         loop {
@@ -84,7 +84,7 @@ impl JobQueue {
         self.state.lock().jobs.len()
     }
 
-    /// Takes no more jobs. The threads end when those that wait are done.
+    /// Refuses new jobs. The threads end when the queued jobs are done.
     pub(super) fn close(&self) {
         self.state.lock().closed = true;
         self.work.notify_all();
@@ -122,7 +122,7 @@ fn run(job: Job) {
 }
 
 impl State {
-    /// Whether a thread must be woken for the jobs there are; if so, the caller does it.
+    /// Whether the caller must wake a thread for the queued jobs.
     fn should_wake(&mut self) -> bool {
         let wake = 0 < self.idle && !self.waking;
         self.waking |= wake;

@@ -1,7 +1,7 @@
-//! The door to blocking work: everything that may wait for a disk runs on the threads kept here.
+//! Threads for blocking work. Everything that may wait for a disk runs on them.
 //!
 //! - [`pool`]: a few named threads, and who may use them for what.
-//! - `job_queue`: the queue that they work off.
+//! - `job_queue`: the queue from which these threads take jobs.
 //!
 //! Nothing outside this module starts a thread to call storage, and nothing on a runtime worker
 //! calls storage where it may touch a file.

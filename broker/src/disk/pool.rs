@@ -1,6 +1,6 @@
 //! The disk pool: a few operating system threads on which every blocking storage call is made.
 //!
-//! There are several ways in, because there are several kinds of work:
+//! Each kind of work has its own method:
 //!
 //! - [`DiskPool::spawn`] and [`DiskPool::submit`] are for what appends and the opening of logs
 //!   need.
@@ -14,8 +14,8 @@
 //! - [`DiskPool::clean`] is for compaction, which may take minutes and sleeps on purpose. It has
 //!   threads of its own too.
 //!
-//! **Bound:** at most one job per local partition is queued, *threads - 1* of requests, one for
-//! each duty of the upkeep, and one for each thread that compacts.
+//! **Bound:** the queues hold at most one job per local partition, *threads - 1* jobs of requests,
+//! one job per upkeep duty, and one job per compaction thread.
 //!
 //! **Invariant:** a job that was accepted runs to its end, even when nobody waits for its result
 //! any more and even while the pool is stopping.
@@ -74,8 +74,9 @@ impl DiskPool {
 
     /// Runs `job` on the pool and resolves to its result.
     ///
-    /// Waits for its turn without holding a thread, see the module's documentation. Cancellation:
-    /// dropped before its turn, the job never runs; dropped later, it runs and its result is lost.
+    /// Waits for its turn without holding a thread, see the module's documentation. If the future
+    /// is dropped before its turn, the job never runs. If it is dropped later, the job runs and its
+    /// result is lost.
     pub(crate) async fn run<T, F>(&self, job: F) -> Result<T, JobLost>
     where
         T: Send + 'static,

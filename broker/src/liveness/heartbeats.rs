@@ -29,7 +29,7 @@ use crate::{
     replica::Replicas,
 };
 
-/// The most busy partitions in one heartbeat: about 10 KB.
+/// The maximum number of busy partitions in one heartbeat: about 10 KB.
 const BUSY_PARTITIONS_MAX: usize = 500;
 
 /// Sends the heartbeats of this broker.

@@ -1,9 +1,9 @@
 //! How long writes are not acknowledged when a broker of three fails.
 //!
-//! Each fault is made again and again on a cluster that is whole, while every partition gets one
-//! record after the other from each [`Writer`]. Partitions are told apart by what the victim was to
-//! them: their leader, a follower, or nobody. The longest silence of an equal time without a fault
-//! stands beside it: no fault can be shorter than what the machine does by itself.
+//! Each fault is repeated on a healthy cluster, while each [`Writer`] sends records to every
+//! partition, one at a time. Partitions are grouped by the role of the failed broker: leader,
+//! follower, or none. A silence is a time without acknowledgements. The report also shows the
+//! longest silence in an equal time without a fault, because the machine causes pauses too.
 //!
 //! Apache Kafka's cluster has its turn after ours: the two never run at the same time.
 
@@ -34,7 +34,7 @@ const WATCH: Duration = Duration::from_millis(1500);
 /// How long a stopped process stays stopped: longer than the session timeout.
 const PAUSE: Duration = Duration::from_secs(6);
 
-/// A partition that was silent for less than this goes on.
+/// A partition counts as working if its silence is shorter than this.
 const GOES_ON_MS: f64 = 100.0;
 
 /// A fault that silences a partition for longer is a failure.
@@ -90,7 +90,7 @@ pub(super) enum Writer {
     Java,
 }
 
-/// What the victim was to a partition.
+/// The role of the failed broker in a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Role {
     Leader,
@@ -175,7 +175,7 @@ fn measure(
         };
         let count = match fault {
             Fault::KillLeader => kills,
-            // As few as Apache Kafka gets would say nothing at a fifth.
+            // Apache Kafka gets few runs, and a fifth of them would be too few.
             _ => kills.div_ceil(5).max(kills.min(5)),
         };
         for number in 1..=count {
@@ -260,7 +260,7 @@ impl Failover {
         // Searching thousands of idle partitions would take processor time from the brokers.
         let is_written = |it: &Partition| TOPICS.iter().any(|(topic, ..)| it.topic == *topic);
         layout.partitions.retain(is_written);
-        // What the cluster's own healing cost is over before anything is measured.
+        // The cluster finishes its recovery before the measurement starts.
         self.watch(&layout, victim, Duration::ZERO)?;
         let before = self.watch(&layout, victim, WATCH)?;
         let mut rows = BTreeMap::new();

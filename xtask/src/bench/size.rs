@@ -1,5 +1,5 @@
-//! What partitions cost three brokers that nobody uses: time to create them, memory, open files,
-//! and how much longer brokers take to start and partitions to find a new leader.
+//! Measures the cost of idle partitions on three brokers: creation time, memory, open files, and
+//! the extra time to start a broker and to elect new leaders.
 //!
 //! The failover is the one of [`failover`](super::failover): a few partitions are written to, and
 //! their leader is killed. It must not last longer because of those that are idle.
@@ -70,7 +70,7 @@ fn measure(
     let largest = |values: Vec<f64>| values.into_iter().fold(0.0, f64::max);
     let before = largest(failover.cluster.memory_mb()?);
     let created = failover.create("idle", count)?;
-    // Everybody has its replicas, and leaders are where they will stay.
+    // Every broker has its replicas, and leaders no longer move.
     failover.heal()?;
     let fenced = failover.cluster.count_in_logs("fenced a broker")?;
     anyhow::ensure!(fenced == 0, "the creation has stalled heartbeats");

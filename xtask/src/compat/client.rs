@@ -20,7 +20,7 @@ use crate::{peer::Peer, process::wait_at_most, workspace};
 /// What a client needs when it needs Apache Kafka's tools: not a program, but the fetched jars.
 const KAFKA_TOOLS: &str = "kafka-tools";
 
-/// For each step of a build: a network that swallows packets must not hold up the other clients.
+/// The time limit of each build step, so that a dead network does not block other clients.
 const BUILD_LIMIT: Duration = Duration::from_mins(5);
 
 /// `client.toml`.
@@ -62,7 +62,7 @@ pub(super) struct Program {
     environment: BTreeMap<&'static str, PathBuf>,
 }
 
-/// What came of building a client.
+/// The result of building a client.
 pub(super) enum Build {
     Ready(Program),
     /// Something is not there on this machine.
@@ -106,7 +106,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// When its own sources do not build; what a machine lacks is [`Build::Skipped`].
+    /// The client's sources do not build. A missing requirement gives [`Build::Skipped`] instead.
     pub(super) fn build(&self, logs: &Path) -> anyhow::Result<Build> {
         let mut environment = BTreeMap::new();
         for need in &self.manifest.needs {
@@ -214,7 +214,7 @@ impl Program {
     }
 }
 
-/// The last line with something on it.
+/// The last line that is not blank.
 pub(super) fn last_line(text: &str) -> Option<String> {
     let line = text.lines().map(str::trim).rfind(|line| !line.is_empty())?;
     Some(line.chars().take(300).collect())

@@ -23,16 +23,16 @@ use crate::process::wait_at_most;
 
 /// Programs give up by themselves after about 60 s; this is for one that hangs.
 const CASE_LIMIT: Duration = Duration::from_mins(3);
-/// By this a program says that its client cannot do the case.
+/// A program exits with this code if its client cannot do the case.
 const CANNOT: i32 = 77;
 
 /// How a case went.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Outcome {
     Passed,
-    /// The client has no means for it; what it says about that.
+    /// The client does not support the case. Holds the program's message.
     Cannot(String),
-    /// What it says about that.
+    /// The case failed. Holds the message.
     Failed(String),
 }
 

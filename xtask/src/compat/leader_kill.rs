@@ -60,7 +60,7 @@ const TOPICS_LIMIT: Duration = Duration::from_secs(15);
 const RECORDS_LIMIT: Duration = Duration::from_secs(3);
 /// The time for brokers to answer open requests, and to learn of new metadata.
 const SETTLING: Duration = Duration::from_millis(500);
-/// How often a case may run to meet a kill.
+/// The maximum number of runs of a case whose leader was not killed.
 const RUNS_MAX: u32 = 3;
 
 /// A case that waits for a round.

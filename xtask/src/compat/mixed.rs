@@ -26,7 +26,7 @@ use crate::process::wait_at_most;
 /// The folders of the clients that are in the group; the last one also writes.
 pub(super) const CLIENTS: [&str; 3] = ["java", "librdkafka", "odradek"];
 
-/// How the members share, by the names that all three know.
+/// The assignors, by the names that all three clients know.
 pub(super) const ASSIGNORS: [&str; 3] = ["range", "roundrobin", "cooperative-sticky"];
 
 const PARTITIONS: usize = 6;
@@ -34,19 +34,19 @@ const PARTITIONS: usize = 6;
 /// For each change of the group, for the rest of the records, and for a member to end.
 const PATIENCE: Duration = Duration::from_mins(1);
 
-/// When nothing has moved for so long, nothing is going to: several heartbeats.
+/// The group is stable after this time without a change. It covers several heartbeats.
 const STABLE_AFTER: Duration = Duration::from_secs(2);
 
-/// Two programs that print at the same moment are read one after the other; what lasts longer is
-/// no matter of reading.
+/// A partition may seem to have two readers for this time, because we read the outputs of the
+/// programs one after the other. A longer overlap is real.
 const OVERLAP_MAX: Duration = Duration::from_secs(1);
 
-/// Somebody comes or goes.
+/// A member joins or leaves.
 #[derive(Debug, Clone, Copy)]
 enum Change {
     Joins(&'static str),
     Leaves(&'static str),
-    /// Without a word: its session has to run out.
+    /// The member does not tell the group, so its session must expire.
     Dies(&'static str),
 }
 
@@ -104,7 +104,7 @@ struct Group<'a> {
     events: Receiver<Event>,
     sender: Sender<Event>,
     running: BTreeMap<&'static str, Child>,
-    /// Everything that was said, by whom, for whoever looks for a lost record.
+    /// The output of all programs with their names. It helps to find a lost record.
     log: BufWriter<File>,
     seen: Seen,
 }
@@ -219,7 +219,7 @@ impl<'a> Group<'a> {
         self.seen.look_for_overlap(Instant::now());
     }
 
-    /// Takes what is said until that program says nothing more.
+    /// Reads output until the output of that program ends.
     fn drain(&mut self, name: &str) -> anyhow::Result<()> {
         let deadline = Instant::now() + PATIENCE;
         while Instant::now() < deadline {
@@ -274,7 +274,7 @@ impl<'a> Group<'a> {
         Ok(())
     }
 
-    /// Takes what is said next, if anything is said soon.
+    /// Reads the next line of output, if one arrives soon.
     fn listen(&mut self) -> anyhow::Result<()> {
         match self.events.recv_timeout(Duration::from_millis(100)) {
             Ok((from, None)) => bail!("{from} ended early"),
@@ -319,7 +319,7 @@ impl Seen {
         };
     }
 
-    /// How many partitions are assigned, those twice that have two readers.
+    /// The number of assigned partitions. A partition with two readers counts twice.
     fn assigned_count(&self) -> usize {
         self.assigned.values().map(BTreeSet::len).sum()
     }

@@ -12,7 +12,7 @@
 //! - [`security`]: the cases over TLS and SASL.
 //! - [`report`]: the table, and docs/compatibility.md.
 //!
-//! It does not try twice: a case that passes only sometimes is a failure that was found late.
+//! A failed case is not repeated, because a case that passes only sometimes is a failure.
 
 mod cases;
 mod client;
@@ -63,7 +63,7 @@ pub(crate) struct Arguments {
     /// Only these cases (`cli`: scenarios of tests/compat/script), separated by commas.
     #[arg(long, value_delimiter = ',')]
     cases: Vec<String>,
-    /// Against whom.
+    /// The brokers to test.
     #[arg(long, value_enum, default_value_t = Against::Both)]
     broker: Against,
     /// `all`: a client or broker that cannot run here is a failure.
@@ -111,7 +111,7 @@ enum Require {
     All,
 }
 
-/// One of the two, as the table tells them apart.
+/// Odradek or Apache Kafka, as named in the table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Subject {
     Odradek,
@@ -138,7 +138,7 @@ struct Run {
     ground: Brokers,
 }
 
-/// What the clients meet.
+/// The brokers that the clients connect to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Brokers {
     One,
@@ -252,7 +252,7 @@ impl Run {
     fn clients(&self, arguments: &Arguments) -> anyhow::Result<Results> {
         let mut cases = cases::named(&arguments.cases)?;
         if self.ground != Brokers::One {
-            // It expects a single one.
+            // This case expects a single broker.
             cases.retain(|case| case.name != "describe-cluster");
         }
         let mut results = Results::new(cases.clone(), self.subjects.clone());

@@ -67,7 +67,7 @@ impl Results {
         self.columns.iter().filter(|c| c.skipped.is_some()).count()
     }
 
-    /// Cases that failed, on whichever broker: one that Kafka fails shows nothing about us.
+    /// Cases that failed on either broker. A case that fails on Kafka shows nothing about Odradek.
     pub(super) fn failures(&self) -> usize {
         let outcomes = self.columns.iter().flat_map(|column| &column.outcomes);
         outcomes
@@ -118,7 +118,7 @@ impl Results {
         if let Some(reason) = &column.skipped {
             lines.push(format!("{id}: skipped: {reason}"));
         }
-        // What a client cannot do has nothing to do with the broker: said once, and once a reason.
+        // Unsupported cases do not depend on the broker, so each case and reason is listed once.
         let mut cannot: Vec<(&str, Vec<&str>)> = Vec::new();
         let mut failures = Vec::new();
         for (number, case) in self.cases.iter().enumerate() {

@@ -197,7 +197,7 @@ pub(super) fn check_reasons(scenarios: &[Scenario]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The first lines of a text that the other one has not; all of them if only their order differs.
+/// The first lines of a text that the other text lacks; all lines if only their order differs.
 fn excerpt(mark: &str, text: &str, other: &str) -> Vec<String> {
     const LINES_MAX: usize = 8;
     let others: BTreeSet<_> = other.lines().collect();

@@ -77,7 +77,7 @@ pub(super) struct Listed {
     pub(super) reason: String,
 }
 
-/// With whom a difference comes.
+/// The cause of a difference: the tools or the broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Whose {
     /// Our tools, on either broker.
@@ -227,7 +227,7 @@ fn listed(text: &str) -> anyhow::Result<Listed> {
     })
 }
 
-/// Words as a shell tells them apart, with quotes of both kinds and without anything else.
+/// Splits words like a shell. Single and double quotes are the only special syntax.
 fn words(text: &str) -> anyhow::Result<Vec<String>> {
     let mut words = Vec::new();
     let mut word: Option<String> = None;

@@ -111,7 +111,7 @@ impl Stage<'_> {
         })
     }
 
-    /// Runs a tool, and again until it says what is waited for.
+    /// Repeats a tool until it prints the expected text.
     fn run_until(&self, step: &Step, words: &[String], folder: &Path) -> anyhow::Result<Ended> {
         let deadline = Instant::now() + PATIENCE;
         loop {
@@ -197,7 +197,7 @@ impl Started {
     }
 }
 
-/// A shell's number: a program that a signal ended has 128 more than the signal.
+/// The exit code as a shell reports it: 128 plus the signal, if a signal ended the program.
 fn exit(status: ExitStatus) -> String {
     let code = status.code().or_else(|| Some(128 + status.signal()?));
     code.map_or_else(|| status.to_string(), |code| code.to_string())

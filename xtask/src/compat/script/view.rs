@@ -1,4 +1,4 @@
-//! What is left of an output once everything is gone that has to differ from run to run.
+//! Removes the parts of an output that differ from run to run.
 
 use std::{borrow::Cow, path::Path, sync::LazyLock};
 
@@ -27,7 +27,7 @@ static CHANGING: LazyLock<Vec<(Regex, &str)>> = LazyLock::new(|| {
     .into()
 });
 
-/// What a Java program says about itself: where in its code it was, in lines of their own.
+/// The lines of a Java stack trace.
 static TRACE: LazyLock<Regex> = LazyLock::new(|| {
     let exception = r"(?:[a-z]+\.)+[A-Za-z.$]*(?:Exception|Error)(: .*)?";
     let below = r"\tat .*|\t\.\.\. \d+ more|Caused by: .*";
