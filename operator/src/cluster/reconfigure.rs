@@ -1,9 +1,10 @@
-//! Sets the dynamic keys of `spec.config` on the running brokers, as cluster-wide defaults.
+//! Sets the dynamic keys of `spec.config`, and `topicDefaults.minInSyncReplicas`, on the running
+//! brokers, as cluster-wide defaults.
 //!
-//! Invariant: the operator touches only keys that are or were in `spec.config`. A removed key is
-//! set to its default until all brokers were restarted for some other reason. Without a dynamic
-//! value a broker would fall back to the file of its last start, which may have a shorter retention
-//! than both the old and the new specification.
+//! Invariant: the operator touches only keys that the specification sets or has set. A removed key
+//! of `spec.config` is set to its default until all brokers were restarted for some other reason.
+//! Without a dynamic value a broker would fall back to the file of its last start, which may have a
+//! shorter retention than both the old and the new specification.
 
 use std::collections::BTreeMap;
 
@@ -69,8 +70,18 @@ fn wanted(cluster: &ValidCluster, observed: &Observed) -> BTreeMap<String, Optio
         let value = value_when_unset(key, startup.config());
         (key.clone(), value.filter(|_| !is_rolled))
     });
+    let min_in_sync = startup.min_in_sync_replicas();
+    // An earlier operator may have begun a roll for this value.
+    let mut running = observed.pods.iter().filter_map(|pod| pod.startup.as_ref());
+    let is_managed =
+        startup.manages_min_in_sync() || running.any(|it| it.min_in_sync_replicas() != min_in_sync);
+    let min_in_sync = (
+        "min.insync.replicas".to_owned(),
+        Some(min_in_sync.to_string()),
+    );
     let set = startup.config().iter().filter(|(key, _)| is_dynamic(key));
     set.map(|(key, value)| (key.clone(), Some(value.to_string())))
         .chain(removed)
+        .chain(is_managed.then_some(min_in_sync))
         .collect()
 }

@@ -66,6 +66,9 @@ pub struct Chosen {
     /// Dynamic keys that were in `spec.config` and are not any more.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub removed_keys: BTreeSet<String>,
+    /// Whether the default of `min.insync.replicas` was specified earlier, or has changed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_min_in_sync: bool,
 }
 
 impl Startup {
@@ -90,6 +93,7 @@ impl Startup {
                 image: operator_image.to_owned(),
                 replication_factor: spec.replicas.clamp(1, 3),
                 removed_keys: BTreeSet::new(),
+                keeps_min_in_sync: false,
             },
         }
     }
@@ -107,16 +111,23 @@ impl Startup {
             .removed_keys
             .retain(|key| is_dynamic(key) && !self.config().contains_key(key));
         let specified = self.specified.clone();
-        Self { specified, chosen }
+        let mut next = Self { specified, chosen };
+        next.chosen.keeps_min_in_sync = earlier.manages_min_in_sync()
+            || next.min_in_sync_replicas() != earlier.min_in_sync_replicas();
+        next
+    }
+
+    /// Whether the operator sets `min.insync.replicas` as a dynamic default. It never stops again,
+    /// because the last dynamic value would hide the value in the brokers' files.
+    pub fn manages_min_in_sync(&self) -> bool {
+        self.chosen.keeps_min_in_sync
+            || self.specified.topic_defaults.min_in_sync_replicas.is_some()
     }
 
     /// Whether a broker that was started with `running` must restart. It need not if the
     /// specification now names a value that was the default before.
     pub fn needs_restart_of(&self, running: &Self) -> bool {
-        let numbers = |it: &Self| {
-            let replicas = (it.replication_factor(), it.min_in_sync_replicas());
-            (it.partitions(), replicas)
-        };
+        let numbers = |it: &Self| (it.partitions(), it.replication_factor());
         let restart_at = &self.specified.restart_at;
         self.image() != running.image()
             || self.resources() != running.resources()

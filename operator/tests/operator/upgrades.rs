@@ -131,3 +131,30 @@ async fn throttle_rates_roll_nothing_and_give_way_to_a_move() {
     assert!(world.settle().await.is_empty());
     assert_eq!(rates(), ["9223372036854775807"; 2]);
 }
+
+#[tokio::test]
+async fn min_in_sync_replicas_changes_without_a_roll() {
+    let world = World::new(json!({})).await;
+    let defaults = &world.brokers.defaults;
+    assert!(defaults.lock().is_empty());
+    for (specified, expected) in [(Some(1), "1"), (None, "2")] {
+        world.change(json!({ "topicDefaults": { "minInSyncReplicas": specified } }));
+        assert!(world.settle().await.is_empty());
+        assert_eq!(defaults.lock()["min.insync.replicas"], expected);
+    }
+    // The replication factor is not dynamic, and the default follows it.
+    world.change(json!({ "topicDefaults": { "replicationFactor": 2 } }));
+    assert_eq!(world.settle().await.len(), 3);
+    assert_eq!(defaults.lock()["min.insync.replicas"], "1");
+}
+
+#[tokio::test]
+async fn more_brokers_do_not_change_min_in_sync_replicas() {
+    let world = World::new(json!({ "replicas": 1 })).await;
+    world.change(json!({ "replicas": 3, "config": { "log.retention.ms": 1 } }));
+    assert!(world.settle().await.is_empty());
+    assert_eq!(
+        world.brokers.defaults.lock().get("min.insync.replicas"),
+        None
+    );
+}
