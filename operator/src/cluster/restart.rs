@@ -11,7 +11,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{ObjectReference, Pod};
 use kube::{Api, Resource, api::EvictParams};
 use tokio::time::timeout;
 
@@ -31,7 +31,7 @@ use super::{
 use crate::{
     brokers::{Brokers, Order, RestartSafety},
     crd::cluster::KafkaCluster,
-    kubernetes::events::tell,
+    kubernetes::events::{tell, warn_about},
 };
 
 /// What a restart needs.
@@ -235,13 +235,24 @@ impl<'a, B: Brokers> Restart<'a, B> {
             delete_options: Some(only(uid)),
             ..EvictParams::default()
         };
+        let resource = self.resource.object_ref(&());
+        if let Some(note) = warning(name, never_safe) {
+            let pod = ObjectReference {
+                kind: Some("Pod".to_owned()),
+                namespace: Some(names.namespace().to_owned()),
+                name: Some(name.clone()),
+                uid: Some(uid.to_owned()),
+                ..ObjectReference::default()
+            };
+            let recorder = &self.context.recorder;
+            warn_about(recorder, &resource, pod, "TooFewReplicasForRestart", &note).await;
+        }
         let waiting = format!("waiting until {name} is ready");
         let refusal = match timeout(EVICTION_MAX, api.evict(name, &parameters)).await {
             Ok(Ok(_)) => {
                 let (cluster, namespace) = (names.cluster(), names.namespace());
                 tracing::info!(cluster, namespace, "restart {name}");
-                let note = note(name, never_safe);
-                let resource = self.resource.object_ref(&());
+                let note = format!("restarting {name} for a new configuration");
                 tell(&self.context.recorder, &resource, "RestartingBroker", &note).await;
                 return Ok((waiting, false));
             }
@@ -286,19 +297,16 @@ fn awaited(safety: &RestartSafety) -> Option<String> {
     })
 }
 
-/// What people are told of a restart.
-fn note(name: &str, never_safe: &[String]) -> String {
-    let note = format!("restarting {name} for a new configuration");
-    match never_safe {
-        [] => note,
-        [first, others @ ..] => {
-            let more = match others.len() {
-                0 => String::new(),
-                more => format!(" and {more} more"),
-            };
-            format!("{note}. Meanwhile clients wait for {first}{more}: too few other replicas")
-        }
-    }
+/// The warning before a restart, if partitions are not available during it.
+fn warning(name: &str, never_safe: &[String]) -> Option<String> {
+    let (first, others) = never_safe.split_first()?;
+    let more = match others.len() {
+        0 => String::new(),
+        more => format!(" and {more} more"),
+    };
+    Some(format!(
+        "{name} restarts next. Meanwhile clients wait for {first}{more}: too few other replicas"
+    ))
 }
 
 fn budget(cluster: &ValidCluster, pod: &str) -> String {
@@ -328,8 +336,13 @@ mod tests {
     #[test]
     fn partitions_that_no_wait_can_help_are_named_and_hold_up_nobody() {
         let partitions = ["a-0", "a-1", "b-7"].map(str::to_owned);
-        assert!(note("x", &partitions).contains("clients wait for a-0 and 2 more: "));
-        assert!(note("x", &partitions[..1]).contains("clients wait for a-0: "));
-        assert!(!note("x", &[]).contains("clients"));
+        let note = |count: usize| warning("x", &partitions[..count]);
+        assert!(
+            note(3)
+                .unwrap()
+                .contains("clients wait for a-0 and 2 more: ")
+        );
+        assert!(note(1).unwrap().contains("clients wait for a-0: "));
+        assert_eq!(note(0), None);
     }
 }

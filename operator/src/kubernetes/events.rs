@@ -23,6 +23,22 @@ pub async fn warn(recorder: &Recorder, resource: &ObjectReference, reason: &str,
     publish(recorder, resource, &said(EventType::Warning, reason, note)).await;
 }
 
+/// Publishes a warning about one object of the resource. The recorder merges events of the same
+/// reason and keeps only the first note, unless their objects differ.
+pub async fn warn_about(
+    recorder: &Recorder,
+    resource: &ObjectReference,
+    object: ObjectReference,
+    reason: &str,
+    note: &str,
+) {
+    let event = Event {
+        secondary: Some(object),
+        ..said(EventType::Warning, reason, note)
+    };
+    publish(recorder, resource, &event).await;
+}
+
 /// Publishes an action of the operator.
 pub async fn tell(recorder: &Recorder, resource: &ObjectReference, reason: &str, note: &str) {
     publish(recorder, resource, &said(EventType::Normal, reason, note)).await;

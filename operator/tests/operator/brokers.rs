@@ -174,6 +174,7 @@ impl Brokers for MemoryBrokers {
         let needs_it = |isr: &Vec<usize>| isr.contains(&leaving) && isr.len() <= 2;
         Ok(RestartSafety {
             is_safe: offline.is_empty() && !self.in_sync.lock().iter().any(needs_it),
+            never_safe: self.single.lock().clone(),
             single_replica: self.single.lock().clone(),
             offline,
             ..RestartSafety::default()

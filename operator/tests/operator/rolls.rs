@@ -233,3 +233,26 @@ async fn what_keeps_a_pod_from_going_is_told() {
         assert!(message.contains(expected), "{message}");
     }
 }
+
+#[tokio::test]
+async fn partitions_with_too_few_replicas_are_named_before_each_pod_goes() {
+    let (server, brokers) = begin().await;
+    brokers.single.lock().push("lonely-0".to_owned());
+    change(&server);
+    // One operator does the whole roll, so its recorder could merge the events.
+    let context = operator(&server, &brokers);
+    for _ in 0..20 {
+        reconcile("demo", "default", &context).await.unwrap();
+        server.run_pods();
+    }
+    let writes = server.take_writes();
+    let events = server.events();
+    for id in 0..3 {
+        let pod = format!("demo-broker-{id}");
+        let event = events.iter().find(|it| it["related"]["name"] == pod);
+        assert!(event.unwrap()["note"].to_string().contains("lonely-0"));
+        let eviction = format!("/{pod}/eviction");
+        let at = writes.iter().position(|it| it.ends_with(&eviction));
+        assert!(writes[at.unwrap() - 1].ends_with("/events"), "{writes:?}");
+    }
+}
