@@ -8,14 +8,17 @@
 //!   seem to have lost what was written in that registration, which is nothing.
 
 use std::{
+    collections::BTreeSet,
     io::{self, IoSlice},
     path::Path,
 };
 
-use odradek_disk::{Disk, OpenMode, read_file, write_file_atomically};
+use odradek_disk::{Disk, OpenMode, exists, read_file, write_file_atomically};
+use odradek_protocol::TopicPartition;
 use odradek_storage::{
+    checkpoint::{Checkpoint, PartitionMetadata},
     error::is_no_space,
-    log_dir::{LogDir, PreviousStop},
+    log_dir::{LogDir, LogDirError, PartitionDir, PreviousStop},
 };
 use uuid::Uuid;
 
@@ -76,6 +79,33 @@ impl Noted {
     }
 }
 
+/// The partitions that have records according to the checkpoint files, but no log.
+pub(crate) fn missing_logs(dir: &LogDir) -> Result<BTreeSet<TopicPartition>, LogDirError> {
+    let mut missing = BTreeSet::new();
+    for checkpoint in [Checkpoint::RecoveryPoint, Checkpoint::HighWatermark] {
+        missing.extend(dir.read_checkpoint(checkpoint)?.into_keys());
+    }
+    let folders = dir.partitions()?;
+    missing.retain(|partition| {
+        let file = dir
+            .partition_path(partition)
+            .join(PartitionMetadata::FILE_NAME);
+        let is_listed = |_| folders.contains(&PartitionDir::Live(partition.clone()));
+        !exists(&**dir.disk(), &file).unwrap_or_else(is_listed)
+    });
+    if dir.previous_stop() != PreviousStop::Clean {
+        // A deletion first renames the folder, and then writes the checkpoint files.
+        let stem = |name: &str| name.rsplit_once('.').map(|(stem, _)| stem.to_owned());
+        let deleted = folders.iter().filter_map(|folder| match folder {
+            PartitionDir::Deleted(name) => Some(stem(name)),
+            PartitionDir::Live(_) | PartitionDir::Stray(_) => None,
+        });
+        let deleted: BTreeSet<_> = deleted.collect();
+        missing.retain(|it| !deleted.contains(&stem(&PartitionDir::deleted_name(it, Uuid::nil()))));
+    }
+    Ok(missing)
+}
+
 /// The text is shorter than what a disk writes at once.
 fn replace(disk: &dyn Disk, path: &Path, text: &[u8]) -> io::Result<()> {
     let file = disk.open(path, OpenMode::Write)?;
@@ -86,7 +116,11 @@ fn replace(disk: &dyn Disk, path: &Path, text: &[u8]) -> io::Result<()> {
 /// The id of this start: that of the last one if it did not open its logs, otherwise a new one,
 /// which is noted before anybody hears of it.
 pub(crate) fn incarnation(dir: &LogDir, random: &Random) -> io::Result<Uuid> {
-    let noted = Noted::read(dir)?;
+    let mut noted = Noted::read(dir)?;
+    if !missing_logs(dir).map_err(io::Error::other)?.is_empty() {
+        // Under the last id the controller would not hear of the loss.
+        noted = Noted::default();
+    }
     if !noted.incarnation_id.is_nil() {
         return Ok(noted.incarnation_id);
     }
@@ -102,7 +136,14 @@ pub(crate) fn incarnation(dir: &LogDir, random: &Random) -> io::Result<Uuid> {
 /// The epoch of the last registration; `None` if records that were written since may be lost.
 pub(crate) fn previous(dir: &LogDir) -> io::Result<Option<u64>> {
     let epoch = Noted::read(dir)?.epoch;
-    Ok((epoch != 0).then_some(epoch))
+    let missing = missing_logs(dir).map_err(io::Error::other)?;
+    for partition in &missing {
+        tracing::warn!(
+            %partition,
+            "the log is missing: its records are lost, unless another replica has them"
+        );
+    }
+    Ok((epoch != 0 && missing.is_empty()).then_some(epoch))
 }
 
 /// The broker is registered, and opens its logs next. From the first record in this epoch on, no
@@ -134,6 +175,42 @@ mod tests {
             new_directory_id: Uuid::from_u128(1),
         };
         LogDir::open(Arc::new(disk.clone()), Path::new("/data"), &expected).unwrap()
+    }
+
+    #[test]
+    fn a_missing_log_is_a_loss_unless_the_broker_was_deleting_it() {
+        let partition = TopicPartition::new("a.b", 0);
+        let deleted = PartitionDir::deleted_name(&partition, Uuid::from_u128(5));
+        for (folder, is_clean, claimed) in [
+            ("a.b-0", true, Some(9)),
+            ("other-0", true, None),
+            ("other-0", false, None),
+            (deleted.as_str(), false, Some(9)),
+            (deleted.as_str(), true, None),
+        ] {
+            let disk = MemoryDisk::new();
+            let dir = open(&disk);
+            dir.mark_recovered().unwrap();
+            note(&dir, 9).unwrap();
+            drop(dir);
+            let dir = open(&disk);
+            let first = incarnation(&dir, &Random::System).unwrap();
+            let (path, topic_id) = (dir.path().join(folder), Uuid::from_u128(7));
+            disk.create_dir(&path).unwrap();
+            PartitionMetadata { topic_id }.write(&disk, &path).unwrap();
+            let offsets = [(partition.clone(), 3)].into();
+            dir.write_checkpoint(Checkpoint::HighWatermark, &offsets)
+                .unwrap();
+            if is_clean {
+                dir.mark_clean().unwrap();
+            }
+            drop(dir);
+
+            let dir = open(&disk);
+            let next = incarnation(&dir, &Random::System).unwrap();
+            assert_eq!(next == first, claimed.is_some(), "{folder} {is_clean}");
+            assert_eq!(previous(&dir).unwrap(), claimed, "{folder} {is_clean}");
+        }
     }
 
     #[test]

@@ -12,7 +12,10 @@ use odradek_storage::{
     recovery::Recovery,
     retention::PendingDeletion,
 };
-use tokio::{sync::watch, time::Instant};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep, sleep_until},
+};
 use tokio_util::sync::CancellationToken;
 
 use super::{
@@ -26,9 +29,16 @@ use super::{
     replication::{self, endpoints::Endpoints},
 };
 use crate::{
-    clock::Clock, config::Config, disk::DiskPool, error_chain::ErrorChain,
-    metadata::publisher::ActedIndex, telemetry::metrics::Metrics,
+    clock::Clock,
+    config::Config,
+    disk::DiskPool,
+    error_chain::ErrorChain,
+    metadata::{epoch_file::missing_logs, publisher::ActedIndex},
+    telemetry::metrics::Metrics,
 };
+
+/// How often offline logs are tried again, and the folders of open logs are looked for.
+const REPAIR_INTERVAL: Duration = Duration::from_secs(10);
 
 /// See the module's documentation.
 #[derive(Debug)]
@@ -126,6 +136,7 @@ impl Manager {
         tokio::join!(
             self.follow(images, &shutdown),
             self.settle_logs(&shutdown),
+            self.watch_folders(&shutdown),
             background::run(&self.replicas, &shutdown),
             replication::run(&self.replicas, &endpoints, &latest, &shutdown),
         );
@@ -196,17 +207,32 @@ impl Manager {
         }
     }
 
-    /// Creates, deletes and configures logs as the images say. Also opens logs that had no disk
-    /// space, when there is some.
+    /// Notices partition folders that somebody has deleted.
+    async fn watch_folders(&self, shutdown: &CancellationToken) {
+        loop {
+            tokio::select! {
+                biased; // Shutdown first.
+                () = shutdown.cancelled() => return,
+                () = sleep(REPAIR_INTERVAL) => self.applier.look_for_missing().await,
+            }
+        }
+    }
+
+    /// Creates, deletes and configures logs as the images say. Also opens offline logs again.
     async fn settle_logs(&self, shutdown: &CancellationToken) {
         let mut low = self.replicas.space().watch_low();
         low.mark_changed();
+        let mut retry_at = Instant::now() + REPAIR_INTERVAL;
         loop {
             tokio::select! {
                 // Shutdown first. Work on logs is outside this select, so it is always completed.
                 biased;
                 () = shutdown.cancelled() => return,
                 () = self.applier.has_work() => {}
+                () = sleep_until(retry_at), if self.replicas.has_offline() => {
+                    retry_at = Instant::now() + REPAIR_INTERVAL;
+                    self.applier.retry_failed();
+                }
                 // Never fails: the replicas have the sender.
                 _ = low.changed() => {
                     if *low.borrow_and_update() {
@@ -260,6 +286,15 @@ struct Tidied {
 fn tidy(replicas: &Replicas, image: &MetadataImage, me: Incarnation) -> Result<Tidied, LoadError> {
     let dir = &replicas.logs.dir;
     let mut stored = checkpoints::read(dir)?;
+    // The controller elects the last leader if no replica is complete. With an empty log it would
+    // make the others truncate theirs. So its entries stay, and they keep the log offline.
+    let mut missing = missing_logs(dir)?;
+    missing.retain(|name| {
+        let topic = image.topic(&name.topic);
+        let partition = topic.and_then(|topic| topic.partition(name.partition));
+        partition
+            .is_some_and(|it| 1 < it.replicas.len() && it.last_known_leader == Some(me.node_id))
+    });
     let Inventory {
         broker_epoch,
         known,
@@ -267,7 +302,7 @@ fn tidy(replicas: &Replicas, image: &MetadataImage, me: Incarnation) -> Result<T
     } = inventory::take_inventory(&replicas.logs, image, me, replicas.now_ms())?;
     replicas.registered(broker_epoch);
     let entries = stored.len();
-    stored.retain(|partition, _| known.contains(partition));
+    stored.retain(|partition, _| known.contains(partition) || missing.contains(partition));
     if stored.len() < entries {
         // The last process died during a deletion. The entries of the deleted partitions must go
         // before a log of the same name is created.

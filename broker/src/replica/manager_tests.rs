@@ -381,6 +381,88 @@ async fn a_log_that_the_disk_has_damaged_is_copied_anew_once_another_replica_lea
     assert!(broker.replicas().offline().is_empty());
 }
 
+#[tokio::test]
+async fn a_log_that_could_not_be_read_is_opened_later_but_never_replaced_by_an_empty_one() {
+    use odradek_disk::{Disk, remove_dir_all};
+
+    let mut broker = TestBroker::new().await;
+    broker.create("t", 2, &[]).await;
+    append(&broker, "t", 1, "x").await;
+    let broker = broker.restart().await;
+    append(&broker, "t", 0, "not synced").await;
+    let disk = broker.disk.memory.clone();
+    let files = [
+        "/data/t-0/partition.metadata",
+        "/data/t-1/partition.metadata",
+    ]
+    .map(Path::new);
+    for file in files {
+        disk.rename(file, &file.with_extension("kept")).unwrap();
+        disk.create_dir(file).unwrap();
+    }
+    let broker = broker.crash().await;
+    broker.manager.applier.retry_failed();
+    broker.settle_logs().await;
+    assert_eq!(broker.replicas().offline().len(), 2);
+
+    disk.remove_dir(files[0]).unwrap();
+    disk.rename(&files[0].with_extension("kept"), files[0])
+        .unwrap();
+    remove_dir_all(&disk, Path::new("/data/t-1")).unwrap();
+    broker.manager.applier.retry_failed();
+    broker.settle_logs().await;
+    assert_eq!(append(&broker, "t", 0, "next").await, 1);
+    assert_eq!(broker.replicas().offline_of("t"), [1]);
+}
+
+#[tokio::test]
+async fn a_folder_that_is_deleted_under_a_running_broker_is_replaced_once_another_replica_leads() {
+    let mut broker = TestBroker::new().await;
+    broker.create("t", 2, &[]).await;
+    append(&broker, "t", 0, "x").await;
+    odradek_disk::remove_dir_all(&broker.disk.memory, Path::new("/data/t-0")).unwrap();
+    broker.manager.applier.look_for_missing().await;
+    broker.settle_logs().await;
+    assert!(broker.replicas().has_lost("t", 0));
+    assert_eq!(broker.replicas().services.resigning.take().len(), 1);
+
+    broker.elect("t", 0, 2, &[2]);
+    broker.settle_logs().await;
+    let replica = broker.replicas().replica("t", 0).unwrap();
+    assert_eq!(replica.view().log_end_offset(), 0);
+    assert_eq!(append(&broker, "t", 1, "y").await, 0);
+}
+
+#[tokio::test]
+async fn a_last_leader_without_its_folder_starts_empty_only_if_it_is_the_only_replica() {
+    let mut broker = TestBroker::new().await;
+    broker.create("t", 2, &[]).await;
+    for (index, replicas) in [(0, vec![1, 2]), (1, vec![1])] {
+        append(&broker, "t", index, "x").await;
+        let before = broker.partition_record("t", index);
+        let record = PartitionRecord {
+            replicas,
+            directories: Vec::new(),
+            isr: Vec::new(),
+            leader: -1,
+            leader_epoch: before.leader_epoch + 1,
+            partition_epoch: before.partition_epoch + 1,
+            last_known_leader: 1,
+            ..before
+        };
+        broker.take_over(vec![record.into()]);
+    }
+    broker.manager.stop().await;
+    for folder in ["/data/t-0", "/data/t-1"] {
+        odradek_disk::remove_dir_all(&broker.disk.memory, Path::new(folder)).unwrap();
+    }
+    let mut broker = broker.crash().await.restart().await;
+    assert_eq!(broker.replicas().offline_of("t"), [0]);
+    broker.elect("t", 0, 2, &[2]);
+    broker.settle_logs().await;
+    assert_eq!(broker.replicas().online().len(), 2);
+}
+
 /// A broker with one synced record, and one whose sync has failed.
 async fn with_a_failed_sync() -> TestBroker {
     let mut broker = TestBroker::new().await;

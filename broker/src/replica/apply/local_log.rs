@@ -50,6 +50,9 @@ pub(super) enum OpenLogError {
     /// The log directory has failed. No log is opened there any more.
     #[error("the log directory has failed")]
     DirectoryFailed,
+    /// Somebody has deleted the log.
+    #[error("the folder of the partition is missing")]
+    Missing,
     /// The log engine cannot open the log.
     #[error(transparent)]
     Open(#[from] OpenError),
@@ -64,7 +67,7 @@ impl OpenLogError {
         let is_malformed =
             |error: &CheckpointError| matches!(error, CheckpointError::Malformed { .. });
         match self {
-            Self::Open(OpenError::Corrupt { .. }) => true,
+            Self::Open(OpenError::Corrupt { .. }) | Self::Missing => true,
             Self::Metadata(error) | Self::Open(OpenError::LeaderEpochs(error)) => {
                 is_malformed(error)
             }
@@ -79,7 +82,7 @@ impl OpenLogError {
             Self::SetAside(error) => is_no_space(&error.source),
             // A write that failed for any other reason has taken the directory offline.
             Self::CheckpointsOutdated => true,
-            Self::DirectoryFailed => false,
+            Self::DirectoryFailed | Self::Missing => false,
             Self::Open(error) => error.is_no_space(),
             Self::Prepare(error) => error.is_no_space(),
         }
@@ -122,6 +125,10 @@ pub(super) fn open(
         topic_id: log.identity.topic_id,
     };
     let mut known = PartitionMetadata::read(&**disk, &path)?;
+    if known.is_none() && 0 < log.stored.high_watermark.max(log.stored.recovery_point) {
+        // The log had records. An empty one in its place could be elected.
+        return Err(OpenLogError::Missing);
+    }
     if known.is_some_and(|known| known != metadata) {
         set_aside(logs, &partition)?;
         known = None;

@@ -9,10 +9,11 @@
 //!
 //! A log that cannot be opened takes only its own partition offline. A damaged log is copied again
 //! if another replica leads. A log that lacked disk space is opened when there is space. Every
-//! other such log stays offline until the next start.
+//! other such log is tried again at intervals.
 //!
 //! - [`changes`]: the differences between two images, for this broker.
 //! - [`local_log`]: opens, creates and deletes one log directory.
+//! - [`repair`]: opens offline logs again, and notices missing folders.
 //! - [`inventory`]: compares the log directory with the metadata at the start.
 //!
 //! **Invariant:** a partition that is being opened misses no change of its role: it first becomes
@@ -21,6 +22,7 @@
 mod changes;
 pub(super) mod inventory;
 mod local_log;
+mod repair;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -196,21 +198,6 @@ impl Applier {
         self.configure(&image, &work.reconfigured).await;
         self.acted.advance(image.applied_index);
         recovery
-    }
-
-    /// Opens the logs for which the disk had no room.
-    pub(super) fn retry_without_space(&self) {
-        let state = &mut *self.state.lock();
-        for (partition, offline) in self.replicas.offline() {
-            if let (true, Some(topic)) = (offline.needs_space, state.image.topic(&partition.topic))
-            {
-                state.logs.arriving.push(Place {
-                    topic: Arc::clone(topic),
-                    index: partition.partition,
-                });
-            }
-        }
-        self.work.notify_one();
     }
 
     /// Schedules the deletion and a new copy of a damaged log that cannot be opened, if another
@@ -425,7 +412,7 @@ impl Applier {
         }
         let name = TopicPartition::new(&*topic.name, index);
         // The checkpoint files have entries for logs that exist at the start, and for logs that
-        // wait for space.
+        // are offline.
         let waiting = || {
             let slot = self.replicas.catalog.read().slot(&topic.name, index);
             match slot {
@@ -552,9 +539,14 @@ fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recovery) {
         }
         Err(error) => {
             let reason = ErrorChain(&error).to_string();
-            // The failure of the directory has been logged once, so its partitions are only
-            // warnings.
-            if matches!(error, OpenLogError::DirectoryFailed) {
+            let PartitionIdentity { topic, index, .. } = &to_open.identity;
+            let before = replicas.catalog.read().slot(topic, *index);
+            if matches!(before, Some(Slot::Offline(it)) if it.is_damaged == error.is_damage()
+                && it.needs_space == error.is_no_space())
+            {
+                tracing::debug!(partition = %to_open.identity, reason, "log is still offline");
+            } else if matches!(error, OpenLogError::DirectoryFailed) {
+                // The failure of the directory has been logged once, as an error.
                 tracing::warn!(partition = %to_open.identity, reason, "partition is offline");
             } else {
                 tracing::error!(partition = %to_open.identity, reason, "partition is offline");

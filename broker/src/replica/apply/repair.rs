@@ -1,0 +1,85 @@
+//! Opens offline logs again, and notices logs whose folder was deleted while the broker runs.
+
+use std::sync::Arc;
+
+use odradek_protocol::TopicPartition;
+
+use super::{Applier, changes::Place, local_log::OpenLogError};
+use crate::replica::{
+    catalog::{OfflinePartition, Slot},
+    partition::{Partition, append_queue::AppendError},
+};
+
+impl Applier {
+    /// Opens the logs for which the disk had no room.
+    pub(in crate::replica) fn retry_without_space(&self) {
+        self.retry(|offline| offline.needs_space);
+        self.work.notify_one();
+    }
+
+    /// Opens the logs that failed for a reason that may pass, such as wrong permissions.
+    pub(in crate::replica) fn retry_failed(&self) {
+        if self.replicas.logs.dir.health().offline().is_none() {
+            self.retry(|offline| !offline.needs_space && !offline.is_damaged);
+        }
+    }
+
+    /// Call it at most once between two calls of `settle_logs`, or a log is opened twice.
+    fn retry(&self, is_due: fn(&OfflinePartition) -> bool) {
+        let state = &mut *self.state.lock();
+        let mut offline = self.replicas.offline();
+        offline.sort_unstable_by(|one, other| one.0.cmp(&other.0));
+        for (partition, offline) in offline {
+            if let (true, Some(topic)) = (is_due(&offline), state.image.topic(&partition.topic)) {
+                state.logs.arriving.push(Place {
+                    topic: Arc::clone(topic),
+                    index: partition.partition,
+                });
+            }
+        }
+    }
+
+    /// Treats each open log without a folder as damaged. Its open files would still take records,
+    /// but no start would find them.
+    pub(in crate::replica) async fn look_for_missing(&self) {
+        let missing = self.replicas.blocking(|replicas| {
+            let dir = &replicas.logs.dir;
+            let mut partitions = replicas.online();
+            partitions.retain(|it| {
+                let path = dir.partition_path(&TopicPartition::new(&**it.topic(), it.index()));
+                matches!(odradek_disk::exists(&**dir.disk(), &path), Ok(false))
+            });
+            partitions
+        });
+        for partition in missing.await.unwrap_or_default() {
+            self.take_offline(&partition);
+        }
+    }
+
+    fn take_offline(&self, partition: &Arc<Partition>) {
+        let state = &mut *self.state.lock();
+        let (name, index) = (partition.topic(), partition.index());
+        // The broker itself renames the folder of a partition that has ended.
+        let topic = state.image.topic(name).filter(|_| !partition.is_deleted());
+        let Some(topic) = topic.cloned() else {
+            return;
+        };
+        let reason = OpenLogError::Missing.to_string();
+        tracing::error!(partition = %partition.identity(), reason, "partition is offline");
+        let slot = Slot::Offline(Arc::new(OfflinePartition {
+            reason,
+            needs_space: false,
+            is_damaged: true,
+            stored: partition.offsets_to_store(),
+        }));
+        let before = self.replicas.catalog.write().replace(topic.id, index, slot);
+        if let Ok(open) = before {
+            state.logs.end(name, index, open, &AppendError::NotLeader);
+        }
+        state.replaced.remove(&(topic.id, index));
+        let place = Place { topic, index };
+        self.assign(&state.image, &place);
+        self.replace_damaged(state, &place);
+        self.work.notify_one();
+    }
+}
