@@ -230,8 +230,11 @@ impl Manager {
                 () = shutdown.cancelled() => return,
                 () = self.applier.has_work() => {}
                 () = sleep_until(retry_at), if self.replicas.has_offline() => {
-                    retry_at = Instant::now() + REPAIR_INTERVAL;
+                    let began = Instant::now();
                     self.applier.retry_failed();
+                    let _ = self.applier.settle_logs(&StoredByPartition::new()).await;
+                    // A long recovery that fails each time must leave the disk to other work.
+                    retry_at = Instant::now() + REPAIR_INTERVAL.max(began.elapsed() * 10);
                 }
                 // Never fails: the replicas have the sender.
                 _ = low.changed() => {
@@ -289,6 +292,13 @@ fn tidy(replicas: &Replicas, image: &MetadataImage, me: Incarnation) -> Result<T
     // The controller elects the last leader if no replica is complete. With an empty log it would
     // make the others truncate theirs. So its entries stay, and they keep the log offline.
     let mut missing = missing_logs(dir)?;
+    if !matches!(
+        dir.previous_stop(),
+        PreviousStop::Clean | PreviousStop::ProcessDied
+    ) {
+        // A power loss may take a folder that was never flushed. Nobody could restore it.
+        missing.retain(|name| stored.get(name).is_some_and(|it| 0 < it.recovery_point));
+    }
     missing.retain(|name| {
         let topic = image.topic(&name.topic);
         let partition = topic.and_then(|topic| topic.partition(name.partition));

@@ -434,6 +434,22 @@ async fn a_folder_that_is_deleted_under_a_running_broker_is_replaced_once_anothe
 }
 
 #[tokio::test]
+async fn a_folder_that_was_moved_away_and_back_keeps_its_records() {
+    use odradek_disk::Disk;
+
+    let mut broker = TestBroker::new().await;
+    broker.create("t", 1, &[]).await;
+    append(&broker, "t", 0, "x").await;
+    let [home, away] = ["/data/t-0", "/data/away"].map(Path::new);
+    broker.disk.memory.rename(home, away).unwrap();
+    broker.manager.applier.look_for_missing().await;
+    broker.disk.memory.rename(away, home).unwrap();
+    broker.settle_logs().await;
+    assert_eq!(broker.replicas().offline_of("t"), [0]);
+    assert_eq!(append(&broker.restart().await, "t", 0, "y").await, 1);
+}
+
+#[tokio::test]
 async fn a_last_leader_without_its_folder_starts_empty_only_if_it_is_the_only_replica() {
     let mut broker = TestBroker::new().await;
     broker.create("t", 2, &[]).await;

@@ -159,6 +159,12 @@ impl Log {
         Ok(end)
     }
 
+    /// Closes the log without touching its files. Waits for a running flush or compaction.
+    pub fn abandon(self) {
+        self.state.end_cleaning();
+        self.state.flushing.lock().closed = true;
+    }
+
     /// Deletes the log: renames its directory to `topic-partition.<uuid>-delete`, to be removed
     /// later. Reads under way can finish. Remove the log's recovery point first: a log that is
     /// created under the same name must not inherit it.

@@ -49,6 +49,9 @@ impl Applier {
                 let path = dir.partition_path(&TopicPartition::new(&**it.topic(), it.index()));
                 matches!(odradek_disk::exists(&**dir.disk(), &path), Ok(false))
             });
+            for partition in partitions.iter().filter(|it| !it.is_deleted()) {
+                partition.abandon();
+            }
             partitions
         });
         for partition in missing.await.unwrap_or_default() {

@@ -141,6 +141,16 @@ impl Partition {
         deletion
     }
 
+    /// Closes a log whose folder is missing. Somebody may bring the folder back, so
+    /// [`delete`](Self::delete) leaves it alone from now on.
+    pub(crate) fn abandon(&self) {
+        self.refuse_appends(&AppendError::NotLeader);
+        let log = self.log.lock().take();
+        if let Some(log) = log {
+            log.abandon();
+        }
+    }
+
     /// Closes the log in order, so that the next start need not scan it. Fails if the content of
     /// the log is uncertain.
     pub(crate) fn stop(&self) -> Result<(), LogError> {
