@@ -5,6 +5,7 @@
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
     sync::Arc,
+    time::Duration,
 };
 
 use odradek_protocol::{
@@ -68,6 +69,25 @@ struct Broker {
     busy: bool,
     failures: u32,
     not_before: Option<Instant>,
+    /// `fetch.max.wait.ms` after the last request: the earliest time for a request without a wait.
+    idle_fetch_at: Option<Instant>,
+}
+
+impl Broker {
+    /// Notes the start of a request if one is due, and returns how long the broker may hold it.
+    fn start(&mut self, would_block: bool, wait_max: Duration, now: Instant) -> Option<Duration> {
+        let is_ahead = |at: Option<Instant>| at.is_some_and(|at| now < at);
+        if self.busy || is_ahead(self.not_before) || (would_block && is_ahead(self.idle_fetch_at)) {
+            return None;
+        }
+        self.busy = true;
+        self.idle_fetch_at = Some(now + wait_max);
+        Some(if would_block {
+            Duration::ZERO
+        } else {
+            wait_max
+        })
+    }
 }
 
 /// What was asked: the partitions, and the turn of each at that time.
@@ -132,7 +152,11 @@ impl Fetcher {
     fn wake_at(&self, now: Instant) -> Instant {
         let assignment = self.shared.assignment.lock();
         let of_partitions = assignment.iter().filter_map(|(_, it)| it.not_before);
-        let of_brokers = self.brokers.values().filter_map(|it| it.not_before);
+        let of_brokers = self
+            .brokers
+            .values()
+            .flat_map(|it| [it.not_before, it.idle_fetch_at])
+            .flatten();
         let of_metadata = self.staleness.wake_at();
         of_partitions
             .chain(of_brokers)
@@ -144,7 +168,8 @@ impl Fetcher {
     ///
     /// A request leaves out the partitions whose records wait for a poll. If all other partitions
     /// are at their end, the broker would hold the request for `fetch.max.wait.ms`, and the
-    /// partitions that were left out would wait as long. Such a request is sent after the poll.
+    /// partitions that were left out would wait as long. Such a request asks for an answer at
+    /// once, and is sent at most once per `fetch.max.wait.ms`.
     fn fetch(&mut self, image: &ClusterImage, now: Instant) {
         let mut by_broker: HashMap<i32, Asked> = HashMap::new();
         let (mut buffered, mut with_more) = (HashSet::new(), HashSet::new());
@@ -179,23 +204,17 @@ impl Fetcher {
         }
         for (id, asked) in by_broker {
             let broker = self.brokers.entry(id).or_default();
-            let is_due = broker.not_before.is_none_or(|not_before| not_before <= now);
             let would_block = buffered.contains(&id) && !with_more.contains(&id);
-            if !broker.busy && is_due && !would_block {
-                broker.busy = true;
-                self.send(id, asked);
+            if let Some(wait) = broker.start(would_block, self.config.fetch_max_wait, now) {
+                self.send(id, asked, wait);
             }
         }
     }
 
-    fn send(&mut self, id: i32, asked: Asked) {
+    fn send(&mut self, id: i32, asked: Asked, wait: Duration) {
         let config = &self.config;
         let mut request = FetchRequest {
-            max_wait_ms: config
-                .fetch_max_wait
-                .as_millis()
-                .try_into()
-                .unwrap_or(i32::MAX),
+            max_wait_ms: wait.as_millis().try_into().unwrap_or(i32::MAX),
             min_bytes: config.fetch_min_bytes,
             max_bytes: config.fetch_max_bytes,
             isolation_level: config.isolation.code(),
@@ -381,4 +400,26 @@ const fn is_about_the_session(code: Option<ErrorCode>) -> bool {
                 | ErrorCode::FetchSessionTopicIdError
         )
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn idle_partitions_beside_buffered_ones_are_fetched_without_a_wait_once_per_period() {
+        let (mut broker, start, ms) = (Broker::default(), Instant::now(), Duration::from_millis);
+        for (at, would_block, expected) in [
+            (0, false, Some(500)),
+            (1, true, None),
+            (500, true, Some(0)),
+            (999, true, None),
+            (1000, true, Some(0)),
+            (1001, false, Some(500)),
+        ] {
+            let wait = broker.start(would_block, ms(500), start + ms(at));
+            assert_eq!(wait, expected.map(ms), "at {at} ms");
+            broker.busy = false;
+        }
+    }
 }
