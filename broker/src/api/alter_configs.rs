@@ -19,7 +19,7 @@ use odradek_protocol::{
 
 use super::{config_resource, context::RequestContext, error_code, topic_log};
 use crate::{
-    config::{Config, schema::Schema},
+    config::{Config, dynamic::is_of_listeners, schema::Schema},
     error_chain::ErrorChain,
 };
 
@@ -64,14 +64,21 @@ pub(super) fn read(ctx: &RequestContext, resource: AlterConfigsResource) -> Aske
 }
 
 /// Refuses listeners that do not fit the configuration file of this broker, and certificates that
-/// it cannot read. The controller checks everything else.
+/// it cannot read. Refuses the listeners of other brokers, unless a broker passed the request on.
+/// The controller checks everything else.
 pub(super) async fn check_listeners(
     ctx: &RequestContext,
     alteration: &Alteration,
 ) -> Result<(), Refusal> {
     let (config, before) = (&ctx.services.config, ctx.services.metadata.image());
     if alteration.resource != ConfigResource::broker(config.node_id) {
-        return Ok(());
+        let is_checked = ctx.connection.is_forwarded || ctx.connection.is_privileged(config);
+        if is_checked || !changes_listeners(alteration, &before.configs) {
+            return Ok(());
+        }
+        let id = &alteration.resource.name;
+        let message = format!("Only broker {id} can check its listeners. Send the request to it.");
+        return Err(Refusal::new(ErrorCode::InvalidRequest, message));
     }
     let mut after = (*before).clone();
     let decided = alter_configs(&before, slice::from_ref(alteration), &Schema);
@@ -90,10 +97,27 @@ pub(super) async fn check_listeners(
     checked.map_err(|problem| Refusal::new(ErrorCode::InvalidRequest, problem))
 }
 
+/// Whether a listener key of one broker is set or removed.
+fn changes_listeners(alteration: &Alteration, stored: &ConfigsImage) -> bool {
+    let resource = &alteration.resource;
+    if resource.kind != ResourceKind::Broker || resource.name.is_empty() {
+        return false;
+    }
+    match &alteration.changes {
+        Changes::Each(operations) => operations.iter().any(|(key, _)| is_of_listeners(key)),
+        Changes::Replace(configs) => {
+            configs.iter().any(|(key, _)| is_of_listeners(key))
+                || stored.of(resource).keys().any(|key| is_of_listeners(key))
+        }
+    }
+}
+
 /// Checks the new listeners, and reads the certificates of those whose keys change. Blocks.
 fn check_files(file: &Config, before: &ConfigsImage, after: &ConfigsImage) -> Result<(), String> {
     let old = file.overlaid(before);
     let new = file.with_listeners(after).map_err(|it| it.to_string())?;
+    file.check_own_login(&old, &new)
+        .map_err(|it| it.to_string())?;
     for name in new.listeners.open.iter().map(|it| &it.name) {
         if let Some(tls) = &new.security[name].tls
             && !new.settings.is_same_for_listener(&old.settings, name)

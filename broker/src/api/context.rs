@@ -100,6 +100,8 @@ pub(crate) struct ConnectionInfo {
     pub(crate) sasl: Option<SaslSession>,
     /// The broker at the other end, once it has introduced itself (PeerHello).
     pub(crate) broker: OnceLock<PeerIdentity>,
+    /// Whether another broker received the request and passed it on in an envelope.
+    pub(super) is_forwarded: bool,
     /// Set if that broker sends its heartbeats here.
     pub(crate) life_line: OnceLock<LifeLine>,
     /// Keeps its transactional produces in order.
@@ -126,6 +128,7 @@ impl ConnectionInfo {
             principal: principal.map_or_else(OnceLock::new, OnceLock::from),
             sasl,
             broker: OnceLock::new(),
+            is_forwarded: false,
             life_line: OnceLock::new(),
             transactional_produces: Turns::default(),
             mute: Arc::default(),

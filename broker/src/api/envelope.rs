@@ -24,13 +24,14 @@ pub(super) async fn handle(ctx: &RequestContext, envelope: EnvelopeRequest) -> E
         return refused(ErrorCode::NotController);
     }
     let principal = envelope.request_principal.as_deref();
-    let client = ConnectionInfo::new(
+    let mut client = ConnectionInfo::new(
         ctx.connection.id,
         client_address(&envelope.client_host_address, ctx.connection.peer),
         Arc::clone(&ctx.connection.listener),
         principal.map(|name| Principal::user(String::from_utf8_lossy(name))),
         None,
     );
+    client.is_forwarded = true;
     let Ok(mut request) = Request::parse(&envelope.request_data) else {
         return refused(ErrorCode::UnsupportedVersion);
     };

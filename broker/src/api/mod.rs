@@ -203,13 +203,16 @@ pub(crate) fn start(
         !services.metadata.is_active_controller() || forward::may_outlast_controller(key);
     if !is_broker && forward::is_for_controller(key) && is_for_others {
         let ctx = context(services, connection, request);
-        let (own, request) = (own_listeners::alteration(&ctx, request)?, request.clone());
+        let (asked, request) = (own_listeners::alterations(&ctx, request)?, request.clone());
         return Ok(Box::pin(async move {
-            if let Some(own) = own
-                && alter_configs::check_listeners(&ctx, &own).await.is_err()
-            {
-                // The handler makes the same check, and answers with the refusal.
-                return start_here(&ctx.services, &ctx.connection, &request)?.await;
+            for alteration in &asked {
+                if alter_configs::check_listeners(&ctx, alteration)
+                    .await
+                    .is_err()
+                {
+                    // The handler makes the same check, and answers with the refusal.
+                    return start_here(&ctx.services, &ctx.connection, &request)?.await;
+                }
             }
             forward::forward(&ctx, key, request.frame).await
         }));

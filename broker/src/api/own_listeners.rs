@@ -1,4 +1,4 @@
-//! Finds changes to this broker's configuration, so that the broker can check its listeners
+//! Finds changes to the configuration of brokers, so that this broker can check the listeners
 //! before it forwards the request.
 //!
 //! The controller does not have the configuration file of this broker, and would store the change.
@@ -17,35 +17,39 @@ use super::{
     incremental_alter_configs,
 };
 
-/// The part of a request that changes this broker's configuration.
-pub(super) fn alteration(
+/// The parts of a request that change the configuration of single brokers.
+pub(super) fn alterations(
     ctx: &RequestContext,
     request: &Request,
-) -> Result<Option<Alteration>, CloseConnection> {
-    let me = ctx.services.config.node_id.to_string();
-    let is_me = |kind, name: &str| kind == ResourceKind::Broker.code() && name == me;
+) -> Result<Vec<Alteration>, CloseConnection> {
+    let is_broker = |kind, name: &str| kind == ResourceKind::Broker.code() && !name.is_empty();
     // The guard removes the resources that the client may not change.
     let asked = match request.api_key() {
         ApiKey::AlterConfigs => {
             let mut body: AlterConfigsRequest = request.decode_body()?;
             body.resources
-                .retain(|it| is_me(it.resource_type, &it.resource_name));
+                .retain(|it| is_broker(it.resource_type, &it.resource_name));
             drop(authorize::guard(ctx, &mut body));
-            body.resources.pop().map(|it| alter_configs::read(ctx, it))
+            body.resources
+                .into_iter()
+                .map(|it| alter_configs::read(ctx, it))
+                .collect()
         }
         ApiKey::IncrementalAlterConfigs => {
             let mut body: IncrementalAlterConfigsRequest = request.decode_body()?;
             body.resources
-                .retain(|it| is_me(it.resource_type, &it.resource_name));
+                .retain(|it| is_broker(it.resource_type, &it.resource_name));
             drop(authorize::guard(ctx, &mut body));
             body.resources
-                .pop()
+                .into_iter()
                 .map(|it| incremental_alter_configs::read(ctx, it))
+                .collect()
         }
-        _ => None,
+        _ => Vec::new(),
     };
-    let Some((Ok(resource), changes)) = asked else {
-        return Ok(None);
-    };
-    Ok(Some(Alteration { resource, changes }))
+    let known = asked.into_iter().filter_map(|(resource, changes)| {
+        let resource = resource.ok()?;
+        Some(Alteration { resource, changes })
+    });
+    Ok(known.collect())
 }

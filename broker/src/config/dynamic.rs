@@ -17,12 +17,21 @@ use super::{
     problem::Problem,
     quorum::QuorumRole,
     raw::Origin,
-    security::{self, ADMIN_LISTENER, ListenerKey},
+    security::{self, ADMIN_LISTENER, ListenerKey, PLAIN_JAAS},
 };
 
 /// Whether a key changes the listeners or their protection. Each broker has its own values.
-pub(super) fn is_of_listeners(key: &str) -> bool {
+pub(crate) fn is_of_listeners(key: &str) -> bool {
     listeners::DYNAMIC_KEYS.contains(&key) || ListenerKey::parse(key).is_some()
+}
+
+fn restart_problem(place: String) -> Problem {
+    Problem {
+        place,
+        what: "the admin port and the connections between nodes need a restart to change"
+            .to_owned(),
+        remedy: "see \"Change TLS and SASL\" in docs/security.md".to_owned(),
+    }
 }
 
 impl Config {
@@ -68,16 +77,46 @@ impl Config {
         }
         for name in self.listener_values(configs).keys() {
             if ListenerKey::parse(name).is_some_and(|key| self.needs_restart(key, &config)) {
-                problems.push(Problem {
-                    place: name.to_string(),
-                    what: "the admin port and the connections between nodes need a restart to \
-                           change"
-                        .to_owned(),
-                    remedy: "see \"Change TLS and SASL\" in docs/security.md".to_owned(),
-                });
+                problems.push(restart_problem(name.to_string()));
             }
         }
+        self.restore_own_user(&mut config);
         problems.into_iter().next().map_or(Ok(config), Err)
+    }
+
+    /// Refuses a change that stores another login between brokers than the file has. A login that
+    /// is already stored may differ, because the file can change later.
+    pub(crate) fn check_own_login(&self, old: &Self, new: &Self) -> Result<(), Problem> {
+        let name = &self.listeners.inter_broker;
+        let [before, after] = [old, new].map(|it| it.settings.of_listener(name, PLAIN_JAAS));
+        if self.quorum == QuorumRole::Alone
+            || before == after
+            || security::keeps_peer_login(&self.settings, &new.settings, name, PLAIN_JAAS)
+        {
+            return Ok(());
+        }
+        let name = name.to_lowercase();
+        Err(restart_problem(format!(
+            "listener.name.{name}.{PLAIN_JAAS}"
+        )))
+    }
+
+    /// In a cluster, only the file defines the broker's own user on the inter-broker listener.
+    /// The stored login may have an older name or password.
+    fn restore_own_user(&self, new: &mut Self) {
+        let name = &self.listeners.inter_broker;
+        if self.quorum != QuorumRole::Alone
+            && let Some(file) = self.security.get(name).and_then(|it| it.sasl.as_ref())
+            && let Some(sasl) = new.security.get_mut(name).and_then(|it| it.sasl.as_mut())
+        {
+            let users = [&self.settings, &new.settings].map(|it| security::own_user(it, name));
+            for user in users.into_iter().flatten() {
+                match file.plain_users.get(&user) {
+                    Some(password) => sasl.plain_users.insert(user, password.clone()),
+                    None => sasl.plain_users.remove(&user),
+                };
+            }
+        }
     }
 
     /// The admin port, the controller listener and the connections to other nodes are needed before
@@ -85,7 +124,8 @@ impl Config {
     fn needs_restart(&self, key: ListenerKey<'_>, new: &Self) -> bool {
         let name = key.listener.to_ascii_uppercase();
         if name == self.listeners.inter_broker && self.quorum != QuorumRole::Alone {
-            return !security::keeps_peer_login(&self.settings, &new.settings, &name, key.key);
+            return key.key != PLAIN_JAAS
+                && !security::keeps_peer_login(&self.settings, &new.settings, &name, key.key);
         }
         name == ADMIN_LISTENER || name == self.listeners.of_controllers.0
     }
@@ -93,15 +133,42 @@ impl Config {
     /// The configuration if the stored listeners are invalid. Any other listener of the file may
     /// have been removed or protected since, so it stays closed.
     pub(crate) fn only_for_peers(&self, configs: &ConfigsImage) -> Self {
-        let mut config = self.overlaid(configs);
-        let open = &mut config.listeners.open;
-        open.retain(|it| it.name == self.listeners.inter_broker);
-        for listener in &*open {
-            if let Some(security) = security::resolve(&config.settings, listener, &mut Vec::new()) {
-                config.security.insert(listener.name.clone(), security);
-            }
+        let (name, mut stored) = (&self.listeners.inter_broker, self.overlaid(configs));
+        // A single broker may change every key of this listener, so it keeps that protection.
+        if self.quorum == QuorumRole::Alone && stored.keep_only_peer_listener() {
+            return stored;
+        }
+        let mut settings = self.settings.clone();
+        if let Some(jaas) = stored.settings.of_listener(name, PLAIN_JAAS) {
+            settings.set_of_listener(name, PLAIN_JAAS, jaas.to_owned());
+        }
+        let mut config = self.with_settings(settings);
+        if config.keep_only_peer_listener() {
+            self.restore_own_user(&mut config);
+        } else if let Some(sasl) = config
+            .security
+            .get_mut(name)
+            .and_then(|it| it.sasl.as_mut())
+        {
+            // The other users of the file may have been removed since.
+            let own = security::own_user(&self.settings, name);
+            sasl.plain_users
+                .retain(|user, _| Some(user) == own.as_ref());
         }
         config
+    }
+
+    /// Drops the other listeners, and reads the protection of the inter-broker listener from the
+    /// settings. Returns false, and keeps the old protection, if the settings are invalid.
+    fn keep_only_peer_listener(&mut self) -> bool {
+        let (open, mut problems) = (&mut self.listeners.open, Vec::new());
+        open.retain(|it| it.name == self.listeners.inter_broker);
+        for listener in &*open {
+            if let Some(security) = security::resolve(&self.settings, listener, &mut problems) {
+                self.security.insert(listener.name.clone(), security);
+            }
+        }
+        problems.is_empty()
     }
 
     /// The values of the listener keys that `configs` has for this broker.
@@ -215,23 +282,72 @@ mod tests {
         assert!(with("PLAINTEXT://127.0.0.1:1").is_err());
     }
 
-    #[test]
-    fn the_listener_between_brokers_changes_only_its_other_plain_users() {
-        let jaas = "listener.name.sasl_plaintext.plain.sasl.jaas.config";
-        let users = |users| format!("PlainLoginModule required username=me password=a {users};");
+    const JAAS: &str = "listener.name.sasl_plaintext.plain.sasl.jaas.config";
+
+    fn users(users: &str) -> String {
+        format!("PlainLoginModule required username=me password=a {users};")
+    }
+
+    fn accepted_users(config: &Config) -> Vec<String> {
+        let sasl = config.security["SASL_PLAINTEXT"].sasl.as_ref().unwrap();
+        let users = sasl.plain_users.iter();
+        users
+            .map(|(name, it)| format!("{name}={}", it.reveal()))
+            .collect()
+    }
+
+    fn in_cluster() -> Config {
         let file = format!(
             "listeners=SASL_PLAINTEXT://127.0.0.1:1,CONTROLLER://127.0.0.1:2\n\
              controller.listener.names=CONTROLLER\n\
              controller.quorum.voters=1@127.0.0.1:2,2@127.0.0.1:3,3@127.0.0.1:4\n\
              inter.broker.listener.name=SASL_PLAINTEXT\nsasl.enabled.mechanisms=PLAIN\n\
-             sasl.mechanism.inter.broker.protocol=PLAIN\n{jaas}={}",
-            users("user_me=a")
+             sasl.mechanism.inter.broker.protocol=PLAIN\n{JAAS}={}",
+            users("user_me=a user_removed=c")
         );
-        let config = Config::for_test(Path::new("/data"), &file);
-        let with = |key: &str, value: &str| config.with_listeners(&configs(&[("1", key, value)]));
-        with(jaas, &users("user_me=a user_new=b")).unwrap();
+        Config::for_test(Path::new("/data"), &file)
+    }
+
+    #[test]
+    fn the_own_login_of_the_file_wins_over_an_older_stored_one() {
+        let file = in_cluster();
+        for own in ["username=me user_me=old", "username=former user_former=old"] {
+            let jaas = format!("PlainLoginModule required {own} password=old user_new=b;");
+            let stored = configs(&[("1", JAAS, &jaas)]);
+            let new = file.with_listeners(&stored).unwrap();
+            assert_eq!(accepted_users(&new), ["me=a", "new=b"]);
+            assert_eq!(
+                accepted_users(&file.only_for_peers(&stored)),
+                ["me=a", "new=b"]
+            );
+            file.check_own_login(&new, &new).unwrap();
+            file.check_own_login(&new, &file).unwrap();
+            file.check_own_login(&file, &new).unwrap_err();
+        }
+    }
+
+    #[test]
+    fn invalid_stored_listeners_bring_no_removed_user_back() {
+        let (file, valid) = (in_cluster(), users("user_me=a user_new=b"));
+        let key = "listener.name.sasl_plaintext.sasl.enabled.mechanisms";
+        for mechanism in ["SCRAM-SHA-512", "OAUTHBEARER"] {
+            for (jaas, expected) in [(&*valid, &["me=a", "new=b"][..]), ("broken", &["me=a"])] {
+                let stored = configs(&[("1", JAAS, jaas), ("1", key, mechanism)]);
+                assert_eq!(accepted_users(&file.only_for_peers(&stored)), expected);
+            }
+        }
+    }
+
+    #[test]
+    fn the_listener_between_brokers_changes_only_its_other_plain_users() {
+        let config = in_cluster();
+        let with = |key: &str, value: &str| {
+            let new = config.with_listeners(&configs(&[("1", key, value)]))?;
+            config.check_own_login(&config, &new)
+        };
+        with(JAAS, &users("user_me=a user_new=b")).unwrap();
         for (key, value) in [
-            (jaas, users("user_new=b").as_str()),
+            (JAAS, users("user_new=b").as_str()),
             (
                 "listener.name.sasl_plaintext.sasl.enabled.mechanisms",
                 "SCRAM-SHA-512",

@@ -33,6 +33,7 @@ use super::{
 };
 
 const JAAS: &str = "sasl.jaas.config";
+pub(super) const PLAIN_JAAS: &str = "plain.sasl.jaas.config";
 const HANDLER: &str = "sasl.server.callback.handler.class";
 const SESSION_MAX: &str = "connections.max.reauth.ms";
 const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
@@ -191,7 +192,7 @@ impl<'a> ListenerKey<'a> {
 /// Only the other users of PLAIN may differ.
 pub(super) fn keeps_peer_login(old: &Settings, new: &Settings, name: &str, key: &str) -> bool {
     let [old, new] = [old, new].map(|settings| KeysOfListener { settings, name }.value(key));
-    if key != prefixed(Mechanism::Plain, JAAS) {
+    if key != PLAIN_JAAS {
         return old == new;
     }
     let login = |text: Option<&str>| {
@@ -200,6 +201,12 @@ pub(super) fn keeps_peer_login(old: &Settings, new: &Settings, name: &str, key: 
         Some(["username", "password", &user].map(|key| jaas.option(key).cloned()))
     };
     login(old) == login(new)
+}
+
+/// The user of PLAIN as which this broker logs in on the listener of that name.
+pub(super) fn own_user(settings: &Settings, name: &str) -> Option<String> {
+    let jaas: JaasConfig = settings.of_listener(name, PLAIN_JAAS)?.parse().ok()?;
+    Some(jaas.option("username")?.reveal().to_owned())
 }
 
 /// A key for one mechanism, such as `plain.sasl.jaas.config`.
@@ -468,10 +475,9 @@ impl<'a> KeysOfListener<'a> {
     }
 
     fn plain_users(&self, problems: &mut Vec<Problem>) -> Option<BTreeMap<String, Secret>> {
-        const KEY: &str = "plain.sasl.jaas.config";
         let remedy = "write org.apache.kafka.common.security.plain.PlainLoginModule required \
                       user_NAME=\"PASSWORD\" … ;";
-        let config = match self.own(KEY).map(str::parse::<JaasConfig>) {
+        let config = match self.own(PLAIN_JAAS).map(str::parse::<JaasConfig>) {
             None => Err("PLAIN is enabled, and nothing says which users there are".to_owned()),
             Some(Err(error)) => Err(error.to_string()),
             Some(Ok(config)) if !config.is_for(Mechanism::Plain) => {
@@ -489,7 +495,7 @@ impl<'a> KeysOfListener<'a> {
                 )
             }
             Err(what) => {
-                problems.push(self.problem(KEY, &what, remedy));
+                problems.push(self.problem(PLAIN_JAAS, &what, remedy));
                 None
             }
         }

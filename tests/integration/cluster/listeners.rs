@@ -8,7 +8,7 @@ use odradek_tests::{port, wait};
 use super::{Cluster, NODES};
 use crate::{
     cli::said,
-    config_raw::{BROKER, describe},
+    config_raw::{self, BROKER, SET, describe},
     quotas::configs,
     wire::Wire,
 };
@@ -50,4 +50,20 @@ fn every_broker_advertises_a_new_listener_and_keeps_the_one_between_brokers() {
         });
     }
     assert!(brokers(&mut old).all(|it| it.host == "127.0.0.1"));
+}
+
+#[test]
+fn only_the_named_broker_takes_a_listener_change_however_its_id_is_written() {
+    let cluster = Cluster::start();
+    let bad = [("advertised.listeners", SET, Some("PLAINTEXT://elsewhere:1"))];
+    for node in NODES {
+        for (name, expected) in [
+            (format!("0{node}"), "need a restart"),
+            ((node % 3 + 1).to_string(), "Send the request to it"),
+        ] {
+            let change = config_raw::changes(BROKER, &name, &bad);
+            let (_, message) = &config_raw::alter(cluster.broker(node), vec![change], false)[0];
+            assert!(message.contains(expected), "{name} at {node}: {message}");
+        }
+    }
 }
