@@ -13,7 +13,7 @@ use odradek_metadata::{
     MetadataImage,
     decide::{
         Refusal, acls,
-        alter_configs::{self},
+        alter_configs::{self, Alteration},
         alter_partition, controlled_shutdown,
         create_partitions::{self},
         create_topics::{self, CreatedTopic, NewTopic, TopicRules},
@@ -254,11 +254,7 @@ fn decide(
             validate_only,
             reply,
         } => {
-            let results = alter_configs::alter_configs(image, &alterations, &Schema);
-            let results = duties::review_duties(image, results, voters);
-            let (mut records, outcome) = collected(results);
-            records.extend(election_configs::review_partitions(image, &records, rules));
-            records.extend(duties::call_off_removals(image, &records, rules));
+            let (records, outcome) = change_configs(image, &alterations, voters, rules);
             Decided::new(if_not(validate_only, records), outcome, reply)
         }
         Request::RegisterBroker {
@@ -357,6 +353,21 @@ fn decide(
         }
         Request::AllocateProducerIds { reply } => allocate_producer_ids(image, reply),
     }
+}
+
+/// Changes configs, and the partitions whose leaders or replicas depend on them.
+fn change_configs(
+    image: &MetadataImage,
+    alterations: &[Alteration],
+    voters: &[BrokerId],
+    rules: ElectionRules,
+) -> (Vec<Record>, Vec<Result<(), Refusal>>) {
+    let results = alter_configs::alter_configs(image, alterations, &Schema);
+    let results = duties::review_duties(image, results, voters);
+    let (mut records, outcome) = collected(results);
+    records.extend(election_configs::review_partitions(image, &records, rules));
+    records.extend(duties::call_off_removals(image, &records, rules));
+    (records, outcome)
 }
 
 fn allocate_producer_ids(

@@ -130,12 +130,10 @@ pub async fn advance<B: Brokers>(
         votes::balance(context, &valid, observed, quorum, &mut plan).await;
     }
     let (activity, features) = operate(context, cluster, &valid, observed, &mut plan).await?;
-    let refusal = match written {
+    let refusal = match written.map_err(|error| (refused(&error), error)) {
         Ok(()) => None,
-        Err(error) => {
-            let Some(obstacle) = refused(&error) else {
-                return Err(error.into());
-            };
+        Err((None, error)) => return Err(error.into()),
+        Err((Some(obstacle), error)) => {
             plan.obstacles.insert(0, obstacle);
             Some(error)
         }
