@@ -172,10 +172,11 @@ impl Brokers for MemoryBrokers {
         }
         let offline = Vec::from_iter(self.behind.lock().clone());
         let needs_it = |isr: &Vec<usize>| isr.contains(&leaving) && isr.len() <= 2;
+        let single = self.single.lock().clone();
         Ok(RestartSafety {
             is_safe: offline.is_empty() && !self.in_sync.lock().iter().any(needs_it),
-            never_safe: self.single.lock().clone(),
-            single_replica: self.single.lock().clone(),
+            never_safe: single.clone(),
+            single_replica: single,
             offline,
             ..RestartSafety::default()
         })
