@@ -231,10 +231,13 @@ impl Observer {
 
     /// Whether a broker still receives the metadata from this controller. If the network works only
     /// from the broker to the controller, the broker would never learn that it leads a partition.
+    ///
+    /// Only voters are checked. A former voter is still listed as a member, but with
+    /// `process.roles=broker` it fetches the metadata itself.
     fn is_reached(&self, broker: BrokerId) -> bool {
         let members = self.metadata.quorum().status().members.into_iter();
         let mut contacts = members
-            .filter(|member| member.key.node_id == broker.0)
+            .filter(|member| member.is_voter && member.key.node_id == broker.0)
             .map(|member| member.last_contact)
             .peekable();
         let recent =

@@ -131,6 +131,9 @@ async fn one_broker_grows_to_three_and_is_then_no_longer_needed() {
     load.wait_for_more(50);
     let (count, _) = load.end().await;
     check_all_are_there(cluster.broker(2), "grown", count);
+
+    // The former voter also serves without the role of a controller.
+    cluster.plan.launch_follower(1).wait_until_ready();
 }
 
 #[tokio::test(flavor = "multi_thread")]
