@@ -105,8 +105,13 @@ impl Client for Reader {
                 *position = batch.header().next_offset();
             }
         }
+        // A follower or a new leader may have an older high watermark (KIP-207). So the reader also
+        // waits for the last known record. If that record is lost, the reading fails at its limit.
+        let log = world.history.log(place);
+        let expects_more = log.is_some_and(|log| log.records.range(*position..).next().is_some());
         if self.finishes
             && partition.high_watermark <= *position
+            && !expects_more
             && let Some(unread) = &mut world.unread
         {
             unread.remove(&place);
