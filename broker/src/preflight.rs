@@ -172,7 +172,9 @@ fn directory_problem(config: &Config) -> Option<Problem> {
     let directory = &config.storage.directory;
     let problem = |what, remedy| Some(config.settings.problem("log.dirs", what, remedy));
     let shown = directory.display();
-    let Some(existing) = directory.ancestors().find(|path| path.exists()) else {
+    // The working directory is the last ancestor of a relative path.
+    let anchored = Path::new(".").join(directory);
+    let Some(existing) = anchored.ancestors().find(|path| path.exists()) else {
         return problem(
             format!("{shown} cannot be created"),
             "use another directory",
