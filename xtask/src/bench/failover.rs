@@ -19,6 +19,7 @@ use std::{
 use anyhow::{Context, bail, ensure};
 use serde::Deserialize;
 
+use super::rows::warm;
 use crate::{
     cluster::{Cluster, Program},
     dialogue::Dialogue,
@@ -170,7 +171,10 @@ fn measure(
     for &fault in faults {
         let _load = match (fault, program) {
             (Fault::Drain, Program::Kafka(_)) => continue,
-            (Fault::Drain, _) => Some(failover.start_load()?),
+            (Fault::Drain, _) => {
+                warm()?;
+                Some(failover.start_load()?)
+            }
             _ => None,
         };
         let count = match fault {
@@ -203,6 +207,8 @@ impl Failover {
     ) -> anyhow::Result<Self> {
         let folder = workspace::target_folder("failover")?;
         let mut cluster = Cluster::start(program, &folder, port, 3, &[])?;
+        // The start has deleted the last cluster. The disk must not be busy with that any more.
+        rustix::fs::sync();
         let servers = cluster.bootstrap_servers();
         for (topic, partitions, replicas) in TOPICS {
             let mut create = Command::new(&load);
