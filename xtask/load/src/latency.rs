@@ -30,6 +30,9 @@ pub(crate) struct Arguments {
     /// Records per second.
     #[arg(long, default_value_t = 5000)]
     rate: u32,
+    /// The producer's `linger.ms`.
+    #[arg(long, default_value_t = 0)]
+    linger_ms: u32,
     /// Seconds that count.
     #[arg(long, default_value_t = 15)]
     seconds: u32,
@@ -75,7 +78,7 @@ pub(crate) fn run(broker: &str, arguments: &Arguments) -> anyhow::Result<Value> 
         measured: std::sync::Mutex::new(measured),
     };
     let producer: ThreadedProducer<Deliveries> = client::producer_config(broker)
-        .set("linger.ms", "0")
+        .set("linger.ms", arguments.linger_ms.to_string())
         .create_with_context(context)?;
     producer
         .client()

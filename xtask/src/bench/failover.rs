@@ -247,6 +247,8 @@ impl Failover {
         let mut command = Command::new(&self.load);
         command.args(["--broker", &self.cluster.bootstrap_servers(), "latency"]);
         command.args(["--topic", TOPICS[0].0, "--seconds", "3600"]);
+        // The default of librdkafka and Java. With 0, the requests alone use up two cores.
+        command.args(["--linger-ms", "5"]);
         Running::start("the load", &mut command)
     }
 
