@@ -63,7 +63,7 @@ func createTopic(r *Run) {
 	expect(len(detail.Partitions) == 3, "%d partitions", len(detail.Partitions))
 	for _, partition := range detail.Partitions {
 		check(partition.Err)
-		expect(len(partition.ISR) == 1, "in sync: %v", partition.ISR)
+		expect(len(partition.ISR) == len(partition.Replicas), "in sync: %v", partition.ISR)
 	}
 	r.expectTopicConfig(topic, "retention.ms", "1234567", kmsg.ConfigSourceDynamicTopicConfig)
 }
