@@ -9,7 +9,7 @@
 //!   last known leader. If unclean elections are allowed, it is any replica. The partition waits
 //!   until such a replica is active.
 //! - The leader epoch grows with each change of the leader, also when the partition loses its
-//!   leader. The partition epoch grows with each change.
+//!   leader, and when a replica is removed. The partition epoch grows with each change.
 //! - A drained broker leads a partition only if no other replica in sync can.
 //! - A move to other brokers ends when all new replicas are in sync, and at least
 //!   `min.insync.replicas` of them.
@@ -196,7 +196,10 @@ fn follow_up(
     if next == *present {
         return None;
     }
-    if next.leader != present.leader {
+    // A removed replica deletes its log. If it is added again, its older fetches must not count, or
+    // it would join the in-sync set with an empty log.
+    let is_removed = |id| !next.replicas.contains(id);
+    if next.leader != present.leader || present.replicas.iter().any(is_removed) {
         next.leader_epoch = present.leader_epoch.next();
     }
     next.partition_epoch = present.partition_epoch.next();

@@ -215,7 +215,9 @@ impl Observer {
         };
         assert_eq!(partition.partition_epoch, last.partition_epoch.next());
         let has_new_leader = partition.leader != last.leader;
-        assert_eq!(has_new_leader, last.leader_epoch < partition.leader_epoch);
+        let is_removed = |id| !partition.replicas.contains(id);
+        let needs_epoch = has_new_leader || last.replicas.iter().any(is_removed);
+        assert_eq!(needs_epoch, last.leader_epoch < partition.leader_epoch);
         assert!(last.leader_epoch <= partition.leader_epoch);
         assert!(PartitionEpoch(0) < partition.partition_epoch);
     }

@@ -33,7 +33,8 @@ fn old_replicas_go_when_all_new_ones_are_in_sync() {
     assert_eq!(partition.directories.len(), 3);
     // The leader stays as long as it may: clients need not look for another one.
     assert_eq!(cluster.state(0), (Some(1), vec![4, 5, 1], vec![]));
-    assert_eq!(partition.leader_epoch.0, 0);
+    // Fetches of the removed replicas must not count if they are added again.
+    assert_eq!(partition.leader_epoch.0, 1);
 }
 
 #[test]
