@@ -131,7 +131,7 @@ pub struct PartitionImage {
     /// Kafka's leader recovery state: the leader may lack committed records (unclean election), and
     /// has not sent an AlterPartition since.
     pub is_recovering: bool,
-    /// Goes up by one with each change of leader.
+    /// Goes up by one with each change of leader, and when replicas are removed.
     pub leader_epoch: LeaderEpoch,
     /// Goes up by one with each change of this state.
     pub partition_epoch: PartitionEpoch,
