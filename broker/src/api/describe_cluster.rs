@@ -8,7 +8,7 @@ use odradek_protocol::{
     },
 };
 
-use super::{authorized_operations, context::RequestContext};
+use super::{authorized_operations, context::RequestContext, reachability::controller_for_clients};
 
 /// Kafka's numbers for kinds of endpoints (KIP-919).
 const BROKERS: i8 = 1;
@@ -49,7 +49,7 @@ fn respond(
     };
     DescribeClusterResponse {
         cluster_id: image.cluster_id.as_deref().unwrap_or_default().to_owned(),
-        controller_id: node_id.0,
+        controller_id: controller_for_clients(image, node_id).0,
         brokers: brokers
             .filter(|broker| request.include_fenced_brokers || !broker.is_fenced)
             .collect(),

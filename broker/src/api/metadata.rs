@@ -23,7 +23,7 @@ use super::{
     authorized_operations,
     context::RequestContext,
     create_topics,
-    reachability::{Reachability, SeenPartition},
+    reachability::{Reachability, SeenPartition, controller_for_clients},
     throttle::{self, Excess},
     topic_log,
 };
@@ -188,7 +188,7 @@ impl View<'_> {
         MetadataResponse {
             brokers: brokers.collect(),
             cluster_id: self.seen_by.image.cluster_id.as_deref().map(str::to_owned),
-            controller_id: self.seen_by.node_id.0,
+            controller_id: controller_for_clients(self.seen_by.image, self.seen_by.node_id).0,
             topics,
             cluster_authorized_operations,
             ..Default::default()

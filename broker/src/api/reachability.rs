@@ -10,6 +10,16 @@ use std::ops::Range;
 use odradek_metadata::{MetadataImage, PartitionImage, TopicImage};
 use odradek_protocol::{BrokerId, ErrorCode};
 
+/// The broker to which clients send requests for the controller. Every broker forwards them, so
+/// this broker names itself, unless it is unregistered and clients cannot find its address.
+pub(super) fn controller_for_clients(image: &MetadataImage, me: BrokerId) -> BrokerId {
+    if image.brokers.contains_key(&me) {
+        return me;
+    }
+    let mut others = image.brokers.values();
+    others.find(|it| it.is_active()).map_or(me, |it| it.id)
+}
+
 /// The cluster from where one client looks at it.
 pub(super) struct Reachability<'a> {
     pub(super) image: &'a MetadataImage,

@@ -98,12 +98,16 @@ impl Heartbeats {
     }
 
     /// Asks the controller for permission to stop, and waits for it. Other brokers then lead the
-    /// partitions of this broker.
+    /// partitions of this broker. An unregistered broker has no partitions, and does not wait.
     pub(crate) async fn leave_to_stop(&self) {
         self.wish.send_replace(Wish::Stop);
         let mut standing = self.standing.subscribe();
-        let allowed = standing.wait_for(|standing| standing.may_stop).await;
-        allowed.expect("self keeps the sender alive");
+        let mut images = self.metadata.watch();
+        tokio::select! {
+            biased; // The simulation must be repeatable.
+            _ = standing.wait_for(|standing| standing.may_stop) => {}
+            Ok(_) = images.wait_for(|image| !image.brokers.contains_key(&self.me.node_id)) => {}
+        }
     }
 
     /// Sends heartbeats until `stop`: at every interval, and at once when there is news.
@@ -146,7 +150,7 @@ impl Heartbeats {
         let image = self.metadata.image();
         let me = image.brokers.get(&self.me.node_id);
         let me = me.filter(|me| me.incarnation_id == self.me.incarnation_id);
-        let me = me.ok_or("another process has taken this broker's place")?;
+        let me = me.ok_or("this process is not registered any more")?;
         let beat = Heartbeat {
             broker: me.id,
             broker_epoch: me.broker_epoch,

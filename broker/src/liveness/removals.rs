@@ -1,7 +1,8 @@
 //! The removal of brokers, on the active controller.
 //!
 //! First the replicas move (`odradek_metadata::decide::removal`), then the broker loses its vote on
-//! the metadata. When its process has stopped, the broker is removed from the metadata.
+//! the metadata. When its process has stopped, the broker is removed from the metadata. A
+//! client may unregister the broker earlier.
 //!
 //! If a removal is cancelled, the broker gets its vote back. Until then `broker.leaving` is
 //! `false`, so that a new controller knows about it.
@@ -29,13 +30,18 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// How long a new voter may take to receive the metadata log.
 const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(10);
 
+/// An unregistered broker counts as stopped when it has not answered for this time.
+const SILENCE_MAX: Duration = Duration::from_secs(5);
+
 /// Continues removals while this broker is the active controller, until `stop`.
 pub(crate) async fn run(metadata: MetadataHandle, stop: CancellationToken) {
     let carry_on = async {
         let mut images = metadata.watch();
         let is_any = |image: &std::sync::Arc<MetadataImage>| {
             let mut leaving = image.brokers_with(Duty::Leaving);
-            leaving.next().is_some() || image.brokers_staying().next().is_some()
+            leaving.next().is_some()
+                || image.brokers_staying().next().is_some()
+                || !unregistered_members(&metadata, image).is_empty()
         };
         while images.wait_for(is_any).await.is_ok() {
             if let Some(quorum) = metadata.voter().filter(|_| metadata.is_active_controller()) {
@@ -65,12 +71,27 @@ async fn step(metadata: &MetadataHandle, quorum: &Quorum) {
             leave_quorum(quorum, member, image.is_active(broker)).await;
         }
     }
+    for member in unregistered_members(metadata, &image) {
+        let is_running = member.last_contact.is_some_and(|ago| ago < SILENCE_MAX);
+        leave_quorum(quorum, &member, is_running).await;
+    }
     for broker in image.brokers_staying() {
         let observer = member(&members, broker).filter(|member| !member.is_voter);
         if observer.is_none() || take_back(quorum, observer, image.is_active(broker)).await {
             stays(metadata, broker).await;
         }
     }
+}
+
+/// Former voters that were unregistered while they ran. They still receive the metadata, so their
+/// clients get current answers.
+fn unregistered_members(metadata: &MetadataHandle, image: &MetadataImage) -> Vec<Member> {
+    let cordoned = image.brokers_with(Duty::Cordoned);
+    cordoned
+        .filter(|id| !image.brokers.contains_key(id))
+        .filter_map(|id| member(&metadata.quorum().status().members, id).cloned())
+        .filter(|member| !member.is_voter)
+        .collect()
 }
 
 fn member(members: &[Member], broker: BrokerId) -> Option<&Member> {

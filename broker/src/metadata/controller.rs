@@ -322,7 +322,8 @@ fn decide(
             Decided::all_or_nothing(records, reply)
         }
         Request::UnregisterBroker { broker, reply } => {
-            Decided::all_or_nothing(unregistration::unregister(image, broker), reply)
+            let records = unregistration::unregister_on_request(image, broker, voters);
+            Decided::all_or_nothing(records, reply)
         }
         Request::CarryOnRemovals { members, reply } => {
             Decided::new(removal::carry_on(image, &members, rules), (), reply)

@@ -27,14 +27,14 @@ pub(super) fn start() -> (Cluster, Broker) {
     (Cluster { plan, brokers }, follower)
 }
 
-fn admin_of(broker: &Broker) -> Admin {
+pub(super) fn admin_of(broker: &Broker) -> Admin {
     let servers = Address::parse_list(&broker.bootstrap()).unwrap();
     Admin::new(ClientConfig::new(servers))
 }
 
 /// Creates a topic of one partition that these brokers have, through a broker that is no
 /// controller.
-async fn create_on(follower: &Broker, name: &str, replicas: &[i32]) {
+pub(super) async fn create_on(follower: &Broker, name: &str, replicas: &[i32]) {
     let topic = NewTopic {
         assignments: vec![replicas.to_vec()],
         ..NewTopic::new(name)
@@ -54,7 +54,7 @@ fn sources(follower: &Broker) -> Vec<i32> {
 }
 
 /// What `kafka-metadata-quorum describe --replication` says of the broker: its lag.
-fn lag(asked: &Broker, node: i32) -> Option<i64> {
+pub(super) fn lag(asked: &Broker, node: i32) -> Option<i64> {
     let (_, table, _) = quorum(asked, &["describe", "--replication"]);
     let columns = |row: &str| row.split('\t').map(|it| it.trim().to_owned()).collect();
     let mut rows = table.lines().map(columns);

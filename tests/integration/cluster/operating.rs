@@ -151,6 +151,36 @@ async fn a_broker_leaves_under_load_whoever_is_killed_meanwhile() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn unregistered_brokers_answer_clients_stop_at_once_and_come_back_cordoned() {
+    let (mut cluster, mut follower) = followers::start();
+    let admin = followers::admin_of(cluster.broker(1));
+    for (id, leaving) in [(3, cluster.broker(3)), (FOLLOWER, &follower)] {
+        wait_until_done(cluster.broker(1), id);
+        change(cluster.broker(1), id, "remove");
+        for asked in [1, 2] {
+            wait::until("the broker has no vote", || {
+                (state(cluster.broker(asked), id)?["is_voter"] == false).then_some(())
+            });
+        }
+        admin.unregister_broker(id).await.unwrap();
+        wait::until("the broker knows that it is unregistered", || {
+            state(leaving, id).is_none().then_some(())
+        });
+        followers::create_on(leaving, &format!("through-{id}"), &[1, 2]).await;
+    }
+    for leaving in [cluster.broker_mut(3), &mut follower] {
+        assert!(leaving.stop().success());
+        assert!(!leaving.printed().contains("no controller has moved"));
+    }
+    wait::until("the quorum forgets the former voter", || {
+        followers::lag(cluster.broker(1), 3).is_none().then_some(())
+    });
+    follower.start_again();
+    assert_eq!(state(&follower, FOLLOWER).unwrap()["duty"], "cordoned");
+    assert_eq!(change(&follower, FOLLOWER, "undrain")["duty"], "full");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_broker_that_stays_after_all_gets_its_vote_back() {
     let cluster = Cluster::start();
     create(&cluster, "elsewhere", &[1, 2]).await;

@@ -4,12 +4,13 @@
 //! grown to three would lose all committed offsets with the disk of its first broker.
 //!
 //! Only the first registration of a broker adds replicas. So an administrator can still lower the
-//! number of replicas, for example to shrink the cluster.
+//! number of replicas, for example to shrink the cluster. A cordoned broker gets none.
 
 use odradek_protocol::BrokerId;
 
 use super::{
     election::{Brokers, ElectionRules, assign},
+    placement::is_cordoned,
     reassign_partitions::on_the_way,
 };
 use crate::{
@@ -35,7 +36,10 @@ pub fn extend_to(
     topics: &[InternalTopic],
     rules: ElectionRules,
 ) -> Vec<Record> {
-    if image.brokers.contains_key(&broker) || image.metadata_version() < MOVES {
+    if image.brokers.contains_key(&broker)
+        || is_cordoned(image, broker)
+        || image.metadata_version() < MOVES
+    {
         return Vec::new();
     }
     let mut records = Vec::new();
@@ -62,7 +66,11 @@ pub fn extend_to(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::decide::sample_cluster::{Cluster, RULES};
+    use crate::{
+        decide::sample_cluster::{Cluster, RULES},
+        duty::CORDONED,
+        image::{ConfigResource, config_record},
+    };
 
     /// Registers a broker, and returns the replicas that partition 0 then has or gets.
     fn register(cluster: &mut Cluster, broker: i32) -> Vec<i32> {
@@ -84,6 +92,14 @@ mod tests {
         assert_eq!(register(&mut cluster, 3), [1, 2, 3]);
         assert_eq!(register(&mut cluster, 4), [1, 2, 3]);
         assert_eq!(cluster.state(0), (Some(1), vec![1], vec![]));
+    }
+
+    #[test]
+    fn a_cordoned_broker_gets_no_replicas() {
+        let mut cluster = Cluster::new(1, &[&[1]]);
+        let resource = ConfigResource::broker(BrokerId(2));
+        cluster.commit(vec![config_record(&resource, CORDONED, Some("*")).into()]);
+        assert_eq!(register(&mut cluster, 2), [1]);
     }
 
     #[test]

@@ -1,16 +1,41 @@
-//! UnregisterBroker: removes a stopped broker and its configuration from the metadata.
+//! UnregisterBroker: removes a stopped or leaving broker and its configuration from the metadata.
 
 use odradek_protocol::{BrokerId, ErrorCode};
 
 use super::Refusal;
 use crate::{
+    duty::{CORDONED, Duty},
     features::UNREGISTRATION,
     image::{ConfigResource, MetadataImage, config_record},
     records::{Record, UnregisterBrokerRecord},
 };
 
+/// Decides the request of a client. A leaving broker that is not one of the `voters` may still run.
+/// Its id stays cordoned, so a process that restarts and registers again gets no replicas.
+pub fn unregister_on_request(
+    image: &MetadataImage,
+    broker: BrokerId,
+    voters: &[BrokerId],
+) -> Result<Vec<Record>, Refusal> {
+    if image.duty(broker) != Duty::Leaving || voters.contains(&broker) {
+        return unregister(image, broker);
+    }
+    let mut records = remove(image, broker)?;
+    records.push(config_record(&ConfigResource::broker(broker), CORDONED, Some("*")).into());
+    Ok(records)
+}
+
 /// Removes a broker, unless it runs or has replicas.
 pub fn unregister(image: &MetadataImage, broker: BrokerId) -> Result<Vec<Record>, Refusal> {
+    let is_alive = image.brokers.get(&broker).is_some_and(|it| !it.fenced);
+    if is_alive {
+        let message = format!("Broker {broker} is alive: stop it first.");
+        return Err(Refusal::new(ErrorCode::InvalidRequest, message));
+    }
+    remove(image, broker)
+}
+
+fn remove(image: &MetadataImage, broker: BrokerId) -> Result<Vec<Record>, Refusal> {
     let refuse = |code, message| Err(Refusal::new(code, message));
     let Some(known) = image.brokers.get(&broker) else {
         let message = format!("Broker {broker} is not registered.");
@@ -22,10 +47,6 @@ pub fn unregister(image: &MetadataImage, broker: BrokerId) -> Result<Vec<Record>
              first."
         );
         return refuse(ErrorCode::UnsupportedVersion, message);
-    }
-    if !known.fenced {
-        let message = format!("Broker {broker} is alive: stop it first.");
-        return refuse(ErrorCode::InvalidRequest, message);
     }
     let counting_on_it = image.topics.iter().find_map(|topic| {
         let mut partitions = (0..).zip(&topic.partitions);
@@ -58,7 +79,7 @@ pub fn unregister(image: &MetadataImage, broker: BrokerId) -> Result<Vec<Record>
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::{decide::sample_cluster::Cluster, features::METADATA_VERSION};
+    use crate::{decide::sample_cluster::Cluster, duty::LEAVING, features::METADATA_VERSION};
 
     fn code(cluster: &Cluster, broker: i32) -> Result<Vec<Record>, ErrorCode> {
         unregister(&cluster.image, BrokerId(broker)).map_err(|refusal| refusal.code)
@@ -92,6 +113,23 @@ mod tests {
         cluster.rules = rules;
         cluster.reassign(0, Some(&[1])).unwrap();
         assert!(code(&cluster, 2).is_ok());
+    }
+
+    #[test]
+    fn a_running_broker_is_unregistered_only_if_it_leaves_and_has_no_replica_and_no_vote() {
+        let mut cluster = Cluster::new(4, &[&[1]]);
+        for id in 1..=3 {
+            let resource = ConfigResource::broker(BrokerId(id));
+            cluster.commit(vec![config_record(&resource, LEAVING, Some("true")).into()]);
+        }
+        let ask = |id| unregister_on_request(&cluster.image, BrokerId(id), &[BrokerId(2)]);
+        for refused in [1, 2, 4] {
+            assert_eq!(ask(refused).unwrap_err().code, ErrorCode::InvalidRequest);
+        }
+        let records = ask(3).unwrap();
+        cluster.commit(records);
+        assert!(!cluster.image.brokers.contains_key(&BrokerId(3)));
+        assert_eq!(cluster.image.duty(BrokerId(3)), Duty::Cordoned);
     }
 
     #[test]
