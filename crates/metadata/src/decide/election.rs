@@ -288,15 +288,17 @@ fn elect(
     brokers: &Brokers<'_>,
     rules: ElectionRules,
 ) -> Elected {
-    let first_active = |ids: &[BrokerId]| ids.iter().copied().find(|id| brokers.is_active(*id));
-    let eligible = first_active(complete);
+    let eligible = complete.iter().copied().find(|id| brokers.is_active(*id));
     let unclean = || {
         let last_leader = last_leader.filter(|id| complete.is_empty() && brokers.is_active(*id));
         // Those to which the partition is moving may have next to nothing.
         let moving = partition.moving.as_deref();
         let settled = moving.map_or(&partition.replicas, |moving| &moving.from);
-        let anyone = || first_active(settled).filter(|_| rules.allow_unclean);
-        last_leader.or_else(anyone)
+        // A person chooses the leader with a reassignment, which cannot end without a leader.
+        let wanted = moving.iter().flat_map(|moving| &moving.to);
+        let mut in_order = wanted.chain(settled).copied();
+        let anyone = in_order.find(|id| settled.contains(id) && brokers.is_active(*id));
+        last_leader.or_else(|| anyone.filter(|_| rules.allow_unclean))
     };
     let leader = eligible.or_else(unclean);
     Elected {

@@ -2,7 +2,10 @@
 
 use super::*;
 use crate::{
-    decide::sample_cluster::{Cluster, RULES},
+    decide::{
+        elect_leaders::{Election, change_leader},
+        sample_cluster::{Cluster, RULES},
+    },
     duty::DRAINED,
     image::{ConfigResource, config_record},
 };
@@ -165,6 +168,21 @@ fn an_unclean_election_does_not_end_a_move_with_the_little_that_has_arrived() {
     assert_eq!(cluster.state(0), (None, vec![], vec![1]));
     cluster.unfence(1);
     assert_eq!(cluster.state(0).0, Some(1));
+}
+
+#[test]
+fn a_reassignment_chooses_the_winner_of_an_unclean_election() {
+    let mut cluster = Cluster::new(4, &[&[1, 2, 3, 4]]);
+    for id in [1, 2, 3, 4] {
+        cluster.fence(id);
+    }
+    cluster.unfence(1);
+    cluster.unfence(2);
+    cluster.reassign(0, Some(&[2, 1, 3, 4])).unwrap();
+    assert_eq!(cluster.state(0).0, None);
+    let elected = change_leader(&cluster.image, "t", 0, Election::Unclean, RULES);
+    cluster.commit(vec![elected.unwrap()]);
+    assert_eq!(cluster.state(0).0, Some(2));
 }
 
 #[test]

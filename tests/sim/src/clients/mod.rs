@@ -13,6 +13,7 @@ pub(crate) mod operator;
 pub(crate) mod producer;
 pub(crate) mod reader;
 pub(crate) mod remover;
+pub(crate) mod rescuer;
 pub(crate) mod transactor;
 
 use std::{
@@ -34,6 +35,7 @@ use crate::{
 use odradek_broker::simulation::MetadataImage;
 use operator::LostDisk;
 use remover::Leaving;
+use rescuer::Rescue;
 
 /// What clients look at and change.
 #[derive(Debug)]
@@ -59,6 +61,8 @@ pub(crate) struct World {
     pub(crate) lost_disk: Option<LostDisk>,
     /// A broker that is taken out of the cluster.
     pub(crate) leaving: Option<Leaving>,
+    /// A partition that waits for a person.
+    pub(crate) rescue: Option<Rescue>,
     /// The newest metadata.
     pub(crate) metadata: Arc<MetadataImage>,
     /// Where no record was acknowledged since everything was healed.
@@ -86,6 +90,7 @@ impl World {
             is_healing: false,
             lost_disk: None,
             leaving: None,
+            rescue: None,
             metadata: Arc::default(),
             unwritten: BTreeSet::new(),
             unread: None,

@@ -15,9 +15,18 @@ use uuid::Uuid;
 
 use crate::{
     clients::{
-        World, administrator::Administrator, attendant::Attendant, auditor::Auditor,
-        member::Member, mover::Mover, operator::Operator, producer::Producer, reader::Reader,
-        remover::Remover, transactor::Transactor,
+        World,
+        administrator::Administrator,
+        attendant::Attendant,
+        auditor::Auditor,
+        member::Member,
+        mover::Mover,
+        operator::Operator,
+        producer::Producer,
+        reader::Reader,
+        remover::Remover,
+        rescuer::{Rescue, Rescuer},
+        transactor::Transactor,
     },
     clock,
     faults::Event,
@@ -44,6 +53,9 @@ const READING_MS_MAX: u64 = 20_000;
 
 /// A client that waits longer for an answer asks somebody else.
 const PATIENCE_MS: u64 = 4_000;
+
+/// How often a person looks for partitions that need an unclean election.
+const RESCUE_INTERVAL_MS: u64 = 100;
 
 /// Two clocks may be an hour apart.
 const CLOCK_ERROR_MS_MAX: i64 = 30 * 60 * 1000;
@@ -211,12 +223,18 @@ impl Cluster {
                 self.trouble.end(&mut self.hosts, &mut self.world);
                 self.world.is_healing = true;
                 self.network.calm_down();
+                if self.trouble.may_need_rescue() {
+                    self.peers.push(Peer::of_any("rescuer", Rescuer::default()));
+                }
                 self.stage = Stage::Healing {
                     until_ms: now_ms + HEALING_MS_MAX,
                     is_whole: false,
                 };
             }
             Stage::Healing { until_ms, is_whole } => {
+                if now_ms.is_multiple_of(RESCUE_INTERVAL_MS) {
+                    self.world.rescue = Rescue::find(&self.world.metadata, &self.hosts);
+                }
                 let missing = self.checks.missing(&self.hosts);
                 if until_ms < now_ms {
                     let missing = missing.unwrap_or_else(|| {

@@ -66,6 +66,7 @@ pub(crate) struct Trouble {
     full_until_ms: Vec<Option<u64>>,
     /// Records are synced before they are acknowledged.
     is_synced: bool,
+    has_lost_disk: bool,
 }
 
 impl Trouble {
@@ -76,7 +77,14 @@ impl Trouble {
             lacks_records: vec![None; brokers],
             full_until_ms: vec![None; brokers],
             is_synced,
+            has_lost_disk: false,
         }
+    }
+
+    /// Whether a lost disk and power losses can have hit all replicas of a partition together. In
+    /// every other run, partitions must get their leaders without a person.
+    pub(crate) const fn may_need_rescue(&self) -> bool {
+        self.is_synced && self.has_lost_disk
     }
 
     /// Lets something go wrong, if it is time for that.
@@ -151,6 +159,7 @@ impl Trouble {
     /// The disk is gone, and with the next one the broker begins anew.
     fn lose_disk(&mut self, at: usize, host: &mut Host, world: &mut World) {
         let lost = host.directory_id();
+        self.has_lost_disk = true;
         self.dying[at] = None;
         self.lacks_records[at] = Some(host.starts());
         host.lose_disk(world.now_ms, CLUSTER_ID);
