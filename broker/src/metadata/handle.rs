@@ -329,7 +329,10 @@ impl MetadataHandle {
             }
         };
         match refusal.code {
-            ErrorCode::NotController | ErrorCode::DuplicateBrokerRegistration => Ok(Some(refusal)),
+            // A controller whose disk has failed is soon replaced.
+            ErrorCode::NotController
+            | ErrorCode::DuplicateBrokerRegistration
+            | ErrorCode::KafkaStorageError => Ok(Some(refusal)),
             _ => Err(RegisterError::Refused(refusal)),
         }
     }
