@@ -33,7 +33,10 @@ mod trace;
 
 use std::{
     collections::BTreeMap,
-    sync::atomic::{AtomicU64, Ordering},
+    sync::{
+        atomic::{AtomicU64, Ordering},
+        mpsc::{self, RecvTimeoutError},
+    },
     thread,
     time::{Duration, Instant},
 };
@@ -55,6 +58,9 @@ const MANY_SEEDS: u64 = 50;
 /// From so many seeds on, the removal of one of five brokers must have been accepted.
 const FEW_SEEDS: u64 = 5;
 
+/// In real time. A seed needs a few seconds on an idle machine.
+const SEED_TIME_MAX: Duration = Duration::from_mins(15);
+
 /// Runs seeds until one breaks a promise.
 #[derive(Debug, Parser)]
 struct Arguments {
@@ -73,6 +79,9 @@ struct Arguments {
     /// Ends after so many seconds, however many seeds are left.
     #[arg(long)]
     seconds: Option<u64>,
+    /// Goes on with the next seed after a broken promise.
+    #[arg(long)]
+    keep_going: bool,
     /// Prints everything that happened.
     #[arg(long)]
     trace: bool,
@@ -112,7 +121,8 @@ fn main() -> anyhow::Result<()> {
         loop {
             let seed = next.fetch_add(1, Ordering::Relaxed);
             let is_late = limit.is_some_and(|limit| limit <= begun.elapsed());
-            if seeds <= seed - arguments.seed || is_late || !broken.lock().is_empty() {
+            let has_failed = !arguments.keep_going && !broken.lock().is_empty();
+            if seeds <= seed - arguments.seed || is_late || has_failed {
                 return;
             }
             let outcome = live(brokers, seed, Trace::new(arguments.trace));
@@ -167,6 +177,14 @@ fn check_events(brokers: usize, seeds: u64, events: &BTreeMap<Event, u64>) -> an
 }
 
 fn live(brokers: usize, seed: u64, trace: Trace) -> Outcome {
+    // A task that never waits stops the virtual clock, so no virtual deadline notices it.
+    let (_running, end) = mpsc::channel::<()>();
+    thread::spawn(move || {
+        if end.recv_timeout(SEED_TIME_MAX) == Err(RecvTimeoutError::Timeout) {
+            println!("seed {seed} has not ended after {SEED_TIME_MAX:?}");
+            std::process::exit(1);
+        }
+    });
     match brokers {
         1 => Simulation::new(seed, trace).run(),
         _ => Cluster::new(brokers, seed, trace).run(),
