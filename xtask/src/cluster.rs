@@ -25,8 +25,8 @@ use crate::{
     workspace,
 };
 
-/// How long brokers may take until they are ready.
-const START_LIMIT: Duration = Duration::from_mins(1);
+/// How long brokers may take until they are ready. Apache Kafka needs minutes for 10 000 logs.
+const START_LIMIT: Duration = Duration::from_mins(5);
 
 /// How long a broker may take to end after SIGTERM.
 const STOP_LIMIT: Duration = Duration::from_mins(1);

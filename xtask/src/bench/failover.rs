@@ -57,7 +57,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_delimiter = ',')]
     faults: Vec<Fault>,
     /// Who writes, side by side, separated by commas.
-    #[arg(long, value_delimiter = ',', default_value = "probe")]
+    #[arg(long, value_delimiter = ',', default_value = "probe,librdkafka,java")]
     writers: Vec<Writer>,
     /// The first of nine ports, below 32768.
     #[arg(long, default_value_t = 21092)]

@@ -7,6 +7,8 @@
 use std::{
     path::Path,
     process::{Command, Stdio},
+    thread::sleep,
+    time::{Duration, Instant},
 };
 
 use super::failover::{Failover, Fault, Role, Row, Writer};
@@ -18,6 +20,11 @@ const NEW_TOPICS: u32 = 15;
 
 /// What that producer writes, at most.
 const LOAD_BYTES: u64 = 8_000_000_000;
+
+/// Apache Kafka refuses a request that needs more than 10 000 metadata records.
+const KAFKA_PARTITIONS_MAX: u32 = 5000;
+
+const CREATION_LIMIT: Duration = Duration::from_mins(10);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
@@ -51,7 +58,16 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         for count in &arguments.partitions {
             let title = format!("{}, {count}", program.name());
             println!("{title} partitions");
-            let figures = measure(program, &load, *count, arguments)?;
+            let mut figures = Figures::new();
+            match measure(program, &load, *count, arguments, &mut figures) {
+                Err(error) if matches!(program, Program::Kafka(_)) => {
+                    println!("    the other rows cannot be measured: {error:#}");
+                }
+                measured => measured?,
+            }
+            for (name, value) in &figures {
+                println!("    {name}: {value:.1}");
+            }
             columns.push((title, figures));
         }
     }
@@ -64,18 +80,19 @@ fn measure(
     load: &Path,
     count: u32,
     arguments: &Arguments,
-) -> anyhow::Result<Figures> {
+    figures: &mut Figures,
+) -> anyhow::Result<()> {
     let mut failover =
         Failover::prepare(program, load.to_owned(), arguments.port, &[Writer::Probe])?;
     let largest = |values: Vec<f64>| values.into_iter().fold(0.0, f64::max);
     let before = largest(failover.cluster.memory_mb()?);
-    let created = failover.create("idle", count)?;
+    let created = create_idle(program, &mut failover, count)?;
     // Every broker has its replicas, and leaders no longer move.
     failover.heal()?;
     let fenced = failover.cluster.count_in_logs("fenced a broker")?;
     anyhow::ensure!(fenced == 0, "the creation has stalled heartbeats");
     let after = largest(failover.cluster.memory_mb()?);
-    let mut figures = vec![
+    figures.extend([
         ("creation, s", created),
         (
             "memory per replica, KB",
@@ -85,7 +102,7 @@ fn measure(
             "open files of a broker",
             failover.cluster.open_files()? as f64,
         ),
-    ];
+    ]);
     let (mut silences, mut returns) = (Vec::new(), Vec::new());
     for _ in 0..arguments.kills {
         for (row, ms) in failover.strike(Fault::KillLeader)? {
@@ -102,10 +119,35 @@ fn measure(
     ));
     figures.push(("restart after SIGKILL, ms", median(returns)));
     figures.push(("a new topic under full load, ms", new_topic_ms(&failover)?));
-    for (name, value) in &figures {
-        println!("    {name}: {value:.1}");
+    Ok(())
+}
+
+/// Creates the idle partitions. Returns the seconds until every broker has all their logs: Apache
+/// Kafka names their leaders much earlier.
+fn create_idle(program: &Program, failover: &mut Failover, count: u32) -> anyhow::Result<f64> {
+    let per_topic = match program {
+        Program::Odradek(_) => count.max(1),
+        Program::Kafka(_) => KAFKA_PARTITIONS_MAX,
+    };
+    let begin = Instant::now();
+    let mut folders = Vec::new();
+    for first in (0..count).step_by(per_topic as usize) {
+        let (topic, partitions) = (format!("idle-{first}"), per_topic.min(count - first));
+        failover.create(&topic, partitions)?;
+        folders.extend((0..partitions).map(|index| format!("{topic}-{index}")));
     }
-    Ok(figures)
+    for id in failover.cluster.ids() {
+        let data = failover.cluster.data(id)?;
+        for folder in &folders {
+            while !data.join(folder).join("00000000000000000000.log").exists() {
+                failover.cluster.check_alive()?;
+                let is_in_time = begin.elapsed() < CREATION_LIMIT;
+                anyhow::ensure!(is_in_time, "broker {id} has not created {folder}");
+                sleep(Duration::from_millis(10));
+            }
+        }
+    }
+    Ok(begin.elapsed().as_secs_f64())
 }
 
 /// How long a topic takes to be created while a producer writes as fast as it can.
@@ -139,8 +181,11 @@ fn table(columns: &[(String, Figures)]) -> String {
     ];
     let names = columns.first().map(|(_, figures)| figures.iter());
     for (row, (name, _)) in names.into_iter().flatten().enumerate() {
-        let values = columns.iter().filter_map(|(_, figures)| figures.get(row));
-        let values: Vec<_> = values.map(|(_, value)| format!("{value:.1}")).collect();
+        let cell = |(_, figures): &(String, Figures)| match figures.get(row) {
+            Some((_, value)) => format!("{value:.1}"),
+            None => "failed".to_owned(),
+        };
+        let values: Vec<_> = columns.iter().map(cell).collect();
         lines.push(format!("| {name} | {} |", values.join(" | ")));
     }
     lines.push(String::new());
