@@ -93,6 +93,9 @@ impl Order {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct Duty {
+    /// `full`, `cordoned`, `drained` or `leaving`.
+    #[serde(rename = "duty")]
+    pub name: String,
     /// Whether nothing is left that passes if one waits.
     pub is_done: bool,
     /// What it waits for, in a sentence for people.
@@ -286,6 +289,13 @@ pub trait Brokers: Accounts + Send + Sync + 'static {
         &self,
         bootstrap: &str,
         levels: &BTreeMap<String, i16>,
+    ) -> impl Future<Output = Result<(), Error>> + Send;
+
+    /// Removes the registration of a leaving broker. Its id stays cordoned.
+    fn unregister(
+        &self,
+        bootstrap: &str,
+        broker: usize,
     ) -> impl Future<Output = Result<(), Error>> + Send;
 
     /// Who votes on the metadata.

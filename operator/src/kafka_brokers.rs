@@ -394,6 +394,12 @@ impl Brokers for KafkaBrokers {
             .await
     }
 
+    async fn unregister(&self, bootstrap: &str, broker: usize) -> Result<(), Error> {
+        self.admin(bootstrap)?
+            .unregister_broker(broker as i32)
+            .await
+    }
+
     async fn voters(&self, bootstrap: &str) -> Result<Vec<Voter>, Error> {
         let quorum = self.admin(bootstrap)?.describe_quorum().await?;
         let voter = |replica: QuorumReplica| Voter {

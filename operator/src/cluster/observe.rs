@@ -69,6 +69,12 @@ impl Observed {
         self.claim(pod)?.task
     }
 
+    /// Whether a scale-down may have unregistered the broker of a pod.
+    pub fn may_have_left(&self, pod: &str) -> bool {
+        let claim = self.claim(pod);
+        claim.is_none_or(|claim| matches!(claim.task, Some(Task::Leave | Task::Left)))
+    }
+
     /// The claims that have a volume, and so perhaps records.
     pub fn volumes(&self) -> impl Iterator<Item = &Claim> {
         self.claims.iter().filter(|claim| claim.has_volume)

@@ -89,10 +89,15 @@ impl<'a, B: Brokers> Orders<'a, B> {
 
     /// Whether the metadata has replicas or a vote for this broker.
     pub(super) async fn is_member(&self, broker: usize) -> Result<bool, Failure> {
-        let witness = self.witness(broker)?;
-        let duty = self.brokers.duty(&witness.address, broker).await;
-        let duty = duty.map_err(|error| witness.silence(&error))?;
+        let duty = self.duty(broker).await?;
         Ok(duty.is_some_and(|duty| !duty.has_nothing()))
+    }
+
+    /// How far a broker has carried out its last order. `None` as for [`Self::give`].
+    pub(super) async fn duty(&self, of: usize) -> Result<Option<Duty>, Failure> {
+        let witness = self.witness(of)?;
+        let answer = self.brokers.duty(&witness.address, of).await;
+        answer.map_err(|error| witness.silence(&error))
     }
 
     /// Why the cluster still needs the volume of a broker that is down. `None` if every broker that
@@ -135,15 +140,25 @@ impl<'a, B: Brokers> Orders<'a, B> {
     /// Whether every broker that serves says that nothing is left on one. A single one may know
     /// later than the others that something has changed. Silence proves nothing.
     pub(super) async fn is_dispensable(&self, broker: usize) -> Result<bool, Failure> {
+        self.all_confirm(broker, Duty::has_nothing).await
+    }
+
+    /// Whether every serving broker says that this broker is not registered.
+    pub(super) async fn is_unregistered(&self, broker: usize) -> Result<bool, Failure> {
+        self.all_confirm(broker, |_| false).await
+    }
+
+    /// Whether every serving broker says that `broker` is not registered, or that its duty `holds`.
+    async fn all_confirm(&self, broker: usize, holds: fn(&Duty) -> bool) -> Result<bool, Failure> {
         let answers = self.serving.iter().map(|witness| async move {
             let duty = |of| async move {
                 let answer = self.brokers.duty(&witness.address, of).await;
                 answer.map_err(|error| witness.silence(&error))
             };
             Ok::<_, Failure>(match duty(broker).await? {
-                Some(duty) => duty.has_nothing(),
-                // Either it never joined the cluster, or nobody knows this question.
-                None => duty(witness.id).await?.is_some(),
+                Some(duty) => holds(&duty),
+                // An earlier version does not know this question. Broker 0 never leaves.
+                None => duty(0).await?.is_some(),
             })
         });
         let answers: Vec<bool> = join_all(answers)

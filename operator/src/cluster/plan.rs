@@ -72,7 +72,7 @@ pub enum Write {
         /// Its identity: no other object of that name is deleted.
         uid: String,
     },
-    /// Deletes a pod that cannot start, so that it is made anew from the present template.
+    /// Deletes a pod that cannot start or join, so that it is made anew from the present template.
     ReplacePod {
         /// Its name.
         name: String,

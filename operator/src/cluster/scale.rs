@@ -2,8 +2,8 @@
 //!
 //! New brokers get their share of the partitions ([`moves`](super::moves)). Brokers that shall go
 //! first give away their partitions and their votes, which the cluster itself carries on
-//! (`/v1/brokers/{id}/remove`). Their pods end only when every broker that serves says that nothing
-//! is left on them. Their volumes stay.
+//! (`/v1/brokers/{id}/remove`). When every serving broker has said twice that nothing is left on
+//! them, they are unregistered. Only then their pods end. Their volumes stay.
 //!
 //! What is being done with a broker is written down beside its volume ([`Task`]), so that another
 //! number in the specification reverts it at any time. The throttle is removed before the last
@@ -12,16 +12,18 @@
 use std::collections::BTreeMap;
 
 use kube::Resource;
-use odradek_client::{Error, TopicPartition};
+use odradek_client::{Error, ErrorCode, TopicPartition};
 
 use super::{
     Context,
     activity::Activity,
-    apply::{WriteError, assign},
+    apply::{WriteError, apply, assign},
+    contact::admin_address,
     moves::{outlook, removal_backlog},
     observe::{Claim, Observed},
-    orders::Orders,
-    plan::{Obstacle, Plan, layout},
+    orders::{Failure, Orders},
+    plan::{Obstacle, Plan, Write, layout},
+    pods::BrokerPod,
     task::Task,
     validate::ValidCluster,
 };
@@ -74,6 +76,9 @@ pub async fn scale<B: Brokers>(
         cluster,
         observed,
     };
+    if let Some(activity) = scaling.restart_unregistered().await? {
+        return Ok(Some(activity));
+    }
     if let Some(activity) = scaling.keep(&staying).await? {
         return Ok(Some(activity));
     }
@@ -93,7 +98,8 @@ pub async fn scale<B: Brokers>(
     scaling.fill(&new, plan).await
 }
 
-/// The last check before the StatefulSets shrink. Returns how many pods must stay, and why.
+/// Checks and unregisters brokers before the StatefulSets shrink. Returns how many pods must stay,
+/// and why.
 ///
 /// The claims alone are no proof: a broker whose claim is deleted still has replicas, and a broker
 /// that has left and was started again may have new ones. Such brokers are ordered to leave here.
@@ -108,12 +114,16 @@ pub(super) async fn hold<B: Brokers>(
     let mut held = None;
     for (id, pod) in pods.iter().enumerate().skip(cluster.replicas) {
         let keeps_pod = |claim: &Claim| claim.has_volume && claim.task != Some(Task::Left);
-        if observed.claim(pod).is_some_and(keeps_pod)
-            || orders.is_dispensable(id).await.unwrap_or(false)
-        {
+        if observed.claim(pod).is_some_and(keeps_pod) {
             continue;
         }
         let (message, passes) = match orders.give(id, Order::Remove).await {
+            Ok(_) if orders.is_dispensable(id).await.unwrap_or(false) => {
+                match unregister(context, cluster, id).await {
+                    Ok(()) => continue,
+                    Err(error) => (format!("{pod} is still registered: {error}"), true),
+                }
+            }
             Ok(_) => (format!("not all brokers confirm that {pod} is empty"), true),
             Err(failure) => (failure.message, !failure.is_refusal),
         };
@@ -130,7 +140,64 @@ pub(super) async fn hold<B: Brokers>(
     held
 }
 
+/// Unregisters a broker that is leaving and empty. `Ok` means that its pod may end.
+async fn unregister<B: Brokers>(
+    context: &Context<B>,
+    cluster: &ValidCluster,
+    id: usize,
+) -> Result<(), Error> {
+    let bootstrap = cluster.names.bootstrap_host();
+    let Err(error) = context.brokers.unregister(&bootstrap, id).await else {
+        return Ok(());
+    };
+    match error.code() {
+        Some(ErrorCode::BrokerIdNotRegistered) => Ok(()),
+        // The controller of an earlier version unregisters only stopped brokers.
+        Some(ErrorCode::InvalidRequest | ErrorCode::UnsupportedVersion) => {
+            tracing::info!(broker = id, %error, "a broker stops before it is unregistered");
+            Ok(())
+        }
+        _ => Err(error),
+    }
+}
+
 impl<B: Brokers> Scaling<'_, B> {
+    /// Replaces the pod of an unregistered broker that stays after all. A process registers only
+    /// when it starts.
+    async fn restart_unregistered(&self) -> Result<Option<Activity>, WriteError> {
+        let names = &self.cluster.names;
+        let layout = layout(self.observed).unwrap_or_default();
+        for pod in &self.observed.pods {
+            if let Some(id) = layout.broker_of(names, &pod.name)
+                && id < self.cluster.replicas
+                && self.observed.may_have_left(&pod.name)
+                && self.has_registered_once(pod).await
+                && self.orders.is_unregistered(id).await.unwrap_or(false)
+            {
+                let (name, uid) = (pod.name.clone(), pod.uid.clone());
+                let message = format!("{name} restarts to join the cluster again");
+                apply(
+                    &self.context.client,
+                    names,
+                    &[Write::ReplacePod { name, uid }],
+                )
+                .await?;
+                return Ok(Some(Activity::silent(MOVING, message)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Whether the process in this pod has passed the registration in its start.
+    async fn has_registered_once(&self, pod: &BrokerPod) -> bool {
+        let is_starting = !pod.ready && !pod.terminating && !pod.is_on_silent_node();
+        let Some(address) = admin_address(pod).filter(|_| is_starting) else {
+            return pod.ready;
+        };
+        let said = self.context.brokers.readiness(&address).await;
+        said.is_ok_and(|said| said.contains("unfences"))
+    }
+
     /// Tells brokers that were to leave that they stay.
     async fn keep(&self, staying: &[Member<'_>]) -> Result<Option<Activity>, WriteError> {
         let mut called_back = None;
@@ -150,6 +217,10 @@ impl<B: Brokers> Scaling<'_, B> {
             }
             let name = &member.claim.pod;
             let message = match self.orders.give(member.id, Order::Undrain).await {
+                // An earlier version also gives no answer about broker 0.
+                Ok(None) if !matches!(self.orders.duty(0).await, Ok(None)) => {
+                    format!("{name} is not registered yet")
+                }
                 Ok(_) => {
                     self.assign(*member, Some(Task::Fill)).await?;
                     format!("{name} stays in the cluster")
@@ -290,6 +361,9 @@ impl<B: Brokers> Scaling<'_, B> {
         new: &[Member<'_>],
         plan: &mut Plan,
     ) -> Result<Option<Activity>, WriteError> {
+        if let Err(failure) = self.uncordon(new).await {
+            return Ok(Some(Activity::silent(MOVING, failure.message)));
+        }
         match self.spread(plan).await {
             Ok(None) => {}
             Ok(activity) => return Ok(activity),
@@ -302,6 +376,17 @@ impl<B: Brokers> Scaling<'_, B> {
         self.tell("PartitionsMoved", note).await;
         // One more reconciliation restores the throttle rates of `spec.config`.
         Ok(Some(Activity::silent(MOVING, note)))
+    }
+
+    /// Ends the cordon that the removal of an earlier broker has left on the id of a new one.
+    async fn uncordon(&self, new: &[Member<'_>]) -> Result<(), Failure> {
+        for member in new {
+            let duty = self.orders.duty(member.id).await?;
+            if duty.is_some_and(|duty| duty.name == "cordoned") {
+                self.orders.give(member.id, Order::Undrain).await?;
+            }
+        }
+        Ok(())
     }
 
     /// Begins the next moves. `None` if the partitions are spread evenly.

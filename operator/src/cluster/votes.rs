@@ -117,6 +117,9 @@ async fn change<B: Brokers>(
     {
         let mut running = observed.pods.iter();
         let pod = running.find(|pod| pod.name == pods[id] && pod.running_since.is_some());
+        // `scale` restarts an unregistered broker. With a vote, that could stop the quorum.
+        let pod =
+            pod.filter(|pod| !(pod.terminating || pod.ready && observed.may_have_left(&pod.name)));
         let Some(address) = pod.and_then(admin_address) else {
             continue;
         };

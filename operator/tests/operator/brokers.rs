@@ -8,7 +8,7 @@ use std::{
 };
 
 use odradek_client::{
-    Address, Error, TopicPartition, Uuid,
+    Address, Error, ErrorCode, TopicPartition, Uuid,
     cluster::image::{Partition, Topic},
 };
 use odradek_operator::{
@@ -51,6 +51,10 @@ pub(crate) struct MemoryBrokers {
     pub(crate) second_is_broker_only: Arc<Mutex<bool>>,
     /// Whether replicas stay on brokers that are ordered to leave.
     pub(crate) moves_hang: Arc<Mutex<bool>>,
+    /// The unregistered brokers. With `None` the controller refuses, as an earlier version does.
+    pub(crate) unregistered: Arc<Mutex<Option<BTreeSet<usize>>>>,
+    /// The ids that an unregistration has cordoned.
+    pub(crate) cordoned: Arc<Mutex<BTreeSet<usize>>>,
     /// The orders that brokers follow.
     pub(crate) orders: Arc<Mutex<BTreeMap<usize, Order>>>,
     /// The in-sync replicas of partitions with `min.insync.replicas=2`, for restart safety.
@@ -79,6 +83,13 @@ impl MemoryBrokers {
 
     fn token(&self) -> Option<&str> {
         Some(self.access.as_ref()?.token.as_ref()?.reveal())
+    }
+
+    pub(crate) fn is_unregistered(&self, id: usize) -> bool {
+        self.unregistered
+            .lock()
+            .as_ref()
+            .is_some_and(|all| all.contains(&id))
     }
 
     /// Creates the topic `orders` with these replicas.
@@ -189,6 +200,12 @@ impl Brokers for MemoryBrokers {
         order: Order,
     ) -> Result<Option<Duty>, kube::Error> {
         assert_eq!(self.token(), Some("a token"));
+        if self.is_unregistered(to) {
+            return Ok(None);
+        }
+        if order == Order::Undrain {
+            self.cordoned.lock().remove(&to);
+        }
         let earlier = self.orders.lock().insert(to, order);
         if earlier != Some(order) {
             self.history.lock().push((to, order));
@@ -206,6 +223,10 @@ impl Brokers for MemoryBrokers {
         if *self.silent.lock() {
             return Err(kube::Error::Service("connection refused".into()));
         }
+        if self.is_unregistered(of) {
+            return Ok(None);
+        }
+        let is_cordoned = self.cordoned.lock().contains(&of);
         let id = of as i32;
         let existing = self.existing.lock();
         let partitions = existing
@@ -214,6 +235,7 @@ impl Brokers for MemoryBrokers {
             .flat_map(|it| it.partitions.values());
         let replicas = partitions.filter(|it| it.replicas.contains(&id)).count();
         Ok(Some(Duty {
+            name: if is_cordoned { "cordoned" } else { "full" }.to_owned(),
             is_done: true,
             replicas,
             ..Duty::default()
@@ -368,6 +390,25 @@ impl Brokers for MemoryBrokers {
         self.newer_features
             .lock()
             .retain(|name, _| !levels.contains_key(name));
+        Ok(())
+    }
+
+    async fn unregister(&self, _: &str, broker: usize) -> Result<(), Error> {
+        let refused = |code| Error::Refused {
+            what: "unregister a broker".to_owned(),
+            code,
+            message: None,
+        };
+        let duty = self.duty("", broker).await.map_err(|_| Error::NoBroker)?;
+        let duty = duty.ok_or_else(|| refused(ErrorCode::BrokerIdNotRegistered))?;
+        assert!(duty.has_nothing(), "broker {broker} still has replicas");
+        let mut all = self.unregistered.lock();
+        let all = all
+            .as_mut()
+            .ok_or_else(|| refused(ErrorCode::InvalidRequest))?;
+        assert_eq!(self.orders.lock().remove(&broker), Some(Order::Remove));
+        all.insert(broker);
+        self.cordoned.lock().insert(broker);
         Ok(())
     }
 

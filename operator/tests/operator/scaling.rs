@@ -1,7 +1,7 @@
 //! Brokers that are added and removed. Each look is that of an operator that was just started, so
 //! all of them together show that none has to remember anything.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use odradek_client::Uuid;
 use odradek_operator::{
@@ -275,4 +275,72 @@ async fn a_controller_without_a_vote_restarts_only_if_it_does_not_serve() {
     *world.brokers.second_is_broker_only.lock() = true;
     assert!(world.settle().await.is_empty());
     assert_eq!(world.reason("Ready"), "AllBrokersReady");
+}
+
+/// Four brokers are to become three. The operator is killed after so many writes.
+async fn interrupted_removal(writes: usize) -> World {
+    let world = World::new(json!({ "replicas": 4 })).await;
+    world
+        .brokers
+        .put_orders((0..4).map(|id| vec![id]).collect());
+    register_all(&world);
+    world.change(json!({ "replicas": 3 }));
+    world.server.die_after(Some(writes));
+    for _ in 0..3 {
+        let context = operator(&world.server, &world.brokers);
+        let _ = reconcile("demo", "default", &context).await;
+        assert!(world.server.wanted_pods() == 4 || world.brokers.is_unregistered(3));
+    }
+    world.server.die_after(None);
+    world
+}
+
+fn register_all(world: &World) {
+    *world.brokers.unregistered.lock() = Some(BTreeSet::new());
+}
+
+async fn assert_fourth_broker_gets_its_share(world: &World) {
+    register_all(world);
+    settle(&world.server, &world.brokers).await;
+    assert!(world.brokers.cordoned.lock().is_empty());
+    assert_eq!(replicas(&world.brokers)[&3], 1);
+}
+
+#[tokio::test]
+async fn a_broker_is_unregistered_before_its_stateful_set_shrinks() {
+    for writes in 0..15 {
+        let world = interrupted_removal(writes).await;
+        assert!(world.settle().await.is_empty());
+        assert!(world.brokers.is_unregistered(3));
+        assert_eq!(world.server.wanted_pods(), 3);
+    }
+}
+
+#[tokio::test]
+async fn an_unregistered_broker_restarts_if_the_specification_is_reverted() {
+    for writes in 0..15 {
+        let world = interrupted_removal(writes).await;
+        if world.brokers.is_unregistered(3) {
+            assert_eq!(world.server.wanted_pods(), 4);
+            world.change(json!({ "replicas": 4 }));
+            assert_eq!(world.reconcile().await, ["demo-broker-3"]);
+            assert_fourth_broker_gets_its_share(&world).await;
+            return;
+        }
+    }
+    panic!("no broker was unregistered");
+}
+
+#[tokio::test]
+async fn the_id_of_an_unregistered_broker_works_again_with_any_volume() {
+    for has_new_volume in [false, true] {
+        let world = interrupted_removal(0).await;
+        world.settle().await;
+        assert!(world.brokers.cordoned.lock().contains(&3));
+        if has_new_volume {
+            world.server.delete(&World::claim(3));
+        }
+        world.change(json!({ "replicas": 4 }));
+        assert_fourth_broker_gets_its_share(&world).await;
+    }
 }
