@@ -274,7 +274,9 @@ impl StateLog {
             then: Box::new(then),
         });
         if !std::mem::replace(&mut pending.finishing, true) {
-            tokio::spawn(finish_all(Arc::clone(shared)));
+            // A runtime that is ending drops the task at once, and the drop takes the lock.
+            drop(pending);
+            tokio::spawn(finish_all(Finisher(Some(Arc::clone(shared)))));
         }
     }
 }
@@ -326,9 +328,22 @@ impl Shared {
     }
 }
 
+/// Drops the pending appends if their task is dropped before its end. They hold their shard, which
+/// holds the log, so nothing else would free them.
+struct Finisher(Option<Arc<Shared>>);
+
+impl Drop for Finisher {
+    fn drop(&mut self) {
+        if let Some(log) = &self.0 {
+            let abandoned = std::mem::take(&mut log.pending.lock().appends);
+            drop(abandoned);
+        }
+    }
+}
+
 /// Finishes append after append until there are none.
-async fn finish_all(log: Arc<Shared>) {
-    loop {
+async fn finish_all(mut finisher: Finisher) {
+    while let Some(log) = &finisher.0 {
         let next = {
             let mut pending = log.pending.lock();
             let next = pending.appends.pop_front();
@@ -336,6 +351,8 @@ async fn finish_all(log: Arc<Shared>) {
             next
         };
         let Some(PendingAppend { enqueued, then }) = next else {
+            // Later appends belong to the next task.
+            finisher.0 = None;
             return;
         };
         then(wait_until_committed(enqueued).await);

@@ -172,6 +172,21 @@ async fn records_are_compressed_if_that_is_wished() {
 }
 
 #[tokio::test]
+async fn pending_appends_are_freed_when_their_runtime_ends() {
+    let broker = broker(&[]).await;
+    let log = log(&broker, TIMEOUT);
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .build()
+        .unwrap();
+    let entered = runtime.enter();
+    let held = log.clone();
+    drop(log.append_then(vec![record("k", None)], move |_| drop(held)));
+    drop(entered);
+    runtime.shutdown_background();
+    assert_eq!(Arc::strong_count(&log.shared), 1);
+}
+
+#[tokio::test]
 async fn whoever_waits_too_long_is_told_so_and_the_append_goes_on() {
     let broker = broker(&[("flush.messages", "1")]).await;
     let log = log(&broker, Duration::from_millis(20));

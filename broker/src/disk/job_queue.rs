@@ -62,6 +62,7 @@ impl JobQueue {
     /// one step.
     #[cfg(feature = "simulation")]
     pub(super) async fn work_as_task(&self, delays: odradek_quorum::simulation::Delays) {
+        let _worker = SimulatedWorker(self);
         loop {
             let rung = self.bell.notified();
             let (job, closed) = {
@@ -112,6 +113,20 @@ impl JobQueue {
             state.idle -= 1;
             state.waking = false;
         }
+    }
+}
+
+/// Drops the queued jobs when a simulated process dies. They hold partitions, which hold the pool,
+/// so nothing else would free them.
+#[cfg(feature = "simulation")]
+struct SimulatedWorker<'a>(&'a JobQueue);
+
+#[cfg(feature = "simulation")]
+impl Drop for SimulatedWorker<'_> {
+    fn drop(&mut self) {
+        self.0.close();
+        let abandoned = std::mem::take(&mut self.0.state.lock().jobs);
+        drop(abandoned);
     }
 }
 

@@ -69,6 +69,15 @@ pub(crate) struct StartReport {
     pub(crate) took: Duration,
 }
 
+impl Drop for Replicas {
+    /// Every partition holds these lists, so a partition that stayed in one would never be freed.
+    fn drop(&mut self) {
+        drop(self.services.to_follow.take());
+        drop(self.services.isr_due.take());
+        drop(self.services.unflushed.take_parked());
+    }
+}
+
 impl Replicas {
     /// No partitions yet.
     pub(super) fn new(

@@ -85,6 +85,11 @@ impl<P> Unflushed<P> {
         if self.are_too_many() {
             return Vec::new();
         }
+        self.take_parked()
+    }
+
+    /// Takes all parked partitions.
+    pub(in crate::replica) fn take_parked(&self) -> Vec<Arc<P>> {
         mem::take(&mut *self.parked.lock())
     }
 
