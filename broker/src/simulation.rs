@@ -18,7 +18,7 @@ use bytes::{Bytes, BytesMut};
 use odradek_connection::Network;
 use odradek_disk::Disk;
 pub use odradek_metadata::MetadataImage;
-use odradek_metadata::records;
+use odradek_metadata::{EntryId, records};
 use odradek_protocol::records::Batches;
 pub use odradek_quorum::simulation::Delays;
 use odradek_quorum::{Committed, EntryKind, simulation::seeded};
@@ -259,7 +259,8 @@ impl SimulatedBroker {
         let images = normal.map(|entry| {
             let records =
                 records::decode_batch(&entry.payload).expect("committed entries are read");
-            let next = image.after_entry(entry.id.index, entry.id.epoch, records);
+            let (index, epoch) = (entry.id.index, entry.id.epoch);
+            let next = image.after_entry(EntryId { index, epoch }, records);
             image = Arc::new(next.expect("committed entries fit each other"));
             Arc::clone(&image)
         });

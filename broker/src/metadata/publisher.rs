@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use odradek_metadata::{MetadataImage, records};
+use odradek_metadata::{EntryId, MetadataImage, records};
 use odradek_quorum::{LogId, StateMachine, StateMachineError};
 use tokio::sync::watch;
 
@@ -37,7 +37,8 @@ impl Publisher {
         payload: &Bytes,
     ) -> Result<(), StateMachineError> {
         let records = records::decode_batch(payload)?;
-        self.image = Arc::new(before.after_entry(id.index, id.epoch, records)?);
+        let (index, epoch) = (id.index, id.epoch);
+        self.image = Arc::new(before.after_entry(EntryId { index, epoch }, records)?);
         self.images.send_replace(Arc::clone(&self.image));
         Ok(())
     }

@@ -304,7 +304,7 @@ impl Partial {
     fn grow_towards(&mut self, wanted: usize, resources: &Resources) {
         let filled = self.buffer.filled().len();
         if self.buffer.capacity() <= filled {
-            let mut larger = resources.pool.take(affordable(filled, wanted));
+            let mut larger = resources.pool.take(affordable(filled).min(wanted));
             larger.append(self.buffer.filled());
             self.buffer = larger;
         }
@@ -319,13 +319,13 @@ impl Partial {
     }
 }
 
-/// The size of buffer that `filled` bytes of a frame of `wanted` bytes justify.
+/// The size of buffer that `filled` bytes of a frame justify.
 ///
 /// Who has sent [`FIRST_READ_BYTES`] means it: the next buffer holds most requests whole, so that
 /// only those first bytes are ever copied.
-fn affordable(filled: usize, wanted: usize) -> usize {
+fn affordable(filled: usize) -> usize {
     let factor = if filled < FIRST_READ_BYTES { 4 } else { 16 };
-    filled.saturating_mul(factor).max(FREE_BYTES).min(wanted)
+    filled.saturating_mul(factor).max(FREE_BYTES)
 }
 
 /// How many bytes the frame that begins with `beginning` takes, its prefix included; only the

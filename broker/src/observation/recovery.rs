@@ -77,7 +77,7 @@ pub(super) async fn of(
         }
     };
     recovery.bytes_behind = Some(second);
-    let pace = pace(first, second, began.elapsed());
+    let pace = pace(first.saturating_sub(second), began.elapsed());
     recovery.bytes_per_second = Some(pace);
     recovery.seconds_left = second.div_ceil(pace.max(1)).into();
     if pace == 0 && second != 0 {
@@ -86,9 +86,9 @@ pub(super) async fn of(
     Some(recovery)
 }
 
-/// Bytes in a second, if that many were left before and after.
-fn pace(before: u64, after: u64, took: Duration) -> u64 {
-    (before.saturating_sub(after) as f64 / took.as_secs_f64()) as u64
+/// Bytes per second.
+fn pace(bytes: u64, took: Duration) -> u64 {
+    (bytes as f64 / took.as_secs_f64()) as u64
 }
 
 /// The partitions whose replica on the broker is not in sync, by leader.
@@ -179,9 +179,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_pace_is_what_became_less() {
+    fn the_pace_is_in_bytes_per_second() {
         let second = Duration::from_secs(1);
-        assert_eq!(pace(300, 100, second * 2), 100);
-        assert_eq!(pace(100, 300, second), 0);
+        assert_eq!(pace(200, second * 2), 100);
+        assert_eq!(pace(0, second), 0);
     }
 }

@@ -2,6 +2,7 @@
 
 use std::{
     io::{self, IoSlice},
+    ops::Range,
     os::fd::BorrowedFd,
     path::Path,
     sync::{
@@ -520,8 +521,8 @@ impl DiskFile for ProbedFile {
         self.file.sync_data()
     }
 
-    fn preallocate(&self, position: u64, len: u64) -> io::Result<()> {
-        self.file.preallocate(position, len)
+    fn preallocate(&self, bytes: Range<u64>) -> io::Result<()> {
+        self.file.preallocate(bytes)
     }
 
     fn fd(&self) -> Option<BorrowedFd<'_>> {

@@ -14,6 +14,7 @@
 use std::{fmt, sync::atomic::AtomicU64, time::Duration};
 
 use odradek_protocol::{api_key::ApiKey, error_code::ErrorCode};
+use odradek_storage::cleaner::Cleaned;
 use prometheus_client::{
     encoding::{DescriptorEncoder, EncodeLabelSet, EncodeMetric},
     metrics::{
@@ -335,10 +336,10 @@ impl Metrics {
     }
 
     /// Notes a pass of compaction over a log.
-    pub(crate) fn log_cleaned(&self, bytes_before: u64, bytes_after: u64, took: Duration) {
+    pub(crate) fn log_cleaned(&self, cleaned: &Cleaned, took: Duration) {
         self.cleaner_runs.inc();
-        self.cleaner_bytes_before.inc_by(bytes_before);
-        self.cleaner_bytes_after.inc_by(bytes_after);
+        self.cleaner_bytes_before.inc_by(cleaned.bytes_before);
+        self.cleaner_bytes_after.inc_by(cleaned.bytes_after);
         self.cleaner_last_run_seconds.set(took.as_secs_f64());
     }
 

@@ -22,6 +22,7 @@ pub mod memory;
 
 use std::fmt;
 use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -155,9 +156,9 @@ pub trait DiskFile: fmt::Debug + Send + Sync {
     /// Makes everything written so far, and the length, durable.
     fn sync_data(&self) -> io::Result<()>;
 
-    /// Asks for disk blocks for `len` bytes from `position`, without changing the file's length.
+    /// Asks for disk blocks for a range of the file, without changing the file's length.
     /// A file system that cannot do this is no error: preallocation only saves time.
-    fn preallocate(&self, position: u64, len: u64) -> io::Result<()>;
+    fn preallocate(&self, bytes: Range<u64>) -> io::Result<()>;
 
     /// The kernel's descriptor, for `sendfile`; `None` where no kernel file stands behind it.
     fn fd(&self) -> Option<BorrowedFd<'_>>;

@@ -15,6 +15,7 @@ mod image;
 
 use std::collections::BTreeSet;
 use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -573,7 +574,7 @@ impl DiskFile for MemoryFile {
         self.state.lock().sync(self.node, &self.path)
     }
 
-    fn preallocate(&self, _position: u64, _len: u64) -> io::Result<()> {
+    fn preallocate(&self, _bytes: Range<u64>) -> io::Result<()> {
         self.check_writable()?;
         self.state.lock().operation()
     }

@@ -6,6 +6,7 @@
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
@@ -198,7 +199,8 @@ impl DiskFile for RealFile {
         self.0.sync_data()
     }
 
-    fn preallocate(&self, position: u64, len: u64) -> io::Result<()> {
+    fn preallocate(&self, bytes: Range<u64>) -> io::Result<()> {
+        let (position, len) = (bytes.start, bytes.end - bytes.start);
         loop {
             match rustix::fs::fallocate(&self.0, FallocateFlags::KEEP_SIZE, position, len) {
                 Ok(()) | Err(Errno::OPNOTSUPP | Errno::NOSYS) => return Ok(()),

@@ -30,7 +30,7 @@ fn preallocated_space_does_not_change_the_length() {
     let file = RealDisk
         .open(&dir.path().join("file"), OpenMode::Create)
         .unwrap();
-    file.preallocate(0, 1 << 20).unwrap();
+    file.preallocate(0..1 << 20).unwrap();
     assert_eq!(file.len().unwrap(), 0);
 }
 

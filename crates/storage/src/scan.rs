@@ -141,7 +141,8 @@ impl BatchWalk {
         } else {
             self.header_window
         };
-        let bytes = self.bytes_at(self.position, HEADER_LEN.min(left), read_ahead)?;
+        let end = self.position + HEADER_LEN.min(left) as u64;
+        let bytes = self.bytes_at(self.position..end, read_ahead)?;
         let parsed = BatchHeader::parse(bytes.get(..left).unwrap_or(bytes));
         parsed.map_err(|error| self.corrupt(error))
     }
@@ -151,7 +152,7 @@ impl BatchWalk {
         let mut at = self.position + CRC_COVERS_FROM;
         let mut computed = 0;
         while at < end {
-            let bytes = self.bytes_at(at, 1, WINDOW_BYTES)?;
+            let bytes = self.bytes_at(at..at + 1, WINDOW_BYTES)?;
             let piece = bytes.get(..(end - at) as usize).unwrap_or(bytes);
             if piece.is_empty() {
                 let available = (at - self.position) as usize;
@@ -171,16 +172,12 @@ impl BatchWalk {
         }
     }
 
-    /// The bytes in the window from `position` on: at least `wanted`, unless the file ends before.
+    /// The bytes in the window from the start of `range`: at least `range`, unless the file ends.
     /// If they are not there, moves the window and reads `read_ahead` bytes.
-    fn bytes_at(
-        &mut self,
-        position: u64,
-        wanted: usize,
-        read_ahead: usize,
-    ) -> Result<&[u8], ReadError> {
+    fn bytes_at(&mut self, range: Range<u64>, read_ahead: usize) -> Result<&[u8], ReadError> {
+        let (position, wanted) = (range.start, (range.end - range.start) as usize);
         let window_end = self.window_start + self.window.len() as u64;
-        let inside = self.window_start <= position && position + wanted as u64 <= window_end;
+        let inside = self.window_start <= position && range.end <= window_end;
         if !inside {
             let left = usize::try_from(self.end.saturating_sub(position)).unwrap_or(usize::MAX);
             self.window.resize(read_ahead.max(wanted).min(left), 0);

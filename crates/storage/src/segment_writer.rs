@@ -160,7 +160,7 @@ impl SegmentWriter {
             .before_write(end..size_max, spare_bytes, now_ms);
         if let Some(space) = preallocated {
             // Only speed depends on it; a full disk shows in the write.
-            let _ = handle.preallocate(space.position, space.len);
+            let _ = handle.preallocate(space.position..space.position + space.len);
         }
         let mut parts: Vec<IoSlice<'_>> = batches
             .iter()

@@ -314,9 +314,9 @@ impl DiskFile for FullFile {
     fn sync_data(&self) -> io::Result<()> {
         self.file.sync_data()
     }
-    fn preallocate(&self, position: u64, len: u64) -> io::Result<()> {
+    fn preallocate(&self, bytes: Range<u64>) -> io::Result<()> {
         take_space(&self.count, &self.full)?;
-        self.file.preallocate(position, len)
+        self.file.preallocate(bytes)
     }
     fn fd(&self) -> Option<std::os::fd::BorrowedFd<'_>> {
         self.file.fd()

@@ -189,7 +189,7 @@ fn succeeded(
         // Without the checkpoint, the next start cleans this part again. That does no harm.
         tracing::warn!(error = %ErrorChain(&error), "cannot write the checkpoint of compaction");
     }
-    metrics(replicas).log_cleaned(cleaned.bytes_before, cleaned.bytes_after, took);
+    metrics(replicas).log_cleaned(&cleaned, took);
     tracing::info!(
         partition = %partition.identity(),
         cleaned_to = cleaned.cleaned_to,

@@ -4,7 +4,7 @@
 use super::*;
 use crate::{
     features::{METADATA_VERSION, SECURITY},
-    image::ClientQuota,
+    image::{ClientQuota, EntryId},
     records::{decode_batch, encode_batch},
 };
 
@@ -41,7 +41,9 @@ fn alteration(entity: &str, key: &str, limit: Option<f64>) -> QuotaAlteration {
 
 fn set(image: &mut MetadataImage, entity: &str, key: &str, limit: Option<f64>) {
     let decided = alter_quotas(image, &[alteration(entity, key, limit)]).remove(0);
-    *image = image.after_entry(0, 0, decided.unwrap()).unwrap();
+    *image = image
+        .after_entry(EntryId::default(), decided.unwrap())
+        .unwrap();
 }
 
 #[test]
@@ -166,6 +168,7 @@ fn a_snapshot_has_the_quotas_in_bytes_that_never_change() {
     let record = b"\x0e\0\x03\x05user\x02a\0\x0aclient-id\0\0\
                    \x13producer_byte_rate\x40\0\0\0\0\0\0\0\0\0";
     assert!(snapshot.ends_with(record), "{snapshot:?}");
-    let restored = MetadataImage::default().after_entry(0, 0, decode_batch(&snapshot).unwrap());
+    let restored =
+        MetadataImage::default().after_entry(EntryId::default(), decode_batch(&snapshot).unwrap());
     assert_eq!(restored.unwrap(), image);
 }

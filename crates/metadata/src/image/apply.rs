@@ -44,14 +44,19 @@ pub enum ApplyError {
     },
 }
 
+/// The position of an entry in the metadata log.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct EntryId {
+    /// Grows by one with each entry.
+    pub index: u64,
+    /// The epoch of the controller that wrote the entry.
+    pub epoch: u64,
+}
+
 impl MetadataImage {
     /// The image after the next entry of the metadata log, which holds these records.
-    pub fn after_entry(
-        &self,
-        index: u64,
-        epoch: u64,
-        records: Vec<Record>,
-    ) -> Result<Self, ApplyError> {
+    pub fn after_entry(&self, id: EntryId, records: Vec<Record>) -> Result<Self, ApplyError> {
+        let EntryId { index, epoch } = id;
         let mut image = self.clone();
         for record in records {
             image.apply(record, index)?;

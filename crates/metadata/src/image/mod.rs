@@ -25,7 +25,7 @@ use odradek_protocol::BrokerId;
 use uuid::Uuid;
 
 pub use acls::{AccessRule, AclsImage, ResourcePattern};
-pub use apply::ApplyError;
+pub use apply::{ApplyError, EntryId};
 pub(crate) use apply::{access_rule_record, config_record, partition_record, registration_record};
 pub use brokers::{BrokerImage, Endpoint};
 pub use configs::{ConfigMap, ConfigResource, ConfigsImage, ResourceKind};

@@ -6,6 +6,7 @@
 //! it would is removed.
 
 use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -136,8 +137,8 @@ impl DiskFile for GuardedFile {
         self.guard.judge(&self.path, self.file.sync_data())
     }
 
-    fn preallocate(&self, position: u64, len: u64) -> io::Result<()> {
-        self.file.preallocate(position, len)
+    fn preallocate(&self, bytes: Range<u64>) -> io::Result<()> {
+        self.file.preallocate(bytes)
     }
 
     fn fd(&self) -> Option<BorrowedFd<'_>> {
