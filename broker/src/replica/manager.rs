@@ -102,6 +102,9 @@ impl Manager {
         self.applier.take_over(image);
         let recovery = self.applier.settle_logs(&stored).await;
         report(&self.replicas, recovery, began.elapsed());
+        if self.replicas.has_offline() {
+            self.applier.postpone_recovery();
+        }
         let recovered = self.replicas.blocking(|replicas| {
             let dir = &replicas.logs.dir;
             replicas.checkpoints.write_all(dir, &replicas.catalog)?;

@@ -479,6 +479,40 @@ async fn a_last_leader_without_its_folder_starts_empty_only_if_it_is_the_only_re
     assert_eq!(broker.replicas().online().len(), 2);
 }
 
+#[tokio::test]
+async fn the_recovery_from_a_power_loss_ends_when_the_last_offline_log_opens() {
+    use odradek_disk::{Disk, OpenMode};
+
+    let mut broker = TestBroker::new().await;
+    broker.create("t", 1, &[]).await;
+    let disk = broker.disk.memory.clone();
+    let file = Path::new("/data/t-0/partition.metadata");
+    disk.rename(file, &file.with_extension("kept")).unwrap();
+    disk.create_dir(file).unwrap();
+    let boot = Path::new("/data/.boot-identity");
+    disk.open(boot, OpenMode::CreateEmpty).unwrap();
+    let retry_and_crash = async |broker: TestBroker| {
+        broker.manager.applier.retry_failed();
+        broker.settle_logs().await;
+        let broker = broker.crash().await;
+        (broker.replicas().logs.dir.previous_stop(), broker)
+    };
+    let (stop, broker) = retry_and_crash(broker.crash().await).await;
+    assert_eq!(stop, PreviousStop::PageCacheLost);
+
+    disk.remove_dir(file).unwrap();
+    disk.rename(&file.with_extension("kept"), file).unwrap();
+    assert_eq!(retry_and_crash(broker).await.0, PreviousStop::ProcessDied);
+}
+
+#[tokio::test]
+async fn a_late_end_of_the_recovery_does_not_hide_a_failed_sync() {
+    let broker = with_a_failed_sync().await;
+    broker.replicas().logs.dir.mark_recovered().unwrap();
+    let stop = broker.crash().await.replicas().logs.dir.previous_stop();
+    assert_eq!(stop, PreviousStop::SyncFailed);
+}
+
 /// A broker with one synced record, and one whose sync has failed.
 async fn with_a_failed_sync() -> TestBroker {
     let mut broker = TestBroker::new().await;

@@ -381,7 +381,18 @@ impl LogDir {
         }
         let current = current_boot_identity(&*self.disk, &self.path)?;
         // Not synced: after a power loss the kernel has another identity, whatever is in the file.
-        overwrite(&*self.disk, &path, current.as_bytes()).map_err(io_error("write", &path))
+        let written = self
+            .disk
+            .open(&path, OpenMode::CreateEmpty)
+            .and_then(|file| {
+                // A failed sync removes the file, and the file must stay away. If a sync fails after
+                // this check, the write goes to the removed file.
+                if self.health.offline().is_some() {
+                    return self.disk.remove_file(&path);
+                }
+                file.write_all_at(&mut [IoSlice::new(current.as_bytes())], 0)
+            });
+        written.map_err(io_error("write", &path))
     }
 
     /// Every log is synced and closed: the next open finds a clean stop.

@@ -76,6 +76,8 @@ struct State {
     /// Logs that were deleted because they were damaged, by topic id and partition. If the new log
     /// cannot be opened either, it is not deleted again.
     replaced: BTreeSet<(Uuid, i32)>,
+    /// Whether the start left logs offline, so that the directory is not marked as recovered.
+    is_recovering: bool,
 }
 
 /// Work that is left to do on the disk.
@@ -197,6 +199,7 @@ impl Applier {
         let recovery = self.open(work.arriving, stored).await;
         self.configure(&image, &work.reconfigured).await;
         self.acted.advance(image.applied_index);
+        self.finish_recovery().await;
         recovery
     }
 
@@ -274,7 +277,7 @@ impl Applier {
     /// The replication throttles that apply to a partition.
     fn limited(&self, image: &MetadataImage, place: &Place) -> Limited {
         let configs = image.configs.of_topic(&place.topic.name);
-        let me = self.replicas.config.node_id.0;
+        let me = self.replicas.config.node_id;
         let is_named = |key| {
             let list = configs.get(key).map_or("", |list| &**list);
             copy_limit::names(list, place.index, me)

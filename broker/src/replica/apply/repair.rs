@@ -5,12 +5,44 @@ use std::sync::Arc;
 use odradek_protocol::TopicPartition;
 
 use super::{Applier, changes::Place, local_log::OpenLogError};
-use crate::replica::{
-    catalog::{OfflinePartition, Slot},
-    partition::{Partition, append_queue::AppendError},
+use crate::{
+    error_chain::ErrorChain,
+    replica::{
+        catalog::{OfflinePartition, Slot},
+        partition::{Partition, append_queue::AppendError},
+    },
 };
 
 impl Applier {
+    /// Notes that the start could not recover all logs.
+    pub(in crate::replica) fn postpone_recovery(&self) {
+        self.state.lock().is_recovering = true;
+    }
+
+    /// Marks the directory as recovered when the last offline log is open or deleted.
+    pub(super) async fn finish_recovery(&self) {
+        {
+            let mut state = self.state.lock();
+            // An ended log is no longer listed as offline, but its files are still there.
+            if !state.is_recovering || !state.logs.ended.is_empty() || self.replicas.has_offline() {
+                return;
+            }
+            state.is_recovering = false;
+        }
+        let marked = self.replicas.blocking(|replicas| {
+            let dir = &replicas.logs.dir;
+            if dir.health().offline().is_some() {
+                return Ok(());
+            }
+            replicas.checkpoints.write_all(dir, &replicas.catalog)?;
+            dir.mark_recovered()
+        });
+        if let Some(Err(error)) = marked.await {
+            let error = ErrorChain(&error);
+            tracing::warn!(%error, "cannot note the recovery: the next start repeats it");
+        }
+    }
+
     /// Opens the logs for which the disk had no room.
     pub(in crate::replica) fn retry_without_space(&self) {
         self.retry(|offline| offline.needs_space);

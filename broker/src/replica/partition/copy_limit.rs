@@ -11,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+use odradek_protocol::BrokerId;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -119,7 +120,7 @@ impl CopyLimit {
 }
 
 /// Whether `list` (`*` or `partition:broker,…`) contains the replica of `partition` on `broker`.
-pub(crate) fn names(list: &str, partition: i32, broker: i32) -> bool {
+pub(crate) fn names(list: &str, partition: i32, broker: BrokerId) -> bool {
     let replica = format!("{partition}:{broker}");
     list == "*" || list.split(',').any(|named| named.trim() == replica)
 }
@@ -178,7 +179,7 @@ mod tests {
             ("0:1, 2:3", true),
             ("2:1,12:3,2:31", false),
         ] {
-            assert_eq!(names(list, 2, 3), expected, "{list}");
+            assert_eq!(names(list, 2, BrokerId(3)), expected, "{list}");
         }
     }
 }
