@@ -32,7 +32,7 @@ use crate::{
     initial_users,
     liveness::{heartbeats::Heartbeats, observer::Observer, removals},
     machine::Machine,
-    metadata::{Founders, Metadata, epoch_file, registration},
+    metadata::{Founders, Metadata, MetadataHandle, epoch_file, registration},
     observation::ListenerAddress,
     peer::{
         active_controller::ActiveController, dial::Dialler, identity::PeerIdentity,
@@ -42,7 +42,10 @@ use crate::{
     replica::{self, Endpoints, Incarnation, Logs},
     start_error::StartError,
     tasks::Tasks,
-    telemetry::{log_limiter::LogLimiter, metrics::Metrics},
+    telemetry::{
+        log_limiter::{KeyedLogLimiter, LogLimiter},
+        metrics::Metrics,
+    },
     voters::InitialVoters,
 };
 
@@ -333,12 +336,7 @@ fn start_services(
         dialler.clone(),
     );
     let services = Arc::new(Services {
-        observer: Arc::new(Observer::new(
-            dialler.clone(),
-            config.listeners.inter_broker.clone(),
-            metadata.clone(),
-            config.liveness.clone(),
-        )),
+        observer: observer(config, &metadata, dialler.clone()),
         forwarding: ActiveController::new(
             dialler.clone(),
             metadata.quorum().clone(),
@@ -350,11 +348,12 @@ fn start_services(
         replicas,
         coordinator,
         transactions,
-        quotas: Quotas::new(metadata.watch(), config.quotas, registry),
+        quotas: Quotas::new(metadata.watch(), config.quotas, &machine.random, registry),
         metadata,
         fetch_sessions: SessionCache::new(config.fetch.sessions_max, machine.random.clone()),
         authorizer: config.authorization.as_ref().map(Authorizer::new),
         failed_logins: LogLimiter::default(),
+        refused_transactions: KeyedLogLimiter::default(),
         refused_peers: LogLimiter::default(),
         disk,
         metrics,
@@ -362,6 +361,12 @@ fn start_services(
         random: machine.random.clone(),
     });
     Ok((services, manager))
+}
+
+fn observer(config: &Config, metadata: &MetadataHandle, dialler: Dialler) -> Arc<Observer> {
+    let listener = config.listeners.inter_broker.clone();
+    let liveness = config.liveness.clone();
+    Arc::new(Observer::new(dialler, listener, metadata.clone(), liveness))
 }
 
 /// Registers this broker, and opens the logs of its partitions.

@@ -2,6 +2,7 @@
 //!
 //! All unique names and secret session ids of the broker come from here.
 
+use std::hash::{BuildHasher, DefaultHasher, RandomState};
 #[cfg(feature = "simulation")]
 use std::sync::Arc;
 
@@ -20,6 +21,15 @@ pub(crate) enum Random {
 }
 
 impl Random {
+    /// Returns a hasher with a secret key, so that clients cannot choose names that collide.
+    pub(crate) fn hasher(&self) -> DefaultHasher {
+        match self {
+            Self::System => RandomState::new().build_hasher(),
+            #[cfg(feature = "simulation")]
+            Self::Seeded(_) => DefaultHasher::new(),
+        }
+    }
+
     /// Returns a new id.
     pub(crate) fn uuid(&self) -> Uuid {
         match self {

@@ -26,7 +26,10 @@ use crate::{
     quota::{Meter, Mute, Quotas},
     random::Random,
     replica::Replicas,
-    telemetry::{log_limiter::LogLimiter, metrics::Metrics},
+    telemetry::{
+        log_limiter::{KeyedLogLimiter, LogLimiter},
+        metrics::Metrics,
+    },
 };
 
 /// The parts of the broker that handlers use. One per broker, shared by all connections.
@@ -56,6 +59,8 @@ pub(crate) struct Services {
     pub(crate) quotas: Arc<Quotas>,
     /// Lines about clients that could not log in.
     pub(crate) failed_logins: LogLimiter,
+    /// Lines about refused transactional ids.
+    pub(crate) refused_transactions: KeyedLogLimiter,
     /// Lines about brokers that do not belong to this cluster.
     pub(crate) refused_peers: LogLimiter,
     /// Where blocking lookups run.

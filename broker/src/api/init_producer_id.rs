@@ -60,6 +60,9 @@ async fn producer(
             .await;
         let code =
             error_code::of_transaction_in(ctx.api_version, FencedFrom(FENCED_FROM), &renewed);
+        if code == ErrorCode::InvalidTransactionTimeout {
+            log_invalid_timeout(ctx, transactional_id, timeout_ms);
+        }
         return renewed.map_err(|_| code);
     }
     let next = ctx.services.metadata.next_producer_id().await;
@@ -69,4 +72,17 @@ async fn producer(
         ErrorCode::CoordinatorLoadInProgress
     })?;
     Ok(ProducerIdentity { id, epoch: 0 })
+}
+
+fn log_invalid_timeout(ctx: &RequestContext, transactional_id: &str, timeout_ms: i32) {
+    if let Some(left_out) = ctx.services.refused_transactions.permit(transactional_id) {
+        tracing::warn!(
+            transactional_id = format!("{transactional_id:.255}"),
+            client_id = ctx.client_id.as_ref().map(|id| format!("{id:.255}")),
+            peer = %ctx.connection.peer,
+            timeout_ms,
+            "refused a transactional producer: its timeout must be between 1 and \
+             transaction.max.timeout.ms{left_out}"
+        );
+    }
 }

@@ -11,7 +11,7 @@ mod mute;
 
 use std::{
     fmt,
-    hash::{BuildHasher, Hash, RandomState},
+    hash::{DefaultHasher, Hash, Hasher},
     net::IpAddr,
     sync::{Arc, atomic::AtomicU64},
     time::Duration,
@@ -25,7 +25,9 @@ use prometheus_client::{
 };
 use tokio::time::{Instant, sleep};
 
-use crate::{config::QuotaWindows, metadata::Images, telemetry::log_limiter::LogLimiter};
+use crate::{
+    config::QuotaWindows, metadata::Images, random::Random, telemetry::log_limiter::LogLimiter,
+};
 use buckets::{Allowance, Buckets};
 pub(crate) use mute::Mute;
 
@@ -35,7 +37,7 @@ pub(crate) struct Quotas {
     images: Images,
     windows: QuotaWindows,
     buckets: Mutex<Buckets>,
-    hasher: RandomState,
+    hasher: DefaultHasher,
     throttled: Family<Labels, Counter>,
     throttle_seconds: Family<Labels, Counter<f64, AtomicU64>>,
     /// Lines about throttled clients. The metrics do not name clients.
@@ -56,12 +58,17 @@ pub(crate) struct Meter {
 
 impl Quotas {
     /// Enforces the quotas in `images`, and adds its metrics to `registry`.
-    pub(crate) fn new(images: Images, windows: QuotaWindows, registry: &mut Registry) -> Arc<Self> {
+    pub(crate) fn new(
+        images: Images,
+        windows: QuotaWindows,
+        random: &Random,
+        registry: &mut Registry,
+    ) -> Arc<Self> {
         let quotas = Self {
             images,
             windows,
             buckets: Mutex::new(Buckets::new(Instant::now())),
-            hasher: RandomState::new(),
+            hasher: random.hasher(),
             throttled: Family::default(),
             throttle_seconds: Family::default(),
             complaints: LogLimiter::default(),
@@ -158,11 +165,17 @@ impl Quotas {
         };
         Allowance {
             kind,
-            owner: self.hasher.hash_one(owner),
-            family: self.hasher.hash_one(family),
+            owner: self.hash(owner),
+            family: self.hash(family),
             rate,
             burst: rate * burst.as_secs_f64(),
         }
+    }
+
+    fn hash(&self, name: impl Hash) -> u64 {
+        let mut hasher = self.hasher.clone();
+        name.hash(&mut hasher);
+        hasher.finish()
     }
 
     fn take(&self, allowance: &Allowance, units: f64) -> Duration {

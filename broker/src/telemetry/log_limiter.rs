@@ -1,13 +1,24 @@
 //! Limits log lines that clients can cause: at most one line per kind and interval, with the number
 //! of lines that were left out.
 
-use std::{fmt, time::Duration};
+use std::{
+    collections::BTreeSet,
+    fmt,
+    hash::{DefaultHasher, Hash, Hasher},
+    time::Duration,
+};
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// The shortest time between two lines of one kind.
 const INTERVAL: Duration = Duration::from_secs(5);
+
+/// The most keys that a [`KeyedLogLimiter`] remembers. A client can invent any number of them.
+const KEYS_MAX: usize = 1000;
+
+/// How often all keys are forgotten, so that a problem that returns gets a new line.
+const KEYS_INTERVAL: Duration = Duration::from_hours(1);
 
 /// The number of lines that were left out since the last one. Displayed as the end of the next
 /// line; empty if it is 0.
@@ -53,9 +64,57 @@ impl LogLimiter {
     }
 }
 
+/// Allows one line for each key. Keys beyond [`KEYS_MAX`] share one [`LogLimiter`].
+#[derive(Debug, Default)]
+pub(crate) struct KeyedLogLimiter {
+    logged: Mutex<LoggedKeys>,
+    overflow: LogLimiter,
+}
+
+#[derive(Debug, Default)]
+struct LoggedKeys {
+    forget_at: Option<Instant>,
+    /// A key may be long, and a collision costs only one line.
+    hashes: BTreeSet<u64>,
+}
+
+impl KeyedLogLimiter {
+    /// See [`LogLimiter::permit`].
+    pub(crate) fn permit(&self, key: impl Hash) -> Option<LeftOut> {
+        let mut hasher = DefaultHasher::new();
+        key.hash(&mut hasher);
+        let (hash, now) = (hasher.finish(), Instant::now());
+        let mut logged = self.logged.lock();
+        if logged.forget_at.is_none_or(|at| at <= now) {
+            logged.forget_at = Some(now + KEYS_INTERVAL);
+            logged.hashes.clear();
+        }
+        if KEYS_MAX <= logged.hashes.len() && !logged.hashes.contains(&hash) {
+            return self.overflow.permit();
+        }
+        logged.hashes.insert(hash).then_some(LeftOut(0))
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use super::{INTERVAL, LeftOut, LogLimiter};
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn each_key_has_one_line_and_a_flood_of_keys_is_limited() {
+        let limiter = KeyedLogLimiter::default();
+        let lines = |keys| {
+            (0..keys)
+                .filter_map(|key: usize| limiter.permit(key))
+                .count()
+        };
+        assert_eq!(lines(2), 2);
+        tokio::time::advance(INTERVAL).await;
+        assert_eq!(lines(2), 0);
+        tokio::time::advance(KEYS_INTERVAL).await;
+        assert_eq!(lines(3 * KEYS_MAX), KEYS_MAX + 1);
+        assert_eq!(limiter.logged.lock().hashes.len(), KEYS_MAX);
+    }
 
     #[tokio::test(start_paused = true)]
     async fn one_line_per_interval_and_it_counts_those_left_out() {

@@ -225,6 +225,39 @@ fn a_transactional_batch_needs_a_transactional_id_before_the_topic_counts() {
 }
 
 #[test]
+fn a_refused_transaction_is_one_warning_for_each_transactional_id() {
+    let mut scene = Scene::new();
+    let mut alice = scene.alice();
+    let init = |wire: &mut Wire, id: &str| {
+        let request = InitProducerIdRequest {
+            transactional_id: Some(id.to_owned()),
+            transaction_timeout_ms: i32::MAX,
+            ..Default::default()
+        };
+        call(wire, &request).error_code
+    };
+    for id in ["denied-1", "denied-1", "denied-2"] {
+        assert_eq!(init(&mut alice, id), TransactionalIdAuthorizationFailed);
+    }
+    for id in ["endless-1", "endless-1", "endless-2"] {
+        assert_eq!(
+            init(&mut scene.admin, id),
+            ErrorCode::InvalidTransactionTimeout
+        );
+    }
+    let printed = wait::until("the last line is written", || {
+        Some(scene.broker.printed()).filter(|it| it.contains("endless-2"))
+    });
+    for id in ["denied-1", "denied-2", "endless-1", "endless-2"] {
+        let lines: Vec<_> = printed.lines().filter(|it| it.contains(id)).collect();
+        assert_eq!(lines.len(), 1, "{id}: {printed}");
+        for part in ["WARN", "client_id=\"wire\""] {
+            assert!(lines[0].contains(part), "{part}: {printed}");
+        }
+    }
+}
+
+#[test]
 fn no_answer_reveals_a_hidden_topic() {
     let mut scene = Scene::new();
     create(&mut scene.admin, 7, &[("a", 1), ("z", 1)]);

@@ -187,8 +187,15 @@ impl Judge {
         services
             .metrics
             .denied(operation.name(), resource_type.name());
-        let authorizer = services.authorizer.as_ref();
-        if let Some(left_out) = authorizer.and_then(|authorizer| authorizer.denials.permit()) {
+        let permit = if resource_type == ResourceType::TransactionalId {
+            // The denial of one user must not hide the denial of another.
+            let key = (name, &self.principal, operation.name());
+            services.refused_transactions.permit(key)
+        } else {
+            let authorizer = services.authorizer.as_ref();
+            authorizer.and_then(|authorizer| authorizer.denials.permit())
+        };
+        if let Some(left_out) = permit {
             tracing::warn!(
                 principal = format!("{:.255}", self.principal),
                 host = %self.host,
