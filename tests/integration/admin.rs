@@ -1,8 +1,9 @@
 //! The admin port and the log lines: what people and machines learn about a broker.
 
 use std::{
-    io::{Read, Write},
+    io::{ErrorKind, Read, Seek, Write},
     net::{Ipv4Addr, TcpStream},
+    process::Command,
 };
 
 use odradek_protocol::messages::{
@@ -77,6 +78,28 @@ async fn the_admin_port_answers_probes_scrapers_and_people() {
         assert!(value.parse::<f64>().is_ok(), "{line}");
     }
     assert!(metrics.contains("# TYPE kafka_network_requestmetrics_requests_total counter\n"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[expect(clippy::print_stdout, reason = "a skipped check says why")]
+async fn promtool_accepts_the_metrics() {
+    let broker = Broker::start();
+    create_topic(&broker, "seen", 1, &[]).await;
+    send_all(&producer(&broker, &[]), "seen", Some(0), &values("v", 10)).await;
+    read(&broker, "seen", 0, 0, 10);
+    let (_, metrics) = http::get(broker.admin_port(), "/metrics").unwrap();
+    assert!(metrics.contains("# TYPE"), "{metrics}");
+    let mut file = tempfile::tempfile().unwrap();
+    file.write_all(metrics.as_bytes()).unwrap();
+    file.rewind().unwrap();
+    let mut promtool = Command::new("promtool");
+    match promtool.args(["check", "metrics"]).stdin(file).output() {
+        Ok(output) => assert!(output.status.success(), "{output:?}"),
+        Err(error) => {
+            assert_eq!(error.kind(), ErrorKind::NotFound);
+            println!("SKIPPED: promtool of Prometheus is not installed");
+        }
+    }
 }
 
 /// There is nothing to change here, so nothing that tries to is listened to.

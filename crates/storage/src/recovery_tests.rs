@@ -376,6 +376,16 @@ fn an_epoch_without_records_is_known_while_it_lasts_and_costs_no_write() {
 }
 
 #[test]
+fn an_epoch_is_saved_by_the_next_flush_and_not_by_its_first_batch() {
+    let place = Place::new(small_segments());
+    let mut log = place.open();
+    fill_to(&mut log, 1, 100);
+    assert!(!place.file("leader-epoch-checkpoint").exists());
+    log.flush(NOW_MS).unwrap();
+    assert!(place.file("leader-epoch-checkpoint").exists());
+}
+
+#[test]
 fn a_log_whose_records_were_all_deleted_starts_anew_at_its_start() {
     let place = crashed();
     let options = OpenOptions {

@@ -121,5 +121,6 @@ fn a_record_tells_why_a_group_rebalanced_and_how_long_it_took() {
     let second = &world.rebalances[1];
     assert_eq!((second.joining_ms, second.assigning_ms), (1500, 250));
     assert_eq!(second.changes.to_string(), "1 left");
+    assert_eq!(second.reason, "1 member left");
     assert_eq!(second.leader.as_deref(), Some(&*members[0]));
 }
