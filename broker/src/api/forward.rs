@@ -6,9 +6,9 @@
 //!
 //! When the controller changes in the middle, the next one is asked if the request surely did not
 //! arrive, or may be repeated. CreateTopics may: the ids that this broker draws tell the next
-//! controller which topics are there already because of the same request. Of other requests nobody
-//! knows what became of them. The client is told so by a closed connection, after which it looks
-//! again.
+//! controller which topics are there already because of the same request. So may requests that set
+//! values. A repetition of other requests could undo newer changes, or report a success as an
+//! error. The client then gets a closed connection, and decides itself.
 
 use std::{iter, net::IpAddr, time::Duration};
 
@@ -66,6 +66,19 @@ pub(super) const fn may_outlast_controller(key: ApiKey) -> bool {
     matches!(
         key,
         ApiKey::CreateTopics | ApiKey::AddRaftVoter | ApiKey::RemoveRaftVoter
+    )
+}
+
+/// Whether a repetition of the request has the same effect and the same answer.
+const fn is_repeatable(key: ApiKey) -> bool {
+    matches!(
+        key,
+        ApiKey::CreateTopics
+            | ApiKey::DescribeQuorum
+            | ApiKey::AlterConfigs
+            | ApiKey::IncrementalAlterConfigs
+            | ApiKey::AlterClientQuotas
+            | ApiKey::CreateAcls
     )
 }
 
@@ -130,12 +143,20 @@ async fn carry_out(ctx: &RequestContext, envelope: &EnvelopeRequest) -> Asked {
 
 /// Asks the active controller, which is another broker.
 async fn ask(ctx: &RequestContext, key: ApiKey, envelope: &EnvelopeRequest) -> Asked {
-    let is_repeatable = matches!(key, ApiKey::CreateTopics | ApiKey::DescribeQuorum);
-    let answer = match ctx.services.forwarding.ask(envelope).await {
+    let controller = &ctx.services.forwarding;
+    let answer = tokio::select! {
+        biased; // The answer first.
+        answer = controller.ask(envelope) => answer,
+        // A controller on a dead machine neither answers nor closes the connection.
+        () = controller.replaced(), if is_repeatable(key) => {
+            return Asked::MayAskAgain("the controller was replaced".to_owned());
+        }
+    };
+    let answer = match answer {
         Ok(answer) => answer,
         Err(error) => {
             let reason = ErrorChain(&error).to_string();
-            return if is_repeatable || error.is_harmless() {
+            return if is_repeatable(key) || error.is_harmless() {
                 Asked::MayAskAgain(reason)
             } else {
                 Asked::Unknown(reason)

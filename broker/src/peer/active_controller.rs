@@ -65,7 +65,7 @@ impl ActiveController {
         }
     }
 
-    /// Sends the request once.
+    /// Sends the request once. May be cancelled.
     pub(crate) async fn ask<R: Request>(&self, request: &R) -> Result<R::Response, AskError> {
         let peer = self.connection().await?;
         Ok(peer.connection.call(request).await?)
@@ -79,6 +79,17 @@ impl ActiveController {
             .quorum
             .wait_for(|status| status.leader.is_some() && status.leader != last);
         let _ = tokio::time::timeout(at_most, changed).await;
+    }
+
+    /// Resolves when the present controller has a successor. May be cancelled.
+    pub(crate) async fn replaced(&self) {
+        let present = self.quorum.status().leader;
+        let changed = self
+            .quorum
+            .wait_for(|status| status.leader.is_some() && status.leader != present);
+        if changed.await.is_none() {
+            std::future::pending::<()>().await;
+        }
     }
 
     async fn connection(&self) -> Result<PeerConnection, AskError> {

@@ -12,6 +12,10 @@ use odradek_protocol::{
     messages::{
         create_topics::{CreatableTopic, CreateTopicsRequest, CreateTopicsResponse},
         find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse},
+        incremental_alter_configs::{
+            AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
+            IncrementalAlterConfigsResponse,
+        },
     },
 };
 use odradek_tests::{broker::Broker, wait};
@@ -146,6 +150,32 @@ async fn topics_are_created_through_every_broker_while_the_controller_is_killed(
     }
     let topics = cluster.admin().list_topics().await.unwrap();
     assert_eq!(topics.len(), 4 * TOPICS, "{topics:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_forwarded_request_goes_to_the_successor_of_a_controller_that_hangs() {
+    let cluster = Cluster::start();
+    let quorum = cluster.admin().describe_quorum().await.unwrap();
+    let controller = quorum.leader_id.unwrap();
+    let asked = cluster.broker(controller % 3 + 1);
+    // This also opens the connection to the controller.
+    create_through(asked, "changed");
+    let request = IncrementalAlterConfigsRequest {
+        resources: vec![AlterConfigsResource {
+            resource_type: 2,
+            resource_name: "changed".to_owned(),
+            configs: vec![AlterableConfig {
+                name: "retention.ms".to_owned(),
+                config_operation: 0,
+                value: Some("60000".to_owned()),
+            }],
+        }],
+        validate_only: false,
+    };
+    let mut wire = Wire::connect(asked);
+    cluster.broker(controller).signal(Signal::STOP);
+    let answer: IncrementalAlterConfigsResponse = wire.call(1, &request);
+    assert_eq!(answer.responses[0].error_code, ErrorCode::None);
 }
 
 /// Two of three brokers serve clients, but the topic of groups would have two replicas for good.
