@@ -380,9 +380,17 @@ fn an_epoch_is_saved_by_the_next_flush_and_not_by_its_first_batch() {
     let place = Place::new(small_segments());
     let mut log = place.open();
     fill_to(&mut log, 1, 100);
-    assert!(!place.file("leader-epoch-checkpoint").exists());
     log.flush(NOW_MS).unwrap();
-    assert!(place.file("leader-epoch-checkpoint").exists());
+    let context = AppendContext {
+        leader_epoch: LeaderEpoch(4),
+        ..from_client()
+    };
+    let mut outcome = log.append_group(&[request(batch(1, 1, 100))], context);
+    outcome.results.remove(0).unwrap();
+    let saved = || fs::read_to_string(place.file("leader-epoch-checkpoint")).unwrap();
+    assert!(saved().ends_with("3 0\n"), "{}", saved());
+    log.flush(NOW_MS).unwrap();
+    assert!(saved().ends_with("3 0\n4 1\n"), "{}", saved());
 }
 
 #[test]
