@@ -27,33 +27,44 @@ same() { [ "$1" = "$2" ] || fail "$3: expected '$1', got '$2'"; }
 # The text $1 has to contain $2.
 says() { grep -qF -- "$2" <<<"$1" || fail "'$2' is not in: $(tail -n 3 <<<"$1" | tr '\n' ' ')"; }
 
+# Waits until a command prints $1: the broker that it asks may not know of a change yet.
+eventually() {
+  local expected=$1 found
+  shift
+  until found=$("$@") && [ "$found" = "$expected" ]; do
+    ((SECONDS < 170)) || fail "$*: expected '$expected', got '$found'"
+    sleep 0.5
+  done
+}
+
 # A tool by its class, as the archive's kafka-*.sh scripts start it, but quicker to begin.
 tool() {
-  local class=$1
-  shift
-  java -Xmx256M -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Xshare:auto "$allowed_urls" \
-    -Dlog4j2.configurationFile=log4j2.properties -cp "$KAFKA_JARS/*" "$class" \
-    "${connection[@]}" "$@"
+  java @jvm-options "$allowed_urls" -cp "$KAFKA_JARS/*" "$@" "${connection[@]}"
 }
 topics() { tool org.apache.kafka.tools.TopicCommand "$@"; }
 groups() { tool org.apache.kafka.tools.consumer.group.ConsumerGroupCommand "$@" 2>&1; }
 configs() { tool kafka.admin.ConfigCommand --entity-type topics --entity-name "$topic" "$@"; }
 get_offsets() { tool org.apache.kafka.tools.GetOffsetShell --topic "$topic" "$@"; }
-producer() { tool org.apache.kafka.tools.ConsoleProducer --topic "$topic" "$@"; }
+led_partitions() { get_offsets | wc -l; }
+# By default this tool drops a record after three retries, and waits 1.5 s for an answer.
+producer() {
+  tool org.apache.kafka.tools.ConsoleProducer --topic "$topic" --command-property retries=1000 \
+    --command-property request.timeout.ms=30000 "$@"
+}
 consumer_until() {
   local timeout_ms=$1
   shift
   tool org.apache.kafka.tools.consumer.ConsoleConsumer --topic "$topic" \
     --timeout-ms "$timeout_ms" "$@" 2>>"$folder/consumer.log"
 }
-consumer() { consumer_until 40000 "$@"; }
+consumer() { consumer_until 90000 "$@"; }
 
 # $1 partitions, then settings. Offsets are asked for so that each partition has its leader.
 create() {
   local partitions=$1
   shift
   topics --create --topic "$topic" --partitions "$partitions" "$@" >/dev/null
-  get_offsets >/dev/null
+  eventually "$partitions" led_partitions
 }
 
 values() { for ((i = 0; i < $1; i++)); do echo "value-$i"; done; }
@@ -87,14 +98,7 @@ partition_counts() {
 }
 
 # Waits until the members have so many partitions.
-settle() {
-  local found
-  for ((i = 0; i < 20; i++)); do
-    found=$(partition_counts)
-    [ "$found" = "$1" ] && return
-  done
-  fail "the group does not settle: expected '$1', found '$found'"
-}
+settle() { eventually "$1" partition_counts; }
 
 # A member's tool is a child of the shell that runs it: $1 is the signal, $2 the shell.
 signal() { pkill "-$1" -P "$2" java || kill "-$1" "$2"; }
@@ -197,7 +201,7 @@ case $case in
     member "$folder/late"
     settle 1
     # It begins at the end as soon as it has looked for it.
-    for ((i = 0; i < 10; i++)); do
+    while ((SECONDS < 170)); do
       echo late | producer
       [ -s "$folder/late" ] && break
     done
@@ -229,15 +233,13 @@ case $case in
   create-partitions)
     create 2
     topics --alter --topic "$topic" --partitions 4
-    same 4 "$(get_offsets | wc -l)" "partitions"
+    eventually 4 led_partitions
     ;;
   delete-topic)
     create 1
     topics --delete --topic "$topic"
-    for ((i = 0; i < 10; i++)); do
-      topics --list | grep -q "^$topic$" || exit 0
-    done
-    fail "it is still there"
+    listed() { topics --list | sed -n "/^$topic$/p"; }
+    eventually "" listed
     ;;
   delete-records)
     create 1
@@ -263,9 +265,8 @@ case $case in
     create 1 --config retention.ms=3600000
     configs --alter --add-config max.message.bytes=2000 >/dev/null
     configs --alter --delete-config retention.ms >/dev/null
-    found=$(configs --describe)
-    says "$found" "max.message.bytes=2000 "
-    if grep -q "retention.ms" <<<"$found"; then fail "retention.ms is still set"; fi
+    changed() { configs --describe | awk '$1 ~ /^(max.message.bytes|retention.ms)=/ { print $1 }'; }
+    eventually max.message.bytes=2000 changed
     ;;
   list-offsets)
     create 1
@@ -276,8 +277,7 @@ case $case in
     [[ $(get_offsets --time max-timestamp) =~ ^$topic:0:[0-9]$ ]] || fail "no greatest timestamp"
     ;;
   describe-cluster)
-    cluster() { java -cp "$KAFKA_JARS/*" -Dlog4j2.configurationFile=log4j2.properties \
-      "$allowed_urls" org.apache.kafka.tools.ClusterTool "$@" "${connection[@]}"; }
+    cluster() { tool org.apache.kafka.tools.ClusterTool "$@"; }
     says "$(cluster cluster-id)" "Cluster ID: "
     says "$(cluster list-endpoints)" "${bootstrap%:*}"
     create 1

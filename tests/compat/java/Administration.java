@@ -34,9 +34,11 @@ final class Administration {
             Records.read(reader, 5);
             reader.commitSync();
         }
-        Client.check(listedGroups().contains(Client.group), "it is not listed");
-        var described = Client.admin.describeConsumerGroups(List.of(Client.group));
-        Client.equal(GroupState.EMPTY, described.all().get().get(Client.group).groupState());
+        Client.eventually(true, () -> listedGroups().contains(Client.group));
+        Client.eventually(GroupState.EMPTY, () -> {
+            var described = Client.admin.describeConsumerGroups(List.of(Client.group));
+            return described.all().get().get(Client.group).groupState();
+        });
         Client.equal(5L, committed().offset());
         var changed = Map.of(Client.partition(0), new OffsetAndMetadata(2));
         Client.admin.alterConsumerGroupOffsets(Client.group, changed).all().get();
@@ -49,7 +51,8 @@ final class Administration {
     }
 
     private static List<String> listedGroups() throws Exception {
-        var listed = Client.admin.listGroups(ListGroupsOptions.forConsumerGroups()).all().get();
+        var listed = Client.retry(
+            () -> Client.admin.listGroups(ListGroupsOptions.forConsumerGroups()).all().get());
         return listed.stream().map(group -> group.groupId()).toList();
     }
 
@@ -99,7 +102,8 @@ final class Administration {
 
     private static Config config(ConfigResource.Type type, String name) throws Exception {
         var resource = new ConfigResource(type, name);
-        return Client.admin.describeConfigs(List.of(resource)).all().get().get(resource);
+        return Client.retry(
+            () -> Client.admin.describeConfigs(List.of(resource)).all().get().get(resource));
     }
 
     private static Config topicConfig() throws Exception {

@@ -14,6 +14,7 @@ import org.apache.kafka.clients.admin.OffsetSpec;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.errors.RetriableException;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
@@ -23,7 +24,7 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
  * <p>usage: Client BOOTSTRAP PREFIX CASE; exit 0: passed, 77: the client cannot do it.
  */
 final class Client {
-    static final long DEADLINE = System.nanoTime() + Duration.ofSeconds(60).toNanos();
+    static final long DEADLINE = System.nanoTime() + Duration.ofSeconds(150).toNanos();
     static final Duration SHORT = Duration.ofMillis(50);
 
     static final Map<String, Object> connection = new HashMap<>();
@@ -136,6 +137,13 @@ final class Client {
             case "mixed-range" -> () -> Groups.mixed("RangeAssignor");
             case "mixed-roundrobin" -> () -> Groups.mixed("RoundRobinAssignor");
             case "mixed-cooperative-sticky" -> () -> Groups.mixed("CooperativeStickyAssignor");
+            // Nor this: build.sh records which classes the clients load. It needs no broker.
+            case "load-classes" -> () -> {
+                producer(Map.of());
+                var reader = consumer(Map.of());
+                reader.subscribe(List.of(topic));
+                reader.poll(SHORT);
+            };
             default -> throw new IllegalArgumentException(name + " is no case");
         };
     }
@@ -166,7 +174,7 @@ final class Client {
     }
 
     static int partitionCount() throws Exception {
-        var described = admin.describeTopics(List.of(topic)).allTopicNames().get();
+        var described = retry(() -> admin.describeTopics(List.of(topic)).allTopicNames().get());
         return described.get(topic).partitions().size();
     }
 
@@ -179,7 +187,7 @@ final class Client {
         all.putAll(connection);
         all.put("linger.ms", 5);
         all.put("request.timeout.ms", 10_000);
-        all.put("delivery.timeout.ms", 30_000);
+        all.put("delivery.timeout.ms", 90_000);
         return new KafkaProducer<>(all, new ByteArraySerializer(), new ByteArraySerializer());
     }
 
@@ -207,6 +215,21 @@ final class Client {
 
     static void checkDeadline(String what) {
         check(System.nanoTime() < DEADLINE, what);
+    }
+
+    /** Repeats a read while a broker is away, or does not know the new topic yet. */
+    static <T> T retry(Callable<T> read) throws Exception {
+        while (true) {
+            try {
+                return read.call();
+            } catch (ExecutionException failure) {
+                if (!(failure.getCause() instanceof RetriableException)) {
+                    throw failure;
+                }
+                checkDeadline(failure.getMessage());
+                Thread.sleep(200);
+            }
+        }
     }
 
     /** Changes are answered when they are decided; the broker that is asked follows. */

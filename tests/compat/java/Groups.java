@@ -17,6 +17,8 @@ import org.apache.kafka.common.TopicPartition;
 /** Consumer groups. */
 final class Groups {
     private static final List<Integer> ALL = List.of(0, 1, 2, 3);
+    /** For cases that count revocations: the session outlasts the change of a coordinator. */
+    private static final int LONG_SESSION_MS = 30_000;
 
     private Groups() {}
 
@@ -87,7 +89,8 @@ final class Groups {
         String java = Path.of(System.getProperty("java.home"), "bin", "java").toString();
         String classes = System.getProperty("java.class.path");
         Process victim = new ProcessBuilder(
-                java, "-Xmx256M", "-cp", classes, "Client", Client.bootstrap, Client.topic, "member")
+                java, "@jvm-options", "-cp", classes,
+                "Client", Client.bootstrap, Client.topic, "member")
             .redirectErrorStream(true)
             .redirectOutput(ProcessBuilder.Redirect.DISCARD)
             .start();
@@ -144,21 +147,26 @@ final class Groups {
         Client.create(4);
         Map<String, ?> settings = Map.of(
             "partition.assignment.strategy",
-            "org.apache.kafka.clients.consumer.CooperativeStickyAssignor");
+            "org.apache.kafka.clients.consumer.CooperativeStickyAssignor",
+            "session.timeout.ms", LONG_SESSION_MS);
         Member one = new Member(settings);
         settle(List.of(one), Groups::hasAll);
         settle(List.of(one, new Member(settings)), Groups::shared);
         Client.equal(2, one.revoked.size());
     }
 
+    private static Member instance(String id) {
+        return new Member(Map.of("group.instance.id", id, "session.timeout.ms", LONG_SESSION_MS));
+    }
+
     static void staticMember() throws Exception {
         Client.create(4);
-        Member one = new Member(Map.of("group.instance.id", "one"));
-        Member two = new Member(Map.of("group.instance.id", "two"));
+        Member one = instance("one");
+        Member two = instance("two");
         var before = settle(List.of(one, two), Groups::shared);
         one.revoked.clear();
         two.consumer.close();
-        two = new Member(Map.of("group.instance.id", "two"));
+        two = instance("two");
         var after = settle(List.of(one, two), Groups::shared);
         Client.equal(before, after);
         Client.equal(List.of(), one.revoked);

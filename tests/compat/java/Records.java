@@ -122,6 +122,8 @@ final class Records {
         Map<String, Object> all = new HashMap<>(settings);
         if (settings.containsKey("acks") && !settings.get("acks").equals("all")) {
             all.put("enable.idempotence", false);
+            // A batch that is sent again has to keep its place.
+            all.put("max.in.flight.requests.per.connection", 1);
         }
         try (KafkaProducer<byte[], byte[]> producer = Client.producer(all)) {
             List<Future<RecordMetadata>> sent = records.stream().map(producer::send).toList();

@@ -21,18 +21,51 @@ cannot() { echo "$*"; exit 77; }
 trap 'echo "line $LINENO: $BASH_COMMAND" >&2' ERR
 same() { [ "$1" = "$2" ] || fail "$3: expected '$1', got '$2'"; }
 
-# kcat without a word about its own doings, given up after a minute.
-run() { timeout 60 kcat -q -b "$bootstrap" "$@"; }
+# -E: kcat goes on when it loses a broker.
+connection=(-b "$bootstrap" -E -m 45)
+# kcat with a time limit. It stays in the process group of the case, and is paused with it.
+limited() { timeout --foreground 90 kcat "${connection[@]}" "$@"; }
+# kcat without a word about its own doings.
+run() { limited -q "$@"; }
+# Repeats a call that only reads while a leader is away, or a broker does not know the new topic.
+retry() {
+  local transient='transport|timed out|leader|unknown (topic or )?partition|broker handle destroyed'
+  until "$@" >"$folder/out" 2>"$folder/error"; do
+    ((SECONDS < 120)) && grep -qiE "$transient" "$folder/error" ||
+      fail "$*: $(cat "$folder/error")"
+    sleep 0.2
+  done
+  cat "$folder/out"
+}
+offset() { retry run -Q -t "$topic:0:$1"; }
+# In a cluster a batch may be sent again, and has to keep its place.
+if [[ $bootstrap != *,* ]]; then
+  order=
+elif [[ $case = acks-* ]]; then
+  order=max.in.flight=1
+else
+  order=enable.idempotence=true
+fi
 # Writes what comes in, one record a line, keys before a colon.
-produce() { run -P -t "$topic" -K: "$@"; }
+produce() { run -P -t "$topic" -K: ${order:+-X "$order"} "$@"; }
 # Reads everything there is: partition, key and value of each record.
-consume() { run -C -t "$topic" -e -f '%k:%s\n' "$@"; }
+consume() { retry run -C -t "$topic" -e -f '%k:%s\n' "$@"; }
 records() { for ((i = 0; i < $1; i++)); do echo "key-$((i % 50)):value-$i"; done; }
 
 # Topics come into being by being written to; they have the broker's default of one partition.
 round_trip() {
   records 1000 >"$folder/sent"
+  if [[ $case = acks-* ]]; then
+    # Such records are lost without a leader. Asking for the topic creates it.
+    retry run -L -t "$topic" -X allow.auto.create.topics=true >/dev/null
+    offset -1 >/dev/null
+  fi
   produce "$@" <"$folder/sent"
+  # Without acks=all the producer ends before its records can be read.
+  until end=$(offset -1) && ((1000 <= ${end##* })); do
+    ((SECONDS < 120)) || fail "expected 1000 records: $end"
+    sleep 0.2
+  done
   consume -o beginning | cmp - "$folder/sent" || fail "what was read is not what was sent"
 }
 
@@ -40,7 +73,7 @@ round_trip() {
 refused() {
   local words=$1
   shift
-  if timeout 60 kcat -b "$bootstrap" "$@" >/dev/null 2>"$folder/said"; then
+  if limited "$@" >/dev/null 2>"$folder/said"; then
     fail "no error"
   fi
   grep -q "$words" "$folder/said" || fail "not told as '$words': $(tail -n 1 "$folder/said")"
@@ -48,16 +81,16 @@ refused() {
 
 # Waits until a file has so many lines.
 wait_for_lines() {
-  for ((i = 0; i < 300; i++)); do
+  while ((SECONDS < 120)); do
     [ "$(wc -l <"$1")" -ge "$2" ] && return
     sleep 0.1
   done
-  fail "$(wc -l <"$1") lines after 30 s, expected $2"
+  fail "$(wc -l <"$1") lines, expected $2"
 }
 
 # A group member in the background, which writes what it reads to the file $1.
 member() {
-  kcat -b "$bootstrap" -G "$group" -u -X auto.offset.reset=earliest -X session.timeout.ms=6000 \
+  kcat "${connection[@]}" -G "$group" -u -X auto.offset.reset=earliest -X session.timeout.ms=6000 \
     -X heartbeat.interval.ms=500 -X auto.commit.interval.ms=100 -f '%k:%s\n' "$topic" \
     >"$1" 2>"$1.log" &
   member_pid=$!
@@ -66,7 +99,7 @@ member() {
 case $case in
   produce-*)
     round_trip -z "${case#produce-}" -H kind=test -X acks=all
-    same "kind=test" "$(run -C -t "$topic" -o beginning -c 1 -f '%h')" "the header"
+    same "kind=test" "$(retry run -C -t "$topic" -o beginning -c 1 -f '%h')" "the header"
     ;;
   acks-0) round_trip -X acks=0 ;;
   acks-1) round_trip -X acks=1 ;;
@@ -90,8 +123,8 @@ case $case in
     ;;
   large-message)
     head -c 691200 /dev/urandom | base64 -w 0 >"$folder/sent"
-    run -P -t "$topic" "$folder/sent"
-    run -C -t "$topic" -o beginning -e -D '' | cmp - "$folder/sent" || fail "it came back different"
+    run -P -t "$topic" ${order:+-X "$order"} "$folder/sent"
+    retry run -C -t "$topic" -o beginning -e -D '' | cmp - "$folder/sent" || fail "it came back different"
     ;;
   group-one-member)
     records 10 | produce
@@ -130,7 +163,7 @@ case $case in
   transaction-fencing)
     # kcat commits at the end of its input. It reads the input in blocks, so this one is long.
     mkfifo "$folder/input"
-    produce -X transactional.id="$topic" -m 30 <"$folder/input" 2>"$folder/said" &
+    produce -X transactional.id="$topic" <"$folder/input" 2>"$folder/said" &
     zombie=$!
     exec 3>"$folder/input"
     records 1000 >&3
@@ -138,16 +171,16 @@ case $case in
       kill -0 "$zombie"
       sleep 0.1
     done
-    echo "the:successor" | produce -X transactional.id="$topic" -m 30
+    echo "the:successor" | produce -X transactional.id="$topic"
     exec 3>&-
     wait "$zombie" && fail "the first producer has committed"
-    same "successor" "$(run -C -t "$topic" -o beginning -c 1)" "the first committed record"
+    same "successor" "$(retry run -C -t "$topic" -o beginning -c 1)" "the first committed record"
     ;;
   transaction-abort | transaction-offsets) cannot "kcat writes one transaction, without offsets" ;;
   list-offsets)
     records 10 | produce
-    same "$topic [0] offset 0" "$(run -Q -t "$topic:0:-2")" "the first offset"
-    same "$topic [0] offset 10" "$(run -Q -t "$topic:0:-1")" "the last offset"
+    same "$topic [0] offset 0" "$(offset -2)" "the first offset"
+    same "$topic [0] offset 10" "$(offset -1)" "the last offset"
     ;;
   describe-cluster)
     run -L >"$folder/listing"

@@ -9,41 +9,46 @@ use rdkafka::{
         AdminOptions, AlterConfig, ConfigResource, ConfigSource, NewPartitions, NewTopic,
         ResourceSpecifier, TopicReplication,
     },
-    consumer::{CommitMode, Consumer},
-    error::KafkaError,
+    consumer::Consumer,
+    metadata::Metadata,
     producer::FutureRecord,
     types::RDKafkaErrorCode,
 };
 
-use crate::client::{CALL, Client, equal, only, value};
+use crate::client::{CALL, Client, code, equal, only, value};
 
 pub(crate) async fn offsets(client: &Client) -> anyhow::Result<()> {
     client.create_topic(1, &[]).await?;
     client.produce_values(10).await?;
     let consumer = client.subscriber()?;
     client.read(&consumer, 5)?;
-    consumer.commit(&client.at(0, 5)?, CommitMode::Sync)?;
+    client.commit(&consumer, &client.at(0, 5)?).await?;
     drop(consumer);
-    let state = || -> anyhow::Result<Option<String>> {
-        let listed = client.admin.inner().fetch_group_list(None, CALL)?;
-        let group = listed
-            .groups()
-            .iter()
-            .find(|group| group.name() == client.name);
-        Ok(group.map(|group| group.state().to_owned()))
-    };
-    equal(state()?, Some("Empty".to_owned()))?;
+    wait_for_state(client, Some("Empty")).await?;
     // A commit without membership changes the offsets of an empty group.
     let outside = client.consumer()?;
-    outside.commit(&client.at(0, 2)?, CommitMode::Sync)?;
-    let found = outside.committed_offsets(client.at(0, 0)?, CALL)?;
-    let found = found
-        .find_partition(&client.name, 0)
-        .context("it is answered")?;
-    equal(found.offset(), Offset::Offset(2))?;
+    client.commit(&outside, &client.at(0, 2)?).await?;
+    equal(client.committed(&outside).await?.0, Offset::Offset(2))?;
     drop(outside);
-    delete_group(client).await?;
-    equal(state()?, None)
+    let delete = async || delete_group(client).await;
+    client
+        .change(RDKafkaErrorCode::GroupIdNotFound, delete)
+        .await?;
+    wait_for_state(client, None).await
+}
+
+async fn wait_for_state(client: &Client, expected: Option<&str>) -> anyhow::Result<()> {
+    loop {
+        let list = async || Ok(client.admin.inner().fetch_group_list(None, CALL)?);
+        let listed = client.retry(list).await?;
+        let group = listed.groups().iter().find(|it| it.name() == client.name);
+        let state = group.map(rdkafka::groups::GroupInfo::state);
+        if state == expected {
+            return Ok(());
+        }
+        client.check_time(&format!("expected {expected:?}, found {state:?}"))?;
+        thread::sleep(Duration::from_millis(200));
+    }
 }
 
 async fn delete_group(client: &Client) -> anyhow::Result<()> {
@@ -61,7 +66,7 @@ pub(crate) async fn create_topic(client: &Client) -> anyhow::Result<()> {
     client
         .create_topic(3, &[("retention.ms", "3600000")])
         .await?;
-    equal(client.partition_count()?, 3)?;
+    equal(client.partition_count().await?, 3)?;
     let config = topic_config(client).await?;
     let value = config
         .get("retention.ms")
@@ -71,8 +76,11 @@ pub(crate) async fn create_topic(client: &Client) -> anyhow::Result<()> {
 
 pub(crate) async fn create_partitions(client: &Client) -> anyhow::Result<()> {
     client.create_topic(2, &[]).await?;
-    grow(client, 4).await?;
-    while client.partition_count()? < 4 {
+    let add = async || grow(client, 4).await;
+    client
+        .change(RDKafkaErrorCode::InvalidPartitions, add)
+        .await?;
+    while client.partition_count().await? < 4 {
         client.check_time("the topic does not grow")?;
         thread::sleep(Duration::from_millis(50));
     }
@@ -95,14 +103,13 @@ pub(crate) async fn delete_topic(client: &Client) -> anyhow::Result<()> {
     client.create_topic(1, &[]).await?;
     client.produce_values(10).await?;
     let options = AdminOptions::new();
-    only(
-        client
-            .admin
-            .delete_topics(&[&client.name], &options)
-            .await?,
-    )?;
+    let names = [client.name.as_str()];
+    let delete = async || only(client.admin.delete_topics(&names, &options).await?).map(drop);
+    client
+        .change(RDKafkaErrorCode::UnknownTopicOrPartition, delete)
+        .await?;
     loop {
-        let metadata = client.admin.inner().fetch_metadata(None, CALL)?;
+        let metadata = metadata(client).await?;
         if metadata
             .topics()
             .iter()
@@ -119,29 +126,41 @@ pub(crate) async fn delete_records(client: &Client) -> anyhow::Result<()> {
     client.create_topic(1, &[]).await?;
     client.produce_values(10).await?;
     let below = client.at(0, 4)?;
-    let deleted = client
-        .admin
-        .delete_records(&below, &AdminOptions::new())
-        .await?;
-    let deleted = deleted
-        .find_partition(&client.name, 0)
-        .context("it is answered")?;
-    equal(deleted.offset(), Offset::Offset(4))?;
-    let watermarks = client
-        .admin
-        .inner()
-        .fetch_watermarks(&client.name, 0, CALL)?;
-    equal(watermarks, (4, 10))?;
+    let options = AdminOptions::new();
+    let delete = async || {
+        // The library keeps its cached leader after NOT_LEADER. This asks for the leader again.
+        client.partition_count().await?;
+        Ok(client.admin.delete_records(&below, &options).await?)
+    };
+    equal(client.offset(delete).await?.0, Offset::Offset(4))?;
+    equal(watermarks(client).await?, (4, 10))?;
     let found = client.read(&client.subscriber()?, 1)?;
     equal(found.first().map(Message::offset), Some(4))
 }
 
+async fn metadata(client: &Client) -> anyhow::Result<Metadata> {
+    let fetch = async || Ok(client.admin.inner().fetch_metadata(None, CALL)?);
+    client.retry(fetch).await
+}
+
+async fn watermarks(client: &Client) -> anyhow::Result<(i64, i64)> {
+    let inner = client.admin.inner();
+    let fetch = async || Ok(inner.fetch_watermarks(&client.name, 0, CALL)?);
+    client.retry(fetch).await
+}
+
 async fn config(client: &Client, of: ResourceSpecifier<'_>) -> anyhow::Result<ConfigResource> {
-    let described = client
-        .admin
-        .describe_configs([&of], &AdminOptions::new())
-        .await?;
-    Ok(described.into_iter().next().context("no result")??)
+    // Attempts are short and begin with new metadata, so that a restarted broker is found.
+    let options = AdminOptions::new().request_timeout(Some(Duration::from_secs(10)));
+    let describe = async || {
+        metadata(client).await?;
+        let described = client.admin.describe_configs([&of], &options).await?;
+        let config = described.into_iter().next().context("no result")??;
+        // The crate drops the error of a resource.
+        ensure!(!config.entries.is_empty(), RDKafkaErrorCode::Partial);
+        Ok(config)
+    };
+    client.retry(describe).await
 }
 
 async fn topic_config(client: &Client) -> anyhow::Result<ConfigResource> {
@@ -156,7 +175,7 @@ pub(crate) async fn describe_configs(client: &Client) -> anyhow::Result<()> {
     let source = |key| topic.get(key).map(|entry| &entry.source);
     equal(source("retention.ms"), Some(&ConfigSource::DynamicTopic))?;
     equal(source("cleanup.policy"), Some(&ConfigSource::Default))?;
-    let metadata = client.admin.inner().fetch_metadata(None, CALL)?;
+    let metadata = metadata(client).await?;
     let node = metadata
         .brokers()
         .first()
@@ -180,12 +199,9 @@ pub(crate) async fn alter_configs(client: &Client) -> anyhow::Result<()> {
         .await?;
     let wanted = AlterConfig::new(ResourceSpecifier::Topic(&client.name));
     let wanted = wanted.set("max.message.bytes", "2000");
-    only(
-        client
-            .admin
-            .alter_configs([&wanted], &AdminOptions::new())
-            .await?,
-    )?;
+    let options = AdminOptions::new();
+    let alter = async || only(client.admin.alter_configs([&wanted], &options).await?);
+    client.retry(alter).await?;
     loop {
         let config = topic_config(client).await?;
         let value = |key| config.get(key).and_then(|entry| entry.value.clone());
@@ -201,17 +217,9 @@ pub(crate) async fn alter_configs(client: &Client) -> anyhow::Result<()> {
 pub(crate) async fn list_offsets(client: &Client) -> anyhow::Result<()> {
     client.create_topic(1, &[]).await?;
     client.produce_values(10).await?;
-    let watermarks = client
-        .admin
-        .inner()
-        .fetch_watermarks(&client.name, 0, CALL)?;
-    equal(watermarks, (0, 10))?;
-    let at = client.at(0, client.first_timestamp + 4500)?;
-    let found = client.consumer()?.offsets_for_times(at, CALL)?;
-    let found = found
-        .find_partition(&client.name, 0)
-        .context("it is answered")?;
-    equal(found.offset(), Offset::Offset(5))
+    equal(watermarks(client).await?, (0, 10))?;
+    let found = client.offset_at(client.first_timestamp + 4500).await?;
+    equal(found, Offset::Offset(5))
 }
 
 pub(crate) fn describe_cluster(client: &Client) -> anyhow::Result<()> {
@@ -230,11 +238,7 @@ fn refused<T>(result: anyhow::Result<T>, expected: RDKafkaErrorCode) -> anyhow::
     let Err(error) = result else {
         bail!("no error")
     };
-    let code = match error.downcast_ref::<KafkaError>() {
-        Some(error) => error.rdkafka_error_code(),
-        None => error.downcast_ref::<RDKafkaErrorCode>().copied(),
-    };
-    ensure!(code == Some(expected), "told as {error:#}");
+    ensure!(code(&error) == Some(expected), "told as {error:#}");
     Ok(())
 }
 
@@ -262,29 +266,29 @@ pub(crate) async fn too_large_record(client: &Client) -> anyhow::Result<()> {
 
 pub(crate) async fn invalid_topic_name(client: &Client) -> anyhow::Result<()> {
     let topic = NewTopic::new("not a name", 1, TopicReplication::Fixed(1));
-    let results = client
-        .admin
-        .create_topics([&topic], &AdminOptions::new())
-        .await?;
-    refused(only(results), RDKafkaErrorCode::InvalidTopic)
+    let options = AdminOptions::new();
+    let create = async || only(client.admin.create_topics([&topic], &options).await?);
+    refused(client.retry(create).await, RDKafkaErrorCode::InvalidTopic)
 }
 
 pub(crate) async fn duplicate_topic(client: &Client) -> anyhow::Result<()> {
     client.create_topic(1, &[]).await?;
+    let create = async || client.request_topic(1, &[]).await;
     refused(
-        client.create_topic(1, &[]).await,
+        client.retry(create).await,
         RDKafkaErrorCode::TopicAlreadyExists,
     )
 }
 
 pub(crate) async fn bad_partition_count(client: &Client) -> anyhow::Result<()> {
     client.create_topic(3, &[]).await?;
-    refused(grow(client, 2).await, RDKafkaErrorCode::InvalidPartitions)
+    let result = client.retry(async || grow(client, 2).await).await;
+    refused(result, RDKafkaErrorCode::InvalidPartitions)
 }
 
 pub(crate) async fn unknown_group(client: &Client) -> anyhow::Result<()> {
     refused(
-        delete_group(client).await,
+        client.retry(async || delete_group(client).await).await,
         RDKafkaErrorCode::GroupIdNotFound,
     )
 }

@@ -10,14 +10,15 @@ use rdkafka::{
     ClientConfig, Message, Offset, TopicPartitionList,
     admin::{AdminClient, AdminOptions, NewTopic, TopicReplication},
     client::DefaultClientContext,
-    consumer::{BaseConsumer, Consumer, ConsumerContext},
+    consumer::{BaseConsumer, CommitMode, Consumer, ConsumerContext},
+    error::{KafkaError, RDKafkaErrorCode as Code},
     message::OwnedMessage,
     producer::{FutureProducer, FutureRecord},
 };
 
 /// How long one call may take.
-pub(crate) const CALL: Duration = Duration::from_secs(30);
-const CASE: Duration = Duration::from_mins(1);
+pub(crate) const CALL: Duration = Duration::from_secs(45);
+const CASE: Duration = Duration::from_mins(2);
 
 pub(crate) type Record<'a> = FutureRecord<'a, [u8], [u8]>;
 
@@ -50,8 +51,45 @@ impl Client {
         Ok(())
     }
 
-    /// Creates the topic of the case and waits until each partition has a leader who answers.
-    pub(crate) async fn create_topic(
+    /// Repeats a call while a broker is away, or does not know the new topic yet.
+    pub(crate) async fn retry<T>(
+        &self,
+        mut call: impl AsyncFnMut() -> anyhow::Result<T>,
+    ) -> anyhow::Result<T> {
+        loop {
+            let error = match call().await {
+                Ok(result) => return Ok(result),
+                Err(error) => error,
+            };
+            let code = code(&error);
+            if !is_transient(code) && code != Some(Code::UnknownTopicOrPartition) {
+                return Err(error);
+            }
+            eprintln!("trying again: {error:#}");
+            self.check_time(&format!("{error:#}"))?;
+            thread::sleep(Duration::from_millis(200));
+        }
+    }
+
+    /// Retries a change. The error `done` tells a later attempt that an earlier one has worked.
+    pub(crate) async fn change(
+        &self,
+        done: Code,
+        call: impl AsyncFn() -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        let mut attempts = 0;
+        self.retry(async || {
+            attempts += 1;
+            match call().await {
+                Err(error) if 1 < attempts && code(&error) == Some(done) => Ok(()),
+                result => result,
+            }
+        })
+        .await
+    }
+
+    /// One attempt to create the topic of the case.
+    pub(crate) async fn request_topic(
         &self,
         partitions: i32,
         settings: &[(&str, &str)],
@@ -63,6 +101,17 @@ impl Client {
         }
         let options = AdminOptions::new();
         only(self.admin.create_topics([&topic], &options).await?)?;
+        Ok(())
+    }
+
+    /// Creates the topic of the case and waits until each partition has a leader who answers.
+    pub(crate) async fn create_topic(
+        &self,
+        partitions: i32,
+        settings: &[(&str, &str)],
+    ) -> anyhow::Result<()> {
+        let create = async || self.request_topic(partitions, settings).await;
+        self.change(Code::TopicAlreadyExists, create).await?;
         let answers = |partition| {
             let watermarks = self
                 .admin
@@ -77,13 +126,53 @@ impl Client {
         Ok(())
     }
 
-    pub(crate) fn partition_count(&self) -> anyhow::Result<usize> {
-        let metadata = self.admin.inner().fetch_metadata(Some(&self.name), CALL)?;
-        let topic = metadata
-            .topics()
-            .first()
-            .context("the topic is described")?;
-        Ok(topic.partitions().len())
+    pub(crate) async fn partition_count(&self) -> anyhow::Result<usize> {
+        self.retry(async || {
+            let metadata = self.admin.inner().fetch_metadata(Some(&self.name), CALL)?;
+            let topic = metadata.topics().first().context("it is described")?;
+            match topic.error() {
+                Some(error) => Err(Code::from(error).into()),
+                None => Ok(topic.partitions().len()),
+            }
+        })
+        .await
+    }
+
+    /// The offset of partition 0 in the answer to a call, and its text.
+    pub(crate) async fn offset(
+        &self,
+        call: impl AsyncFn() -> anyhow::Result<TopicPartitionList>,
+    ) -> anyhow::Result<(Offset, String)> {
+        self.retry(async || {
+            let list = call().await?;
+            let found = list.find_partition(&self.name, 0).context("no answer")?;
+            found.error()?;
+            Ok((found.offset(), found.metadata().to_owned()))
+        })
+        .await
+    }
+
+    pub(crate) async fn offset_at(&self, timestamp: i64) -> anyhow::Result<Offset> {
+        let consumer = self.consumer()?;
+        let find = async || Ok(consumer.offsets_for_times(self.at(0, timestamp)?, CALL)?);
+        Ok(self.offset(find).await?.0)
+    }
+
+    pub(crate) async fn commit(
+        &self,
+        consumer: &BaseConsumer,
+        offsets: &TopicPartitionList,
+    ) -> anyhow::Result<()> {
+        self.retry(async || Ok(consumer.commit(offsets, CommitMode::Sync)?))
+            .await
+    }
+
+    pub(crate) async fn committed(
+        &self,
+        consumer: &BaseConsumer,
+    ) -> anyhow::Result<(Offset, String)> {
+        self.offset(async || Ok(consumer.committed_offsets(self.at(0, 0)?, CALL)?))
+            .await
     }
 
     /// Sends the records and waits until all are acknowledged.
@@ -94,10 +183,17 @@ impl Client {
     ) -> anyhow::Result<()> {
         let mut config = config(&self.bootstrap);
         config.set("linger.ms", "5");
-        config.set("message.timeout.ms", "30000");
+        config.set("message.timeout.ms", "90000");
         config.set("message.max.bytes", "2000000");
         for &(key, value) in settings {
             config.set(key, value);
+        }
+        // In a cluster a batch may be sent again, and has to keep its place.
+        if self.bootstrap.contains(',') {
+            match config.get("acks") {
+                Some("0" | "1") => config.set("max.in.flight", "1"),
+                _ => config.set("enable.idempotence", "true"),
+            };
         }
         let producer: FutureProducer = config.create()?;
         let mut sent = Vec::new();
@@ -158,9 +254,7 @@ impl Client {
         let mut messages = Vec::new();
         while messages.len() < count {
             self.check_time(&format!("{} of {count} records came", messages.len()))?;
-            if let Some(message) = consumer.poll(Duration::from_millis(100)) {
-                messages.push(message?.detach());
-            }
+            messages.extend(poll(consumer)?);
         }
         Ok(messages)
     }
@@ -185,6 +279,47 @@ impl Client {
     }
 }
 
+/// The next message, if one comes soon. The library reports a lost broker, and recovers by itself.
+pub(crate) fn poll<C: ConsumerContext>(
+    consumer: &BaseConsumer<C>,
+) -> anyhow::Result<Option<OwnedMessage>> {
+    match consumer.poll(Duration::from_millis(200)).transpose() {
+        Err(error) if is_transient(error.rdkafka_error_code()) => Ok(None),
+        polled => Ok(polled?.map(|message| message.detach())),
+    }
+}
+
+pub(crate) fn code(error: &anyhow::Error) -> Option<Code> {
+    match error.downcast_ref::<KafkaError>() {
+        Some(KafkaError::AdminOp(code)) => Some(*code),
+        Some(error) => error.rdkafka_error_code(),
+        None => error.downcast_ref::<Code>().copied(),
+    }
+}
+
+const fn is_transient(code: Option<Code>) -> bool {
+    matches!(
+        code,
+        Some(
+            Code::BrokerTransportFailure
+                | Code::AllBrokersDown
+                | Code::DestroyBroker
+                | Code::OperationTimedOut
+                | Code::TimedOutQueue
+                | Code::Partial
+                | Code::RequestTimedOut
+                | Code::NotController
+                | Code::LeaderNotAvailable
+                | Code::NotLeaderForPartition
+                | Code::OffsetNotAvailable
+                | Code::WaitingForCoordinator
+                | Code::NotCoordinator
+                | Code::CoordinatorNotAvailable
+                | Code::CoordinatorLoadInProgress
+        )
+    )
+}
+
 pub(crate) fn config(bootstrap: &str) -> ClientConfig {
     let mut config = ClientConfig::new();
     config.set("bootstrap.servers", bootstrap);
@@ -201,9 +336,7 @@ pub(crate) fn config(bootstrap: &str) -> ClientConfig {
 }
 
 /// The one result of an admin call that was given one thing.
-pub(crate) fn only<T, N: std::fmt::Debug>(
-    results: Vec<Result<T, (N, rdkafka::types::RDKafkaErrorCode)>>,
-) -> anyhow::Result<T> {
+pub(crate) fn only<T, N: std::fmt::Debug>(results: Vec<Result<T, (N, Code)>>) -> anyhow::Result<T> {
     match results.into_iter().next() {
         Some(Ok(result)) => Ok(result),
         Some(Err((_, code))) => Err(code.into()),

@@ -14,12 +14,17 @@ use std::{
 use anyhow::Context;
 use rdkafka::{
     ClientContext, Message, Offset,
-    consumer::{BaseConsumer, CommitMode, Consumer, ConsumerContext, Rebalance},
+    consumer::{BaseConsumer, Consumer, ConsumerContext, Rebalance},
 };
 
-use crate::client::{CALL, Client, equal};
+use crate::client::{Client, equal, poll};
 
-const COOPERATIVE: &[(&str, &str)] = &[("partition.assignment.strategy", "cooperative-sticky")];
+/// For cases that count revocations: the session outlasts the change of a coordinator.
+const LONG_SESSION: (&str, &str) = ("session.timeout.ms", "30000");
+const COOPERATIVE: &[(&str, &str)] = &[
+    ("partition.assignment.strategy", "cooperative-sticky"),
+    LONG_SESSION,
+];
 
 /// Counts the partitions that a member had to give back.
 #[derive(Default)]
@@ -179,12 +184,12 @@ pub(crate) async fn cooperative(client: &Client) -> anyhow::Result<()> {
 
 pub(crate) async fn static_member(client: &Client) -> anyhow::Result<()> {
     client.create_topic(4, &[]).await?;
-    let one = Member::join(client, &[("group.instance.id", "one")])?;
-    let two = Member::join(client, &[("group.instance.id", "two")])?;
+    let one = Member::join(client, &[("group.instance.id", "one"), LONG_SESSION])?;
+    let two = Member::join(client, &[("group.instance.id", "two"), LONG_SESSION])?;
     let before = settle(client, &[&one, &two], shared)?;
     let revoked = one.revoked();
     drop(two);
-    let two = Member::join(client, &[("group.instance.id", "two")])?;
+    let two = Member::join(client, &[("group.instance.id", "two"), LONG_SESSION])?;
     let after = settle(client, &[&one, &two], shared)?;
     equal(after, before)?;
     equal(one.revoked(), revoked)
@@ -215,7 +220,7 @@ pub(crate) async fn commit_and_resume(client: &Client) -> anyhow::Result<()> {
     client.produce_values(10).await?;
     let first = client.subscriber()?;
     client.read(&first, 4)?;
-    first.commit(&client.at(0, 4)?, CommitMode::Sync)?;
+    client.commit(&first, &client.at(0, 4)?).await?;
     drop(first);
     let found = client.read(&client.subscriber()?, 1)?;
     equal(found.first().map(Message::offset), Some(4))
@@ -229,15 +234,9 @@ pub(crate) async fn commit_metadata(client: &Client) -> anyhow::Result<()> {
         .find_partition(&client.name, 0)
         .context("it was added")?;
     partition.set_metadata("a text");
-    consumer.commit(&commit, CommitMode::Sync)?;
-    let found = consumer.committed_offsets(client.at(0, 0)?, CALL)?;
-    let found = found
-        .find_partition(&client.name, 0)
-        .context("it is answered")?;
-    equal(
-        (found.offset(), found.metadata()),
-        (Offset::Offset(3), "a text"),
-    )
+    client.commit(&consumer, &commit).await?;
+    let found = client.committed(&consumer).await?;
+    equal(found, (Offset::Offset(3), "a text".to_owned()))
 }
 
 pub(crate) async fn reset_earliest(client: &Client) -> anyhow::Result<()> {
@@ -255,8 +254,8 @@ pub(crate) async fn reset_latest(client: &Client) -> anyhow::Result<()> {
     // The end is looked up in the background, so it moves until the member has found it.
     let offset = loop {
         client.produce_values(1).await?;
-        if let Some(message) = late.0.poll(Duration::from_millis(200)) {
-            break message?.offset();
+        if let Some(message) = poll(&late.0)? {
+            break message.offset();
         }
         client.check_time("no record came")?;
     };

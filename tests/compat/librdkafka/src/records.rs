@@ -2,7 +2,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use anyhow::{Context, ensure};
+use anyhow::ensure;
 use rdkafka::{
     Message, Offset,
     consumer::Consumer,
@@ -66,13 +66,7 @@ pub(crate) async fn consume_from_beginning(client: &Client) -> anyhow::Result<()
 pub(crate) async fn consume_from_timestamp(client: &Client) -> anyhow::Result<()> {
     client.create_topic(1, &[]).await?;
     client.produce_values(10).await?;
-    let at = client.at(0, client.first_timestamp + 4500)?;
-    let found = client.consumer()?.offsets_for_times(at, CALL)?;
-    let offset = found
-        .elements()
-        .first()
-        .context("an offset is found")?
-        .offset();
+    let offset = client.offset_at(client.first_timestamp + 4500).await?;
     equal(offset, Offset::Offset(5))?;
     let records = client.read_from(0, 5, 1)?;
     equal(records.first().map(value), Some("value-5".to_owned()))

@@ -32,11 +32,7 @@ pub(crate) async fn offsets(client: &Client) -> anyhow::Result<()> {
     begin_with(client, &producer, "copy").await?;
     producer.send_offsets_to_transaction(&client.at(0, 2)?, &group, CALL)?;
     producer.abort_transaction(CALL)?;
-    let committed = consumer.committed_offsets(client.at(0, 0)?, CALL)?;
-    let found = committed
-        .find_partition(&client.name, 0)
-        .map(|it| it.offset());
-    equal(found, Some(Offset::Offset(1)))
+    equal(client.committed(&consumer).await?.0, Offset::Offset(1))
 }
 
 pub(crate) async fn fencing(client: &Client) -> anyhow::Result<()> {

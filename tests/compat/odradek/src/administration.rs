@@ -83,8 +83,9 @@ fn topic(client: &Client) -> ConfigResource {
 /// One key of something's configuration.
 async fn setting(client: &Client, of: ConfigResource, name: &str) -> anyhow::Result<ConfigValue> {
     let detail = ConfigDetail::default();
-    let described = client.admin.describe_configs(&[of], detail).await;
-    let mut values = one(described)?.into_iter();
+    let of = [of];
+    let describe = async || one(client.admin.describe_configs(&of, detail).await);
+    let mut values = client.retry(describe).await?.into_iter();
     values
         .find(|value| value.name == name)
         .with_context(|| format!("{name} is not described"))

@@ -18,7 +18,7 @@ use odradek_client::{
 
 /// How long one poll waits: short, so that members of one group take turns.
 pub(crate) const SHORT: Duration = Duration::from_millis(50);
-const CASE: Duration = Duration::from_mins(1);
+const CASE: Duration = Duration::from_mins(2);
 
 /// Keys of a configuration and their values.
 pub(crate) type Settings<'a> = &'a [(&'a str, &'a str)];
@@ -52,6 +52,22 @@ impl Client {
         Ok(())
     }
 
+    /// Repeats a read while the broker does not know the new topic. The library retries the rest.
+    pub(crate) async fn retry<T>(
+        &self,
+        read: impl AsyncFn() -> anyhow::Result<T>,
+    ) -> anyhow::Result<T> {
+        loop {
+            match read().await {
+                Err(error) if code(&error) == Some(ErrorCode::UnknownTopicOrPartition) => {
+                    self.check_time(&format!("{error:#}"))?;
+                }
+                result => return result,
+            }
+            tokio::time::sleep(SHORT).await;
+        }
+    }
+
     /// Creates the topic of the case and waits until each partition has a leader who answers.
     pub(crate) async fn create_topic(
         &self,
@@ -71,8 +87,8 @@ impl Client {
 
     pub(crate) async fn partition_count(&self) -> anyhow::Result<usize> {
         let names = [self.name.clone()];
-        let topic = only(self.admin.describe_topics(&names).await?)?;
-        Ok(topic.partitions.len())
+        let describe = async || only(self.admin.describe_topics(&names).await?);
+        Ok(self.retry(describe).await?.partitions.len())
     }
 
     /// An offset of a partition of the topic.
@@ -92,7 +108,7 @@ impl Client {
     pub(crate) fn producer(&self, settings: Settings<'_>) -> anyhow::Result<Producer> {
         let properties = properties(&self.bootstrap, settings)
             .with("request.timeout.ms", "10000")
-            .with("delivery.timeout.ms", "30000");
+            .with("delivery.timeout.ms", "90000");
         Ok(Producer::new(ProducerConfig::from_properties(properties)?))
     }
 
@@ -208,13 +224,16 @@ pub(crate) fn only<T>(results: ByTopic<T>) -> anyhow::Result<T> {
     Ok(result?)
 }
 
+fn code(error: &anyhow::Error) -> Option<ErrorCode> {
+    error.downcast_ref::<Error>().and_then(Error::code)
+}
+
 /// The result has to be this error of a broker.
 pub(crate) fn refused<T>(result: anyhow::Result<T>, expected: ErrorCode) -> anyhow::Result<()> {
     let Err(error) = result else {
         bail!("no error")
     };
-    let code = error.downcast_ref::<Error>().and_then(Error::code);
-    ensure!(code == Some(expected), "told as {error:#}");
+    ensure!(code(&error) == Some(expected), "told as {error:#}");
     Ok(())
 }
 

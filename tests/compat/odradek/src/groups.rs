@@ -19,7 +19,12 @@ use odradek_client::{
 
 use crate::client::{Client, SHORT, Settings, equal};
 
-const COOPERATIVE: Settings<'_> = &[("partition.assignment.strategy", "cooperative-sticky")];
+/// For cases that count revocations: the session outlasts the change of a coordinator.
+const LONG_SESSION: (&str, &str) = ("session.timeout.ms", "30000");
+const COOPERATIVE: Settings<'_> = &[
+    ("partition.assignment.strategy", "cooperative-sticky"),
+    LONG_SESSION,
+];
 
 /// Counts the partitions that a member had to give back.
 struct Revoked(Arc<AtomicUsize>);
@@ -136,12 +141,12 @@ pub(crate) async fn cooperative(client: &Client) -> anyhow::Result<()> {
 
 pub(crate) async fn static_member(client: &Client) -> anyhow::Result<()> {
     client.create_topic(4, &[]).await?;
-    let mut one = Member::join(client, &[("group.instance.id", "one")])?;
-    let mut two = Member::join(client, &[("group.instance.id", "two")])?;
+    let mut one = Member::join(client, &[("group.instance.id", "one"), LONG_SESSION])?;
+    let mut two = Member::join(client, &[("group.instance.id", "two"), LONG_SESSION])?;
     let before = settle(client, &mut [&mut one, &mut two], shared).await?;
     let revoked = one.revoked();
     two.consumer.close().await?;
-    let mut two = Member::join(client, &[("group.instance.id", "two")])?;
+    let mut two = Member::join(client, &[("group.instance.id", "two"), LONG_SESSION])?;
     let after = settle(client, &mut [&mut one, &mut two], shared).await?;
     equal(after, before)?;
     equal(one.revoked(), revoked)

@@ -20,6 +20,9 @@ use anyhow::Context;
 
 use crate::client::Client;
 
+/// Without idempotence, this keeps a batch in its place when it is sent again.
+const IN_ORDER: (&str, &str) = ("max.in.flight.requests.per.connection", "1");
+
 /// The client has no means for a case.
 #[derive(Debug)]
 struct Cannot(&'static str);
@@ -58,8 +61,8 @@ async fn run() -> anyhow::Result<()> {
         return records::round_trip(&client, &settings).await;
     }
     match case.as_str() {
-        "acks-0" => records::round_trip(&client, &[("acks", "0")]).await,
-        "acks-1" => records::round_trip(&client, &[("acks", "1")]).await,
+        "acks-0" => records::round_trip(&client, &[("acks", "0"), IN_ORDER]).await,
+        "acks-1" => records::round_trip(&client, &[("acks", "1"), IN_ORDER]).await,
         "idempotent" => records::round_trip(&client, &[("enable.idempotence", "true")]).await,
         "consume-from-beginning" => records::consume_from_beginning(&client).await,
         "consume-from-timestamp" => records::consume_from_timestamp(&client).await,
