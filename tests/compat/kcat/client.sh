@@ -124,7 +124,8 @@ case $case in
   large-message)
     head -c 691200 /dev/urandom | base64 -w 0 >"$folder/sent"
     run -P -t "$topic" ${order:+-X "$order"} "$folder/sent"
-    retry run -C -t "$topic" -o beginning -e -D '' | cmp - "$folder/sent" || fail "it came back different"
+    retry run -C -t "$topic" -o beginning -e -D '' | cmp - "$folder/sent" ||
+      fail "it came back different"
     ;;
   group-one-member)
     records 10 | produce
