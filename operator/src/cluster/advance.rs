@@ -9,8 +9,10 @@ use super::{
     apply::{self, WriteError, refused},
     budget,
     features::{self, Features},
+    network::TlsStage,
     observe::{self, Observed},
     plan::{self, Obstacle, Plan, Write},
+    pods::BrokerPod,
     quorum::{self, Founding},
     reconfigure::reconfigure,
     repair, roll, scale,
@@ -83,7 +85,8 @@ pub async fn advance<B: Brokers>(
     observed: &Observed,
     security: &Security,
 ) -> Result<Step, ReconcileError> {
-    let mut valid = match validate(cluster, &context.surroundings) {
+    let valid = validate(cluster, &context.surroundings);
+    let mut valid = match valid.and_then(|valid| check_image(valid, observed, security)) {
         Ok(valid) => valid,
         Err(invalid) => return Ok(Step::none(observed, invalid)),
     };
@@ -145,6 +148,26 @@ pub async fn advance<B: Brokers>(
         features,
         refusal,
     })
+}
+
+/// Refuses more brokers and TLS while the image of the first operator runs or is specified.
+fn check_image(
+    cluster: ValidCluster,
+    observed: &Observed,
+    security: &Security,
+) -> Result<ValidCluster, Invalid> {
+    let is_standalone = plan::startup(&cluster, observed).is_standalone()
+        || observed.pods.iter().any(BrokerPod::is_standalone);
+    let brokers = cluster.replicas.max(observed.replicas());
+    if is_standalone && (1 < brokers || security.network.stage != TlsStage::Off) {
+        return Err(Invalid {
+            reason: "InvalidSpecification",
+            message: "the first image of this cluster supports only one broker, without TLS: set \
+                      spec.image to a newer image, and make the other changes when it runs"
+                .to_owned(),
+        });
+    }
+    Ok(cluster)
 }
 
 /// Plans the objects and volumes, also of brokers beyond the specification that are not empty yet.

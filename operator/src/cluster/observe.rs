@@ -15,6 +15,7 @@ use super::{
     layout::ZONES,
     names::Names,
     pods::BrokerPod,
+    startup::Startup,
     task::{INCIDENT, Incident, TASK, Task},
 };
 use crate::{
@@ -134,7 +135,10 @@ pub async fn observe(client: &Client, names: &Names) -> kube::Result<Observed> {
         .claims
         .sort_by(|one, other| one.name.cmp(&other.name));
     for pod in pods(client, names).list(&ours).await? {
-        let pod = BrokerPod::new(pod).map_err(kube::Error::SerdeError)?;
+        let mut pod = BrokerPod::new(pod).map_err(kube::Error::SerdeError)?;
+        if pod.startup.is_none() {
+            pod.startup = observed.sets.values().find_map(Startup::of_first_operator);
+        }
         observed.pods.push(pod);
     }
     observed

@@ -173,8 +173,10 @@ pub fn startup(cluster: &ValidCluster, observed: &Observed) -> Startup {
 
 /// With what a StatefulSet starts its next pod.
 pub fn template_startup(set: &Value) -> Option<Startup> {
-    let startup = annotation(set.pointer("/spec/template")?, STARTUP)?;
-    serde_json::from_str(startup).ok()
+    match annotation(set.pointer("/spec/template")?, STARTUP) {
+        Some(startup) => serde_json::from_str(startup).ok(),
+        None => Startup::of_first_operator(set),
+    }
 }
 
 /// How many brokers there are to be. Those beyond the specification go once they have left the
@@ -214,6 +216,10 @@ fn apply(cluster: &ValidCluster, observed: &Observed, mut manifest: Manifest, pl
     }
     if manifest.kind == Kind::StatefulSet {
         keep_immutable_fields(&mut manifest.document, existing);
+        // This annotation is the only description of a pod of the first operator.
+        if let Some(startup) = annotation(existing, STARTUP) {
+            manifest.document["metadata"]["annotations"][STARTUP] = startup.into();
+        }
     }
     if differs(&manifest.document, existing) {
         plan.writes.push(Write::Apply(manifest));

@@ -79,6 +79,7 @@ async fn decide<B: Brokers>(
         // One that is about to go may belong to an earlier cluster of this name.
         let is_member = |pod: &&BrokerPod| pod.name == name && !pod.terminating;
         let pod = observed.pods.iter().find(is_member);
+        let pod = pod.filter(|pod| !pod.is_standalone());
         // Without its claim, nobody could remember what this broker is told.
         let pod = pod.filter(|pod| observed.claims.iter().any(|claim| claim.pod == pod.name));
         let running = pod.and_then(|pod| Some((pod, pod.running_since?, admin_address(pod)?)));

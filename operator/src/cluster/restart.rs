@@ -199,6 +199,12 @@ impl<'a, B: Brokers> Restart<'a, B> {
     }
 
     async fn objections_of(&self, asked: &BrokerPod, leaving: &Broker<'_>) -> Objections {
+        if asked.is_standalone() {
+            return Objections {
+                awaited: None,
+                never_safe: vec!["all partitions".to_owned()],
+            };
+        }
         let address = admin_address(asked).unwrap_or_default();
         let (name, brokers) = (&leaving.name, &self.context.brokers);
         match brokers.restart_safety(&address, leaving.id).await {

@@ -8,6 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::network::{Network, TlsStage};
 use crate::{
@@ -69,6 +70,9 @@ pub struct Chosen {
     /// Whether the default of `min.insync.replicas` was specified earlier, or has changed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keeps_min_in_sync: bool,
+    /// The image with which the first operator created this cluster, if it did.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub standalone_image: Option<String>,
 }
 
 impl Startup {
@@ -94,8 +98,25 @@ impl Startup {
                 replication_factor: spec.replicas.clamp(1, 3),
                 removed_keys: BTreeSet::new(),
                 keeps_min_in_sync: false,
+                standalone_image: None,
             },
         }
+    }
+
+    /// The settings in the annotation of a StatefulSet itself. The first operator kept them there,
+    /// and its pods have no copy.
+    pub(super) fn of_first_operator(set: &Value) -> Option<Self> {
+        let text = set["metadata"]["annotations"][STARTUP].as_str()?;
+        let mut startup: Self = serde_json::from_str(text).ok()?;
+        startup.chosen.standalone_image = Some(startup.image().to_owned());
+        // The first operator created only clusters of one broker.
+        (startup.chosen.replication_factor == 1).then_some(startup)
+    }
+
+    /// Whether the image is that of the first operator. Its broker cannot be joined by others, has
+    /// no TLS, and answers no question of the operator on its admin port.
+    pub fn is_standalone(&self) -> bool {
+        self.chosen.standalone_image.as_deref() == Some(self.image())
     }
 
     /// Returns `earlier`, unless the specification has changed since.

@@ -67,7 +67,7 @@ impl<B: Brokers> Welcome<'_, B> {
     pub(super) async fn all(&self, plan: &mut Plan) -> Result<Option<Waiting>, WriteError> {
         let layout = layout(self.observed).unwrap_or_default();
         let mut waiting = None;
-        let starting = self.observed.pods.iter();
+        let starting = self.observed.pods.iter().filter(|pod| !pod.is_standalone());
         for pod in starting.filter(|pod| !pod.ready && !pod.terminating && !pod.is_on_silent_node())
         {
             let newcomer = pod.running_since.zip(admin_address(pod));

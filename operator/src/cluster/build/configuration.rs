@@ -7,7 +7,7 @@ use serde_json::{Map, json};
 use super::{
     super::{
         layout::Layout,
-        names::{ADMIN_PORT, CONTROLLER_PORT},
+        names::{ADMIN_PORT, CLIENT_PORT, CONTROLLER_PORT},
         startup::Startup,
         validate::ValidCluster,
         voters::Voters,
@@ -117,10 +117,24 @@ pub fn properties(cluster: &ValidCluster, startup: &Startup, place: Place<'_>) -
     for (key, value) in addresses.iter().chain(&protection) {
         settings.insert(key, value.clone());
     }
+    if startup.is_standalone() {
+        make_standalone(&mut settings, &names.host(place.pod));
+    }
     let lines = settings
         .iter()
         .map(|(key, value)| format!("{}={}\n", escape(key, true), escape(value, false)));
     lines.collect()
+}
+
+/// Makes the settings those that the first operator wrote. Its broker refuses unknown keys.
+fn make_standalone(settings: &mut BTreeMap<&str, String>, host: &str) {
+    settings.remove("admin.bootstrap");
+    settings.remove("admin.token.file");
+    settings.remove("controller.quorum.bootstrap.servers");
+    let listener = |host| format!("PLAINTEXT://{host}:{CLIENT_PORT}");
+    settings.insert("listeners", listener("0.0.0.0"));
+    settings.insert("advertised.listeners", listener(host));
+    settings.insert("admin.listener", format!("0.0.0.0:{ADMIN_PORT}"));
 }
 
 /// Escapes what would end a key or a value, or belong to the next line.
