@@ -143,6 +143,24 @@ async fn slow_disks_cause_no_election() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn slow_snapshots_segments_and_applies_cause_no_election() {
+    let world = World::start(FAST_MS).await;
+    let (leader, epoch) = world.commit().await;
+    world.set_delays(FAST_MS, SLOW_MS);
+    // Each entry needs a new segment, and is large enough for the first snapshot.
+    let config = config(key(1));
+    let large = Bytes::from("x".repeat(config.segment_bytes.max(config.snapshot_after_bytes)));
+    for _ in 0..10 {
+        let proposed = leader.proposer().propose(vec![large.clone()], epoch);
+        timeout(Duration::from_mins(2), proposed)
+            .await
+            .unwrap()
+            .unwrap();
+    }
+    world.check_stable(epoch).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_killed_leader_is_replaced_quickly_also_after_a_slow_time() {
     let world = World::start(SLOW_MS).await;
     world.commit().await;

@@ -7,6 +7,7 @@
 //! - [`host_names`]: voters whose name gets another address.
 //! - [`coordination`]: groups and new topics while a coordinator or the controller is gone.
 //! - [`transactions`]: whole or not at all, whoever is killed.
+//! - [`liveness`]: how dead brokers and slow followers are found.
 //! - [`membership`]: who belongs to the cluster, and who does not.
 //! - [`moves`]: partitions that move to other brokers.
 //! - [`balance`]: which partitions should, and how fast.
@@ -27,6 +28,7 @@ mod encryption;
 mod followers;
 mod host_names;
 mod listeners;
+mod liveness;
 mod membership;
 mod moves;
 mod operating;

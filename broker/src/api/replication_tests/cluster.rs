@@ -70,6 +70,8 @@ pub(super) struct Network {
     /// Every second answer of the controller is lost, after it has done what was asked.
     loses_answers: AtomicBool,
     proposals: AtomicUsize,
+    /// The connections for replicas that are behind hang while this is `true`.
+    pub(super) holds_catch_up: watch::Sender<bool>,
 }
 
 #[derive(Debug)]
@@ -109,6 +111,7 @@ impl Cluster {
             isolated: Mutex::default(),
             loses_answers: AtomicBool::new(false),
             proposals: AtomicUsize::new(0),
+            holds_catch_up: watch::Sender::new(false),
         });
         let stop = CancellationToken::new();
         let mut brokers = BTreeMap::new();
@@ -384,6 +387,10 @@ impl LeaderEndpoint for Dialler {
         let connection = Arc::clone(self.connections.lock().entry((leader, lane)).or_default());
         Box::pin(async move {
             let _one_after_the_other = connection.lock().await;
+            if lane == Lane::CatchUp {
+                let mut held = self.network.holds_catch_up.subscribe();
+                held.wait_for(|is_held| !is_held).await.unwrap();
+            }
             self.network.check(self.me, leader)?;
             let listening = Arc::clone(&self.network.listening.lock()[&leader]);
             let parts = FetchParts {

@@ -283,6 +283,29 @@ async fn a_follower_that_starts_empty_catches_up_and_delays_no_commit() {
     cluster.agree("u", &ALL).await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_replica_that_is_behind_knows_its_lag_and_has_a_connection_of_its_own() {
+    let cluster = Cluster::start("replica.fetch.max.bytes=2000").await;
+    cluster.create("t", &[1, 2], &[]).await;
+    cluster.create("u", &ALL, &[]).await;
+    let (leader, other) = (cluster.replica(1, "t"), cluster.replica(1, "u"));
+    for _ in 0..10 {
+        produce_soon(&leader, &"x".repeat(1000)).await;
+    }
+    cluster.network.holds_catch_up.send_replace(true);
+    cluster.change("t", |partition| partition.replicas.push(3));
+    until(|| cluster.open(3, "t").is_some()).await;
+    let newcomer = cluster.replica(3, "t");
+    until(|| newcomer.replica_lag() + newcomer.view().log_end_offset() == 10).await;
+    for _ in 0..30 {
+        produce_soon(&other, "y").await;
+    }
+    assert!(0 < newcomer.replica_lag());
+    cluster.network.holds_catch_up.send_replace(false);
+    until(|| newcomer.replica_lag() == 0).await;
+    cluster.agree("t", &ALL).await;
+}
+
 /// Each side has a rate of its own (KIP-73).
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_limited_copy_takes_its_time_and_no_commit_waits_for_it() {
