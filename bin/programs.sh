@@ -29,6 +29,8 @@ find_program() {
         fi
     elif [ -x "$root/target/release/$1" ]; then
         program=$root/target/release/$1
+    elif [ -x "$root/target/quick/$1" ]; then
+        program=$root/target/quick/$1
     elif ! program=$(command -v "$1"); then
         say "$1 is neither in $root/target/release nor on the PATH. Build it:"
         printf '    cd %s && cargo build --release -p odradek-broker -p odradek-cli\n' "$root" >&2
