@@ -387,7 +387,7 @@ fn an_epoch_is_saved_by_the_next_flush_and_not_by_its_first_batch() {
     };
     let mut outcome = log.append_group(&[request(batch(1, 1, 100))], context);
     outcome.results.remove(0).unwrap();
-    let saved = || fs::read_to_string(place.file("leader-epoch-checkpoint")).unwrap();
+    let saved = || std::fs::read_to_string(place.file("leader-epoch-checkpoint")).unwrap();
     assert!(saved().ends_with("3 0\n"), "{}", saved());
     log.flush(NOW_MS).unwrap();
     assert!(saved().ends_with("3 0\n4 1\n"), "{}", saved());
