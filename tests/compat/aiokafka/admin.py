@@ -4,12 +4,13 @@ from aiokafka.admin.config_resource import ConfigResource, ConfigResourceType
 from aiokafka.coordinator.protocol import ConsumerProtocolMemberAssignment
 from aiokafka.errors import (
     InvalidConfigurationError,
+    InvalidPartitionsError,
     OffsetOutOfRangeError,
     UnknownTopicOrPartitionError,
 )
 
 from groups import join, share
-from offsets import commit_offsets
+from offsets import commit_offsets, committed_offsets
 from run import (
     START_MS,
     Cannot,
@@ -56,26 +57,28 @@ async def offsets_admin(run):
     offsets = {TopicPartition(topic, 0): OffsetAndMetadata(5, "")}
     await commit_offsets(run, group, offsets)
     asked = list(offsets)
-    committed = await run.admin.list_consumer_group_offsets(group, partitions=asked)
+    committed = await committed_offsets(run, group, partitions=asked)
     assert committed == offsets, committed
 
 
 @case
 async def create_topic(run):
     topic = await run.topic("created", 3, {"retention.ms": "1234567"})
-    [described] = await run.admin.describe_topics([topic])
-    assert sorted(p["partition"] for p in described["partitions"]) == [0, 1, 2], described
-    for partition in described["partitions"]:
-        assert not partition["error_code"], partition
-        assert len(partition["isr"]) == 1, partition
-    assert topic in await run.admin.list_topics()
+
+    async def is_in_sync():
+        [described] = await run.admin.describe_topics([topic])
+        found = [(p["partition"], p["error_code"], len(p["isr"])) for p in described["partitions"]]
+        is_listed = topic in await run.admin.list_topics()
+        return is_listed and sorted(found) == [(index, 0, run.replicas) for index in range(3)]
+
+    await until("3 partitions with all replicas in sync", is_in_sync)
     await expect_config(run, topic, "retention.ms", "1234567", DYNAMIC_TOPIC)
 
 
 @case
 async def create_partitions(run):
     topic = await run.topic("grown", 2)
-    await run.admin.create_partitions({topic: NewPartitions(5)})
+    await run.admin.create_partitions({topic: NewPartitions(5)}, done=InvalidPartitionsError)
     await until("5 partitions", lambda: run.has_partitions(topic, 5))
     sent = records(5, 0, 50)
     await run.produce(topic, sent)
@@ -86,8 +89,8 @@ async def create_partitions(run):
 async def delete_topic(run):
     topic = await run.topic("deleted", 2)
     await run.produce(topic, records(2, 0, 10))
-    answer = await run.admin.delete_topics([topic])
-    assert not answer.topic_error_codes[0][1], answer
+    answer = await run.admin.delete_topics([topic], done=UnknownTopicOrPartitionError)
+    assert answer is None or not answer.topic_error_codes[0][1], answer
 
     async def is_gone():
         return topic not in await run.admin.list_topics()
@@ -143,7 +146,7 @@ async def describe_configs(run):
     [synonym] = limit["config_synonyms"]
     assert synonym["config_name"] == "message.max.bytes", synonym
 
-    [broker] = (await run.admin.describe_cluster())["brokers"]
+    broker = (await run.admin.describe_cluster())["brokers"][0]
     broker_id = str(broker["node_id"])
     limit = await config_entry(run, ConfigResourceType.BROKER, broker_id, "message.max.bytes")
     assert limit["config_value"] == "1048588", limit

@@ -16,7 +16,7 @@ import traceback
 import admin, consume, errors, groups, offsets, produce, transactions  # noqa
 from run import CASES, Cannot, Run
 
-DEADLINE_S = 60
+DEADLINE_S = 120
 
 
 async def run_case(bootstrap, prefix, case):

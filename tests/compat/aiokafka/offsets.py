@@ -13,6 +13,7 @@ from run import (
     expect_same,
     records,
     take,
+    until,
 )
 
 
@@ -30,6 +31,11 @@ async def commit_offsets(run, group, offsets):
     consumer.assign(list(offsets))
     await consumer.commit(offsets)
     await consumer.stop()
+
+
+async def committed_offsets(run, group, **options):
+    """aiokafka turns the error of a coordinator into an empty answer."""
+    return await until("offsets", lambda: run.admin.list_consumer_group_offsets(group, **options))
 
 
 @case
@@ -56,7 +62,7 @@ async def commit_metadata(run):
     zero, one = TopicPartition(topic, 0), TopicPartition(topic, 1)
     offsets = {zero: OffsetAndMetadata(7, "seven"), one: OffsetAndMetadata(8, "")}
     await commit_offsets(run, group, offsets)
-    assert await run.admin.list_consumer_group_offsets(group) == offsets
+    assert await committed_offsets(run, group) == offsets
 
     # No more than 4096 bytes are allowed unless configured (offset.metadata.max.bytes).
     with expect_error(OffsetMetadataTooLargeError):

@@ -6,9 +6,10 @@ from contextlib import AsyncExitStack
 from dataclasses import dataclass
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
-from aiokafka.admin import AIOKafkaAdminClient, NewTopic
-from aiokafka.errors import for_code
+from aiokafka.admin import NewTopic
+from aiokafka.errors import TopicAlreadyExistsError, for_code
 
+from retry import Admin
 from security import security
 
 # The timestamp of the first record that `records` makes, in ms: young enough to be kept.
@@ -50,14 +51,31 @@ def records(partitions, first, end):
     ]
 
 
+class Consumer(AIOKafkaConsumer):
+    """Works around two faults of aiokafka after the death of a leader."""
+
+    def __init__(self, **options):
+        # An offset reset asks the old leader until the metadata expires.
+        super().__init__(metadata_max_age_ms=5000, **options)
+
+    async def stop(self):
+        try:
+            await super().stop()
+        except asyncio.CancelledError:
+            # `stop` cancels a fetch that waits for its retry, and lets that error out.
+            if asyncio.current_task().cancelling():
+                raise
+
+
 class Run:
     """One run of one case against one broker. Closes what it opened."""
 
     def __init__(self, bootstrap, prefix):
         self.bootstrap = bootstrap
         self.prefix = prefix
+        self.replicas = len(bootstrap.split(","))
         self.stack = AsyncExitStack()
-        self.admin = AIOKafkaAdminClient(bootstrap_servers=bootstrap, **security())
+        self.admin = Admin(bootstrap_servers=bootstrap, **security())
 
     async def __aenter__(self):
         await self.admin.start()
@@ -67,17 +85,16 @@ class Run:
     async def __aexit__(self, *_):
         await self.stack.aclose()
 
-    async def create_topic(self, name, partitions, configs=None):
+    async def create_topic(self, name, partitions, configs=None, done=None):
         """Returns what the broker answers: None or an error."""
-        replicas = len(self.bootstrap.split(","))
-        topic = NewTopic(name, partitions, replicas, topic_configs=configs)
-        answer = await self.admin.create_topics([topic])
-        return error_of(answer.topic_errors[0][1])
+        topic = NewTopic(name, partitions, self.replicas, topic_configs=configs)
+        answer = await self.admin.create_topics([topic], done=done)
+        return answer and error_of(answer.topic_errors[0][1])
 
     async def topic(self, name, partitions, configs=None):
         """Creates a topic and returns its name."""
         topic = f"{self.prefix}-{name}"
-        error = await self.create_topic(topic, partitions, configs)
+        error = await self.create_topic(topic, partitions, configs, done=TopicAlreadyExistsError)
         assert error is None, f"creating {topic}: {error}"
         # A broker may answer before it can serve what was created.
         await until(topic, lambda: self.has_partitions(topic, partitions))
@@ -95,6 +112,9 @@ class Run:
 
     async def produce(self, topic, sent, **options):
         """Writes records and waits for them, with all acknowledgements unless told otherwise."""
+        if 1 < self.replicas and "acks" not in options:
+            # Otherwise a change of leader may duplicate records.
+            options["enable_idempotence"] = True
         producer = await self.producer(**{"acks": "all", **options})
         acknowledged = [
             await producer.send(
@@ -111,7 +131,7 @@ class Run:
         await producer.stop()
 
     async def consumer(self, **options):
-        consumer = AIOKafkaConsumer(bootstrap_servers=self.bootstrap, **security(), **options)
+        consumer = Consumer(bootstrap_servers=self.bootstrap, **security(), **options)
         self.stack.push_async_callback(consumer.stop)
         await consumer.start()
         return consumer
@@ -156,8 +176,9 @@ def expect_content(message, record):
 async def until(what, met):
     """Asks again until the answer is yes."""
     try:
-        while not await met():
+        while not (answer := await met()):
             await asyncio.sleep(0.02)
+        return answer
     except asyncio.CancelledError:
         raise TimeoutError(f"in vain: {what}") from None
 

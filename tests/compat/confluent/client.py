@@ -11,6 +11,7 @@ import time
 import traceback
 
 from confluent_kafka import (
+    OFFSET_INVALID,
     Consumer,
     ConsumerGroupState,
     ConsumerGroupTopicPartitions,
@@ -30,12 +31,34 @@ from confluent_kafka.admin import (
     OffsetSpec,
 )
 
-DEADLINE = time.monotonic() + 60
+DEADLINE = time.monotonic() + 120
 BOOTSTRAP, PREFIX, CASE = sys.argv[1:4]
 TOPIC = PREFIX
 GROUP = PREFIX
 # Young enough not to be deleted for its age.
 FIRST_TIMESTAMP = int(time.time() * 1000) - 60_000
+REPLICAS = len(BOOTSTRAP.split(","))
+# The errors of a broker that died, or that does not know of a change yet.
+TRANSIENT = {
+    KafkaError._TRANSPORT,
+    KafkaError._TIMED_OUT,
+    KafkaError._TIMED_OUT_QUEUE,
+    KafkaError._ALL_BROKERS_DOWN,
+    KafkaError._DESTROY_BROKER,
+    KafkaError._UNKNOWN_PARTITION,
+    KafkaError._WAIT_COORD,
+    KafkaError.REQUEST_TIMED_OUT,
+    KafkaError.UNKNOWN_TOPIC_OR_PART,
+    KafkaError.LEADER_NOT_AVAILABLE,
+    KafkaError.NOT_LEADER_FOR_PARTITION,
+    KafkaError.OFFSET_NOT_AVAILABLE,
+    KafkaError.NOT_CONTROLLER,
+    KafkaError.NOT_COORDINATOR,
+    KafkaError.COORDINATOR_NOT_AVAILABLE,
+    KafkaError.COORDINATOR_LOAD_IN_PROGRESS,
+}
+# A member with this session keeps its partitions while its coordinator is replaced.
+LONG_SESSION = {"session.timeout.ms": 45_000}
 
 
 # What all cases use.
@@ -53,17 +76,36 @@ def connection():
 @functools.cache
 def admin():
     """One for all calls: calls that are under way end with their client."""
-    return AdminClient(connection())
+    return AdminClient({**connection(), "socket.timeout.ms": 30_000})
 
 
-def result(futures):
+def retry(call, done=None):
+    """Repeats a call after transient errors. The error `done` says that an earlier try worked."""
+    is_repeated = False
+    while True:
+        try:
+            return call()
+        except KafkaException as exception:
+            code = exception.args[0].code()
+            if is_repeated and code == done:
+                return None
+            if code not in TRANSIENT or DEADLINE < time.monotonic():
+                raise
+            print(f"trying again after {exception}", file=sys.stderr)
+        is_repeated = True
+        # A client remembers the old leader.
+        admin.cache_clear()
+        time.sleep(0.2)
+
+
+def result(call, done=None):
     """The one result of an admin call, which has a future for each thing it was given."""
-    return next(iter(futures.values())).result(timeout=30)
+    return retry(lambda: next(iter(call().values())).result(), done)
 
 
-def create_topic(partitions=1, config=None):
-    replicas = len(BOOTSTRAP.split(","))
-    result(admin().create_topics([NewTopic(TOPIC, partitions, replicas, config=config or {})]))
+def create_topic(partitions=1, config=None, done=KafkaError.TOPIC_ALREADY_EXISTS):
+    new = NewTopic(TOPIC, partitions, REPLICAS, config=config or {})
+    result(lambda: admin().create_topics([new]), done)
     eventually(partitions, led)
 
 
@@ -72,18 +114,21 @@ def led():
     numbers = range(partition_count())
     asked = {TopicPartition(TOPIC, number): OffsetSpec.latest() for number in numbers}
     try:
-        return len([answer.result(timeout=30) for answer in admin().list_offsets(asked).values()])
+        return len([answer.result() for answer in admin().list_offsets(asked).values()])
     except (KafkaException, ValueError):
         return 0
 
 
 def partition_count():
-    return len(admin().list_topics(TOPIC, timeout=30).topics[TOPIC].partitions)
+    return len(retry(lambda: admin().list_topics(TOPIC, timeout=30)).topics[TOPIC].partitions)
 
 
 def produce(records, **settings):
     """Sends (partition, value, options), the last optional, and waits for the acknowledgements."""
     failures = []
+    if 1 < REPLICAS and settings.get("acks", "all") == "all":
+        # Otherwise a change of leader may duplicate or reorder records.
+        settings["enable.idempotence"] = True
     producer = Producer({**connection(), "linger.ms": 5, **settings})
     for partition, value, *options in records:
         producer.produce(
@@ -94,7 +139,7 @@ def produce(records, **settings):
             **(options[0] if options else {}),
         )
         producer.poll(0)
-    assert producer.flush(30) == 0, "records are not acknowledged after 30 s"
+    assert producer.flush(60) == 0, "records are not acknowledged after 60 s"
     if failures:
         raise KafkaException(failures[0])
 
@@ -129,6 +174,10 @@ def read(reader, count):
             raise KafkaException(message.error())
         messages.append(message)
     return messages
+
+
+def commit(reader, **what):
+    retry(lambda: reader.commit(**what, asynchronous=False))
 
 
 def values(messages):
@@ -244,7 +293,7 @@ def consume_from_timestamp():
     produce([(0, b"%d" % i, {"timestamp": FIRST_TIMESTAMP + i * 1000}) for i in range(10)])
     reader = consumer()
     at = TopicPartition(TOPIC, 0, FIRST_TIMESTAMP + 4500)
-    found = reader.offsets_for_times([at], timeout=30)
+    found = retry(lambda: reader.offsets_for_times([at], timeout=30))
     equal(found[0].offset, 5)
     equal(values(read_from(found[0].offset, 1)), [b"5"])
 
@@ -304,7 +353,7 @@ def member():
 
 def group_cooperative():
     create_topic(4)
-    settings = {"partition.assignment.strategy": "cooperative-sticky"}
+    settings = {"partition.assignment.strategy": "cooperative-sticky", **LONG_SESSION}
     one = Member(**settings)
     settle([one], has_all)
     two = Member(**settings)
@@ -314,11 +363,12 @@ def group_cooperative():
 
 def group_static_member():
     create_topic(4)
-    one, two = Member(**{"group.instance.id": "one"}), Member(**{"group.instance.id": "two"})
+    one = Member(**{"group.instance.id": "one"}, **LONG_SESSION)
+    two = Member(**{"group.instance.id": "two"}, **LONG_SESSION)
     _, before = settle([one, two], shared)
     one.revoked.clear()
     two.consumer.close()
-    two = Member(**{"group.instance.id": "two"})
+    two = Member(**{"group.instance.id": "two"}, **LONG_SESSION)
     _, after = settle([one, two], shared)
     equal(after, before)
     equal(one.revoked, [])
@@ -338,7 +388,7 @@ def commit_and_resume():
     produce(numbers(10))
     first = consumer()
     first.subscribe([TOPIC])
-    first.commit(message=read(first, 4)[3], asynchronous=False)
+    commit(first, message=read(first, 4)[3])
     first.close()
     second = consumer()
     second.subscribe([TOPIC])
@@ -348,8 +398,8 @@ def commit_and_resume():
 def commit_metadata():
     create_topic()
     reader = consumer()
-    reader.commit(offsets=[TopicPartition(TOPIC, 0, 3, "a text")], asynchronous=False)
-    found = reader.committed([TopicPartition(TOPIC, 0)], timeout=30)[0]
+    commit(reader, offsets=[TopicPartition(TOPIC, 0, 3, "a text")])
+    found = retry(lambda: reader.committed([TopicPartition(TOPIC, 0)], timeout=30))[0]
     equal((found.offset, found.metadata), (3, "a text"))
 
 
@@ -380,23 +430,23 @@ def reset_latest():
 
 def transactional():
     producer = Producer({**connection(), "transactional.id": PREFIX})
-    producer.init_transactions(30)
+    producer.init_transactions(60)
     return producer
 
 
 def begin_with(producer, value):
     producer.begin_transaction()
     producer.produce(TOPIC, value)
-    equal(producer.flush(30), 0)
+    equal(producer.flush(60), 0)
     return producer
 
 
 def transaction_abort():
     create_topic()
     producer = transactional()
-    begin_with(producer, b"first").commit_transaction(30)
-    begin_with(producer, b"second").abort_transaction(30)
-    begin_with(producer, b"third").commit_transaction(30)
+    begin_with(producer, b"first").commit_transaction(60)
+    begin_with(producer, b"second").abort_transaction(60)
+    begin_with(producer, b"third").commit_transaction(60)
     equal(values(read_from(0, 2)), [b"first", b"third"])
 
 
@@ -406,17 +456,17 @@ def transaction_offsets():
     for offset, end in [(1, producer.commit_transaction), (2, producer.abort_transaction)]:
         begin_with(producer, b"copy")
         offsets = [TopicPartition(TOPIC, 0, offset)]
-        producer.send_offsets_to_transaction(offsets, reader.consumer_group_metadata(), 30)
-        end(30)
-    equal(reader.committed([TopicPartition(TOPIC, 0)], timeout=30)[0].offset, 1)
+        producer.send_offsets_to_transaction(offsets, reader.consumer_group_metadata(), 60)
+        end(60)
+    equal(retry(lambda: reader.committed([TopicPartition(TOPIC, 0)], timeout=30))[0].offset, 1)
 
 
 def transaction_fencing():
     create_topic()
     zombie = begin_with(transactional(), b"zombie")
     successor = begin_with(transactional(), b"successor")
-    refused(KafkaError._FENCED, lambda: zombie.commit_transaction(30))
-    successor.commit_transaction(30)
+    refused(KafkaError._FENCED, lambda: zombie.commit_transaction(60))
+    successor.commit_transaction(60)
     equal(values(read_from(0, 1)), [b"successor"])
 
 
@@ -428,24 +478,28 @@ def offsets_admin():
     produce(numbers(10))
     reader = consumer()
     reader.subscribe([TOPIC])
-    reader.commit(message=read(reader, 5)[4], asynchronous=False)
+    commit(reader, message=read(reader, 5)[4])
     reader.close()
-    client = admin()
-    listed = client.list_consumer_groups(request_timeout=30).result().valid
-    assert GROUP in [group.group_id for group in listed], "it is not listed"
-    equal(result(client.describe_consumer_groups([GROUP])).state, ConsumerGroupState.EMPTY)
+
+    def listed():
+        answer = admin().list_consumer_groups(request_timeout=30).result()
+        if answer.errors:
+            raise KafkaException(answer.errors[0])
+        return [group.group_id for group in answer.valid]
+
+    assert GROUP in retry(listed), "it is not listed"
+    equal(result(lambda: admin().describe_consumer_groups([GROUP])).state, ConsumerGroupState.EMPTY)
 
     def committed():
         of = [ConsumerGroupTopicPartitions(GROUP, [TopicPartition(TOPIC, 0)])]
-        return result(client.list_consumer_group_offsets(of)).topic_partitions[0].offset
+        return result(lambda: admin().list_consumer_group_offsets(of)).topic_partitions[0].offset
 
     equal(committed(), 5)
     to = [ConsumerGroupTopicPartitions(GROUP, [TopicPartition(TOPIC, 0, 2)])]
-    result(client.alter_consumer_group_offsets(to))
+    result(lambda: admin().alter_consumer_group_offsets(to))
     equal(committed(), 2)
-    result(client.delete_consumer_groups([GROUP]))
-    listed = client.list_consumer_groups(request_timeout=30).result().valid
-    assert GROUP not in [group.group_id for group in listed], "it is still listed"
+    result(lambda: admin().delete_consumer_groups([GROUP]), KafkaError.GROUP_ID_NOT_FOUND)
+    assert GROUP not in retry(listed), "it is still listed"
 
 
 def create_topic_case():
@@ -455,8 +509,9 @@ def create_topic_case():
 
 def create_partitions():
     create_topic(2)
-    result(admin().create_partitions([NewPartitions(TOPIC, 4)]))
-    eventually(4, partition_count)
+    more = [NewPartitions(TOPIC, 4)]
+    result(lambda: admin().create_partitions(more), KafkaError.INVALID_PARTITIONS)
+    eventually(4, led)
     produce([(3, b"new")])
     equal(values(read_from(0, 1, partition=3)), [b"new"])
 
@@ -464,22 +519,22 @@ def create_partitions():
 def delete_topic():
     create_topic()
     produce(numbers(10))
-    result(admin().delete_topics([TOPIC]))
-    eventually(False, lambda: TOPIC in admin().list_topics(timeout=30).topics)
+    result(lambda: admin().delete_topics([TOPIC]), KafkaError.UNKNOWN_TOPIC_OR_PART)
+    eventually(False, lambda: TOPIC in retry(lambda: admin().list_topics(timeout=30)).topics)
 
 
 def delete_records():
     create_topic()
     produce(numbers(10))
-    equal(result(admin().delete_records([TopicPartition(TOPIC, 0, 4)])).low_watermark, 4)
-    equal(consumer().get_watermark_offsets(TopicPartition(TOPIC, 0), timeout=30), (4, 10))
+    equal(result(lambda: admin().delete_records([TopicPartition(TOPIC, 0, 4)])).low_watermark, 4)
     reader = consumer()
+    equal(retry(lambda: reader.get_watermark_offsets(TopicPartition(TOPIC, 0), 30)), (4, 10))
     reader.subscribe([TOPIC])
     equal(read(reader, 1)[0].offset(), 4)
 
 
 def topic_config():
-    return result(admin().describe_configs([ConfigResource("topic", TOPIC)]))
+    return result(lambda: admin().describe_configs([ConfigResource("topic", TOPIC)]))
 
 
 def describe_configs():
@@ -488,8 +543,8 @@ def describe_configs():
     equal(entries["retention.ms"].source, ConfigSource.DYNAMIC_TOPIC_CONFIG.value)
     equal(entries["cleanup.policy"].value, "delete")
     equal(entries["cleanup.policy"].source, ConfigSource.DEFAULT_CONFIG.value)
-    node = str(admin().describe_cluster().result(30).nodes[0].id)
-    entries = result(admin().describe_configs([ConfigResource("broker", node)]))
+    node = str(retry(lambda: admin().describe_cluster().result()).nodes[0].id)
+    entries = result(lambda: admin().describe_configs([ConfigResource("broker", node)]))
     equal(entries["message.max.bytes"].value, "1048588")
     assert entries["node.id"].is_read_only, "node.id can be changed"
 
@@ -497,7 +552,7 @@ def describe_configs():
 def alter_configs():
     create_topic(1, {"retention.ms": "3600000"})
     wanted = ConfigResource("topic", TOPIC, set_config={"max.message.bytes": "2000"})
-    result(admin().alter_configs([wanted]))
+    result(lambda: admin().alter_configs([wanted]))
     eventually_config({"max.message.bytes": "2000", "retention.ms": "604800000"})
 
 
@@ -507,7 +562,7 @@ def incremental_alter_configs():
     def change(name, value, operation):
         entry = ConfigEntry(name, value, incremental_operation=operation)
         wanted = ConfigResource("topic", TOPIC, incremental_configs=[entry])
-        result(admin().incremental_alter_configs([wanted]))
+        result(lambda: admin().incremental_alter_configs([wanted]))
 
     change("max.message.bytes", "2000", AlterConfigOpType.SET)
     change("cleanup.policy", "compact", AlterConfigOpType.APPEND)
@@ -531,8 +586,15 @@ def list_offsets():
     create_topic()
     produce([(0, b"%d" % i, {"timestamp": FIRST_TIMESTAMP + i * 1000}) for i in range(10)])
 
+    def ask(spec):
+        found = result(lambda: admin().list_offsets({TopicPartition(TOPIC, 0): spec})).offset
+        if found == OFFSET_INVALID:
+            # librdkafka returns this value, and no error, if the leader did not answer.
+            raise KafkaException(KafkaError(KafkaError._TRANSPORT))
+        return found
+
     def offset(spec):
-        return result(admin().list_offsets({TopicPartition(TOPIC, 0): spec})).offset
+        return retry(lambda: ask(spec))
 
     equal(offset(OffsetSpec.earliest()), 0)
     equal(offset(OffsetSpec.latest()), 10)
@@ -563,23 +625,24 @@ def error_too_large_record():
 
 def error_invalid_topic_name():
     new = NewTopic("not a name", 1, 1)
-    refused(KafkaError.TOPIC_EXCEPTION, lambda: result(admin().create_topics([new])))
+    refused(KafkaError.TOPIC_EXCEPTION, lambda: result(lambda: admin().create_topics([new])))
 
 
 def error_duplicate_topic():
     create_topic()
-    refused(KafkaError.TOPIC_ALREADY_EXISTS, create_topic)
+    refused(KafkaError.TOPIC_ALREADY_EXISTS, lambda: create_topic(done=None))
 
 
 def error_bad_partition_count():
     create_topic(3)
     fewer = [NewPartitions(TOPIC, 2)]
-    refused(KafkaError.INVALID_PARTITIONS, lambda: result(admin().create_partitions(fewer)))
+    refused(KafkaError.INVALID_PARTITIONS, lambda: result(lambda: admin().create_partitions(fewer)))
 
 
 def error_unknown_group():
     refused(
-        KafkaError.GROUP_ID_NOT_FOUND, lambda: result(admin().delete_consumer_groups([GROUP]))
+        KafkaError.GROUP_ID_NOT_FOUND,
+        lambda: result(lambda: admin().delete_consumer_groups([GROUP])),
     )
 
 

@@ -1,6 +1,12 @@
 from kafka import OffsetAndMetadata, OffsetSpec, TopicPartition
 from kafka.admin import AlterConfigOp, ConfigResource
-from kafka.errors import NoError, OffsetOutOfRangeError, UnknownTopicOrPartitionError
+from kafka.errors import (
+    GroupIdNotFoundError,
+    InvalidPartitionsError,
+    NoError,
+    OffsetOutOfRangeError,
+    UnknownTopicOrPartitionError,
+)
 
 from groups import Member, share
 from offsets import commit_offsets
@@ -39,27 +45,29 @@ def offsets_admin(run):
     del offsets[zero]
     assert run.admin.list_group_offsets(group)[group] == offsets
 
-    assert run.admin.delete_groups([group]) == {group: "OK"}
+    assert run.admin.delete_groups([group], done=GroupIdNotFoundError) in ({group: "OK"}, None)
     assert group not in [entry["group_id"] for entry in run.admin.list_groups()]
 
 
 @case
 def create_topic(run):
     topic = run.topic("created", 3, {"retention.ms": "1234567"})
-    [described] = run.admin.describe_topics([topic])
-    partitions = described["partitions"]
-    assert sorted(p["partition_index"] for p in partitions) == [0, 1, 2], described
-    for partition in partitions:
-        assert not partition["error_code"], partition
-        assert len(partition["isr_nodes"]) == 1, partition
-    assert topic in run.admin.list_topics()
+
+    def is_in_sync():
+        [described] = run.admin.describe_topics([topic])
+        partitions = described["partitions"]
+        found = [(p["partition_index"], p["error_code"], len(p["isr_nodes"])) for p in partitions]
+        return sorted(found) == [(index, 0, run.replicas) for index in range(3)]
+
+    until("3 partitions with all replicas in sync", is_in_sync)
+    until("a listed topic", lambda: topic in run.admin.list_topics())
     expect_config(run, topic, "retention.ms", "1234567", "DYNAMIC_TOPIC_CONFIG")
 
 
 @case
 def create_partitions(run):
     topic = run.topic("grown", 2)
-    run.admin.create_partitions({topic: 5})
+    run.admin.create_partitions({topic: 5}, done=InvalidPartitionsError)
 
     def has_grown():
         [described] = run.admin.describe_topics([topic])
@@ -75,7 +83,7 @@ def create_partitions(run):
 def delete_topic(run):
     topic = run.topic("deleted", 2)
     run.produce(topic, records(2, 0, 10))
-    run.admin.delete_topics([topic])
+    run.admin.delete_topics([topic], done=UnknownTopicOrPartitionError)
     until("a topic that is gone", lambda: topic not in run.admin.list_topics())
     with expect_error(UnknownTopicOrPartitionError):
         run.admin.delete_topics([topic])
@@ -100,10 +108,13 @@ def delete_records(run):
 
 
 def config_entry(run, kind, name, key):
-    described = run.admin.describe_configs(
-        [ConfigResource(kind, name)], include_synonyms=True, config_filter="all"
-    )
-    return described[kind][name][key]
+    def entries():
+        return run.admin.describe_configs(
+            [ConfigResource(kind, name)], include_synonyms=True, config_filter="all"
+        )[kind][name]
+
+    # The answer is empty if the broker does not know the topic yet.
+    return until(f"the configs of {name}", entries)[key]
 
 
 def expect_config(run, topic, key, value, source):
@@ -123,7 +134,7 @@ def describe_configs(run):
     [synonym] = config_entry(run, "topic", topic, "max.message.bytes")["synonyms"]
     assert synonym["name"] == "message.max.bytes", synonym
 
-    [broker] = run.admin.describe_cluster()["brokers"]
+    broker = run.admin.describe_cluster()["brokers"][0]
     limit = config_entry(run, "broker", str(broker["broker_id"]), "message.max.bytes")
     assert limit["value"] == "1048588", limit
 

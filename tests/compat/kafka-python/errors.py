@@ -25,9 +25,9 @@ def error_too_large_record(run):
     # An idempotent producer is of no more use after an error.
     producer = run.producer(max_request_size=4 << 20, enable_idempotence=False)
     with expect_error(MessageSizeTooLargeError):
-        producer.send(topic, b"x" * (2 << 20)).get(timeout=30)
+        producer.send(topic, b"x" * (2 << 20)).get(timeout=60)
     # The same client goes on.
-    producer.send(topic, b"small").get(timeout=30)
+    producer.send(topic, b"small").get(timeout=60)
     [message] = run.read_all(topic, 1, 1)
     assert message.value == b"small", "wrong record"
 

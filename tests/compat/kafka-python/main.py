@@ -16,7 +16,7 @@ import traceback
 import admin, consume, errors, groups, offsets, produce, transactions  # noqa
 from run import CASES, Run
 
-DEADLINE_S = 60
+DEADLINE_S = 120
 
 
 def give_up():

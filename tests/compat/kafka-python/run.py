@@ -4,9 +4,10 @@ import time
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 
-from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, OffsetSpec, TopicPartition
-from kafka.errors import KafkaError
+from kafka import KafkaConsumer, KafkaProducer, OffsetSpec, TopicPartition
+from kafka.errors import KafkaError, TopicAlreadyExistsError
 
+from retry import Admin
 from security import security
 
 # The timestamp of the first record that `records` makes, in ms: young enough to be kept.
@@ -50,8 +51,9 @@ class Run:
     def __init__(self, bootstrap, prefix):
         self.bootstrap = bootstrap
         self.prefix = prefix
+        self.replicas = len(bootstrap.split(","))
         self.stack = ExitStack()
-        self.admin = KafkaAdminClient(bootstrap_servers=bootstrap, **security())
+        self.admin = Admin(bootstrap_servers=bootstrap, **security())
         self.stack.callback(self.admin.close)
 
     def __enter__(self):
@@ -63,21 +65,22 @@ class Run:
     def topic(self, name, partitions, configs=None):
         """Creates a topic and returns its name."""
         topic = f"{self.prefix}-{name}"
-        self.create_topic(topic, partitions, configs)
+        self.create_topic(topic, partitions, configs, done=TopicAlreadyExistsError)
         # A broker may answer before it can serve what was created.
         self.end_offsets(topic, partitions)
         return topic
 
-    def create_topic(self, topic, partitions, configs=None):
+    def create_topic(self, topic, partitions, configs=None, done=None):
         self.admin.create_topics(
             {
                 topic: {
                     "num_partitions": partitions,
-                    "replication_factor": len(self.bootstrap.split(",")),
+                    "replication_factor": self.replicas,
                     "configs": configs or {},
                 }
             },
             wait_for_metadata=True,
+            done=done,
         )
 
     def end_offsets(self, topic, partitions):
@@ -105,7 +108,7 @@ class Run:
             for record in sent
         ]
         for future in acknowledged:
-            future.get(timeout=30)
+            future.get(timeout=60)
         producer.close()
 
     def consumer(self, **options):
@@ -153,11 +156,12 @@ def expect_content(message, record):
 def until(what, met):
     """Asks again until the answer is yes. The deadline of the program ends what is in vain."""
     asked = 0
-    while not met():
+    while not (answer := met()):
         time.sleep(0.02)
         asked += 1
         if asked == 50:
             print(f"waiting for {what}")
+    return answer
 
 
 @contextmanager

@@ -1,21 +1,40 @@
 """Transactions."""
 
 from kafka import TopicPartition
-from kafka.errors import ProducerFencedError
+from kafka.errors import KafkaConnectionError, ProducerFencedError
 from kafka.structs import OffsetAndMetadata
 
 from run import case, expect_error, take
 
 
+def keep_requests(client):
+    """kafka-python 3.0.12 drops a transactional request if it cannot connect to the coordinator.
+
+    Its sender queues the request again only if `await_ready` returns False, but that raises.
+    """
+    await_ready = client.await_ready
+
+    def is_ready(node, **options):
+        try:
+            return await_ready(node, **options)
+        except KafkaConnectionError as error:
+            print(f"keeping a request after {error}")
+            return False
+
+    client.await_ready = is_ready
+
+
 def transactional(run):
     producer = run.producer(transactional_id=run.prefix)
+    if 1 < run.replicas:
+        keep_requests(producer._sender._client)
     producer.init_transactions()
     return producer
 
 
 def begin_with(producer, topic, value):
     producer.begin_transaction()
-    producer.send(topic, value).get(timeout=30)
+    producer.send(topic, value).get(timeout=60)
 
 
 def read_committed(run, topic, count):
