@@ -19,7 +19,7 @@ use odradek_metadata::{
 };
 use odradek_protocol::BrokerId;
 use odradek_quorum::{Member, Quorum};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use crate::metadata::MetadataHandle;
@@ -43,9 +43,14 @@ pub(crate) async fn run(metadata: MetadataHandle, stop: CancellationToken) {
                 || image.brokers_staying().next().is_some()
                 || !unregistered_members(&metadata, image).is_empty()
         };
+        let (mut epoch, mut epoch_seen) = (None, Instant::now());
         while images.wait_for(is_any).await.is_ok() {
+            let active = metadata.quorum().active_epoch();
+            if active != epoch {
+                (epoch, epoch_seen) = (active, Instant::now());
+            }
             if let Some(quorum) = metadata.voter().filter(|_| metadata.is_active_controller()) {
-                step(&metadata, quorum).await;
+                step(&metadata, quorum, epoch_seen.elapsed()).await;
             }
             sleep(PAUSE).await;
         }
@@ -56,8 +61,9 @@ pub(crate) async fn run(metadata: MetadataHandle, stop: CancellationToken) {
     }
 }
 
-/// Does the next steps that are possible. May be dropped at any time.
-async fn step(metadata: &MetadataHandle, quorum: &Quorum) {
+/// Does the next steps that are possible. May be dropped at any time. This controller has been
+/// active for `active_for` at least.
+async fn step(metadata: &MetadataHandle, quorum: &Quorum, active_for: Duration) {
     let members = quorum.view().status().members;
     let ids = members.iter().map(|member| BrokerId(member.key.node_id));
     if let Err(error) = metadata.carry_on_removals(ids.collect()).await {
@@ -72,7 +78,7 @@ async fn step(metadata: &MetadataHandle, quorum: &Quorum) {
         }
     }
     for member in unregistered_members(metadata, &image) {
-        let is_running = member.last_contact.is_some_and(|ago| ago < SILENCE_MAX);
+        let is_running = member.last_contact.unwrap_or(active_for) < SILENCE_MAX;
         leave_quorum(quorum, &member, is_running).await;
     }
     for broker in image.brokers_staying() {

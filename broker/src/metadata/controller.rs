@@ -205,11 +205,20 @@ impl Controller {
             Request::RegisterBroker { registration, .. } => Some(registration.broker.broker_id),
             _ => None,
         };
-        let mut decided = decide(image, request, voters, self.rules, &self.random);
-        if let Some(broker) = registering.filter(|_| !decided.records.is_empty()) {
-            let topics = &self.internal_topics;
-            let moves = internal_topics::extend_to(image, BrokerId(broker), topics, self.rules);
-            decided.records.extend(moves);
+        let is_config = matches!(request, Request::AlterConfigs { .. });
+        let (topics, rules) = (&self.internal_topics, self.rules);
+        let mut decided = decide(image, request, voters, rules, &self.random);
+        let records = &mut decided.records;
+        if let Some(broker) = registering.filter(|_| !records.is_empty()) {
+            records.extend(internal_topics::extend_to(
+                image,
+                BrokerId(broker),
+                topics,
+                rules,
+            ));
+        } else if is_config {
+            let moves = internal_topics::extend_after_cordon(image, records, topics, rules);
+            records.extend(moves);
         }
         decided
     }

@@ -123,6 +123,15 @@ async fn change<B: Brokers>(
         let Some(address) = pod.and_then(admin_address) else {
             continue;
         };
+        let is_registered_once = |said: String| said.contains("unfences");
+        if observed.may_have_left(&pods[id])
+            && brokers
+                .readiness(&address)
+                .await
+                .is_ok_and(is_registered_once)
+        {
+            continue;
+        }
         // A broker can vote only if it knows its cluster and runs as a controller. `roll` gives
         // it that role by a restart.
         let membership = brokers.membership(&address).await.ok();

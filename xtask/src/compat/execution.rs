@@ -21,7 +21,7 @@ use super::{
 };
 use crate::process::wait_at_most;
 
-/// Programs give up by themselves after about 60 s; this is for one that hangs.
+/// Programs give up by themselves before this time. It is for one that hangs.
 const CASE_LIMIT: Duration = Duration::from_mins(3);
 /// A program exits with this code if its client cannot do the case.
 const CANNOT: i32 = 77;

@@ -4,7 +4,8 @@
 //! grown to three would lose all committed offsets with the disk of its first broker.
 //!
 //! Only the first registration of a broker adds replicas. So an administrator can still lower the
-//! number of replicas, for example to shrink the cluster. A cordoned broker gets none.
+//! number of replicas, for example to shrink the cluster. A broker that registers with a cordon
+//! gets them when the cordon ends.
 
 use odradek_protocol::BrokerId;
 
@@ -14,6 +15,7 @@ use super::{
     reassign_partitions::on_the_way,
 };
 use crate::{
+    duty::Duty,
     features::MOVES,
     image::{MetadataImage, partition_record},
     records::Record,
@@ -36,12 +38,53 @@ pub fn extend_to(
     topics: &[InternalTopic],
     rules: ElectionRules,
 ) -> Vec<Record> {
-    if image.brokers.contains_key(&broker)
-        || is_cordoned(image, broker)
-        || image.metadata_version() < MOVES
-    {
+    if image.brokers.contains_key(&broker) || is_cordoned(image, broker) {
         return Vec::new();
     }
+    moves_to(image, broker, topics, rules)
+}
+
+/// The same for each broker without replicas whose cordon ends by the records in `changes`. `image`
+/// is the metadata before these records.
+pub fn extend_after_cordon(
+    image: &MetadataImage,
+    changes: &[Record],
+    topics: &[InternalTopic],
+    rules: ElectionRules,
+) -> Vec<Record> {
+    let apply = |image: &mut MetadataImage, records: &[Record]| {
+        for record in records {
+            let applied = image.apply(record.clone(), image.applied_index);
+            applied.expect("the record was decided for this image");
+        }
+    };
+    let mut records = Vec::new();
+    for &broker in image.brokers.keys().filter(|id| is_waiting(image, **id)) {
+        let mut after = image.clone();
+        apply(&mut after, changes);
+        apply(&mut after, &records);
+        if !is_cordoned(&after, broker) {
+            records.extend(moves_to(&after, broker, topics, rules));
+        }
+    }
+    records
+}
+
+fn is_waiting(image: &MetadataImage, broker: BrokerId) -> bool {
+    image.duty(broker) == Duty::Cordoned && !image.has_replicas(broker)
+}
+
+fn moves_to(
+    image: &MetadataImage,
+    broker: BrokerId,
+    topics: &[InternalTopic],
+    rules: ElectionRules,
+) -> Vec<Record> {
+    if image.metadata_version() < MOVES {
+        return Vec::new();
+    }
+    let others = image.brokers.keys().filter(|id| **id != broker);
+    let others = others.filter(|id| !is_waiting(image, **id)).count();
     let mut records = Vec::new();
     for internal in topics {
         let Some(topic) = image.topic(internal.name) else {
@@ -50,7 +93,7 @@ pub fn extend_to(
         let rules = rules.of_topic(image, internal.name);
         for (index, present) in (0..).zip(&topic.partitions) {
             let replicas = present.replicas_to_be();
-            if replicas.len() < image.brokers.len() || internal.replicas <= replicas.len() {
+            if replicas.len() < others || internal.replicas <= replicas.len() {
                 continue;
             }
             let moving = present.moving.as_deref();
@@ -95,11 +138,25 @@ mod tests {
     }
 
     #[test]
-    fn a_cordoned_broker_gets_no_replicas() {
+    fn a_cordoned_broker_gets_its_replicas_when_the_cordon_ends() {
         let mut cluster = Cluster::new(1, &[&[1]]);
-        let resource = ConfigResource::broker(BrokerId(2));
-        cluster.commit(vec![config_record(&resource, CORDONED, Some("*")).into()]);
-        assert_eq!(register(&mut cluster, 2), [1]);
+        let cordon = |id, value| -> Vec<Record> {
+            vec![config_record(&ConfigResource::broker(BrokerId(id)), CORDONED, value).into()]
+        };
+        for id in [2, 3] {
+            cluster.commit(cordon(id, Some("*")));
+            assert_eq!(register(&mut cluster, id), [1]);
+        }
+        let topics = [InternalTopic {
+            name: "t",
+            replicas: 3,
+        }];
+        for id in [2, 3] {
+            let moves = extend_after_cordon(&cluster.image, &cordon(id, None), &topics, RULES);
+            cluster.commit([cordon(id, None), moves].concat());
+        }
+        let replicas = BrokerId::list_to_wire(cluster.partition(0).replicas_to_be());
+        assert_eq!(replicas, [1, 2, 3]);
     }
 
     #[test]
