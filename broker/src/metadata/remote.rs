@@ -31,7 +31,7 @@ use odradek_protocol::{
     },
     request::Request,
 };
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::request::TopicSettings;
 use crate::peer::{
@@ -221,7 +221,6 @@ impl RemoteController {
                 return Err(refusal);
             }
             self.wait_for_another().await;
-            sleep(Duration::from_millis(5)).await;
         }
     }
 }
@@ -255,5 +254,36 @@ fn creatable(topic: NewTopic, settings: TopicSettings) -> CreatableTopic {
         configs: configs
             .map(|(name, value)| CreatableTopicConfig { name, value })
             .collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use odradek_quorum::{QuorumStatus, ReplicaKey};
+
+    use super::*;
+    use crate::metadata::test_support::dialler;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_retry_waits_if_the_controller_was_never_reached_or_the_quorum_has_stopped() {
+        let me = ReplicaKey {
+            node_id: 1,
+            directory_id: uuid::Uuid::nil(),
+        };
+        let (quorum, status) = tokio::sync::watch::channel(QuorumStatus {
+            leader: Some(ReplicaKey { node_id: 2, ..me }),
+            epoch: 1,
+            active_epoch: None,
+            log_end: 0,
+            high_watermark: 0,
+            applied_end: 0,
+            members: Vec::new(),
+        });
+        let remote = RemoteController::new(dialler(me), KnownQuorum::Told { me, status });
+        let begin = Instant::now();
+        remote.wait_for_another().await;
+        drop(quorum);
+        remote.wait_for_another().await;
+        assert!(2 * RETRY_AFTER <= begin.elapsed());
     }
 }

@@ -74,11 +74,7 @@ impl ActiveController {
     /// Waits until there is another active controller, or `at_most` has passed. Then it is worth to
     /// try again.
     pub(crate) async fn wait_for_another(&self, at_most: Duration) {
-        let last = self.connected.lock().await.as_ref().map(|(key, _)| *key);
-        let changed = self
-            .quorum
-            .wait_for(|status| status.leader.is_some() && status.leader != last);
-        let _ = tokio::time::timeout(at_most, changed).await;
+        let _ = tokio::time::timeout(at_most, self.replaced()).await;
     }
 
     /// Resolves when the present controller has a successor. May be cancelled.
