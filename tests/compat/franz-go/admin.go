@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -13,42 +14,46 @@ func offsetsAdmin(r *Run) {
 	admin := r.admin
 	m := r.join(group, topic)
 	r.waitShared(2, []int{2}, m)
-	described := must(admin.DescribeGroups(r.ctx, group))[group]
+	described := ask(r, admin.DescribeGroups, group)[group]
 	check(described.Err)
 	expect(described.State == "Stable", "state %q", described.State)
 	expect(described.ProtocolType == "consumer", "protocol type %q", described.ProtocolType)
 	expect(len(described.Members) == 1, "%d members", len(described.Members))
 	assigned := described.AssignedPartitions()
 	expect(assigned.Lookup(topic, 0) && assigned.Lookup(topic, 1), "assigned %v", assigned)
-	deleted := must(admin.DeleteGroups(r.ctx, group))
+	deleted := ask(r, admin.DeleteGroups, group)
 	expectError(deleted[group].Err, kerr.NonEmptyGroup)
 	m.client.Close()
 
 	r.waitUntil("an empty group", func() bool {
-		return must(admin.DescribeGroups(r.ctx, group))[group].State == "Empty"
+		return ask(r, admin.DescribeGroups, group)[group].State == "Empty"
 	})
-	listed := must(admin.ListGroups(r.ctx))
+	listed := ask(r, admin.ListGroups)
 	expect(listed[group].Group == group, "the group is not listed")
 	expect(listed[group].State == "Empty", "listed as %q", listed[group].State)
 
 	var offsets kadm.Offsets
 	offsets.AddOffset(topic, 0, 5, -1)
 	offsets.AddOffset(topic, 1, 6, -1)
-	check(admin.CommitAllOffsets(r.ctx, group, offsets))
+	check(r.retry(func() error { return admin.CommitAllOffsets(r.ctx, group, offsets) }))
 	r.expectCommitted(group, topic, map[int32]int64{0: 5, 1: 6})
 	var first kadm.TopicsSet
 	first.Add(topic, 0)
-	check(must(admin.DeleteOffsets(r.ctx, group, first)).Error())
+	check(get(r, func() (kadm.DeleteOffsetsResponses, error) {
+		return admin.DeleteOffsets(r.ctx, group, first)
+	}).Error())
 	r.expectCommitted(group, topic, map[int32]int64{1: 6})
 
-	check(must(admin.DeleteGroups(r.ctx, group))[group].Err)
-	expect(must(admin.ListGroups(r.ctx))[group].Group == "", "the group is still listed")
+	check(ask(r, admin.DeleteGroups, group)[group].Err)
+	expect(ask(r, admin.ListGroups)[group].Group == "", "the group is still listed")
 	r.expectCommitted(group, topic, nil)
 }
 
 func (r *Run) expectCommitted(group, topic string, want map[int32]int64) {
 	got := make(map[int32]int64)
-	must(r.admin.FetchOffsets(r.ctx, group)).Each(func(o kadm.OffsetResponse) {
+	get(r, func() (kadm.OffsetResponses, error) {
+		return r.admin.FetchOffsets(r.ctx, group)
+	}).Each(func(o kadm.OffsetResponse) {
 		check(o.Err)
 		got[o.Partition] = o.At
 	})
@@ -58,21 +63,30 @@ func (r *Run) expectCommitted(group, topic string, want map[int32]int64) {
 func createTopic(r *Run) {
 	configs := map[string]*string{"retention.ms": kadm.StringPtr("1234567")}
 	topic := r.topicWith("created", 3, configs)
-	detail := must(r.admin.ListTopics(r.ctx, topic))[topic]
+	detail := ask(r, r.admin.ListTopics, topic)[topic]
 	check(detail.Err)
 	expect(len(detail.Partitions) == 3, "%d partitions", len(detail.Partitions))
-	for _, partition := range detail.Partitions {
-		check(partition.Err)
-		expect(len(partition.ISR) == len(partition.Replicas), "in sync: %v", partition.ISR)
+	for p := range detail.Partitions {
+		r.waitUntil("all replicas in sync", func() bool {
+			now, found := ask(r, r.admin.ListTopics, topic)[topic].Partitions[p]
+			return found && now.Err == nil && len(now.ISR) == len(now.Replicas)
+		})
 	}
 	r.expectTopicConfig(topic, "retention.ms", "1234567", kmsg.ConfigSourceDynamicTopicConfig)
 }
 
+func (r *Run) resize(topic string, partitions int, done ...error) error {
+	return r.retry(func() error {
+		resized, err := r.admin.UpdatePartitions(r.ctx, partitions, topic)
+		return errors.Join(err, resized.Error())
+	}, done...)
+}
+
 func createPartitions(r *Run) {
 	admin, topic := r.admin, r.topic("grown", 2)
-	check(must(admin.UpdatePartitions(r.ctx, 5, topic)).Error())
+	check(r.resize(topic, 5, kerr.InvalidPartitions))
 	r.waitUntil("5 partitions", func() bool {
-		return len(must(admin.ListTopics(r.ctx, topic))[topic].Partitions) == 5
+		return len(ask(r, admin.ListTopics, topic)[topic].Partitions) == 5
 	})
 	sent := records(topic, 5, 0, 50)
 	r.produce(sent)
@@ -82,11 +96,14 @@ func createPartitions(r *Run) {
 func deleteTopic(r *Run) {
 	admin, topic := r.admin, r.topic("deleted", 2)
 	r.produce(records(topic, 2, 0, 10))
-	check(must(admin.DeleteTopics(r.ctx, topic)).Error())
+	check(r.retry(func() error {
+		deleted, err := admin.DeleteTopics(r.ctx, topic)
+		return errors.Join(err, deleted.Error())
+	}, kerr.UnknownTopicOrPartition))
 	r.waitUntil("a topic that is gone", func() bool {
-		return !must(admin.ListTopics(r.ctx)).Has(topic)
+		return !ask(r, admin.ListTopics).Has(topic)
 	})
-	again := must(admin.DeleteTopics(r.ctx, topic))
+	again := ask(r, admin.DeleteTopics, topic)
 	expectError(again[topic].Err, kerr.UnknownTopicOrPartition)
 }
 
@@ -96,23 +113,31 @@ func deleteRecords(r *Run) {
 	r.produce(sent)
 	var before kadm.Offsets
 	before.AddOffset(topic, 0, 5, -1)
-	deleted := must(admin.DeleteRecords(r.ctx, before))[topic][0]
+	deleted := get(r, func() (kadm.DeleteRecordsResponses, error) {
+		return admin.DeleteRecords(r.ctx, before)
+	})[topic][0]
 	check(deleted.Err)
 	expect(deleted.LowWatermark == 5, "low watermark %d", deleted.LowWatermark)
 
-	r.expectListed(must(admin.ListStartOffsets(r.ctx, topic)), topic, 5)
+	r.expectListed(ask(r, admin.ListStartOffsets, topic), topic, 5)
 	got := r.readAll(topic, 1, 5)
 	expect(got[0].Offset == 5, "the first record has offset %d", got[0].Offset)
 	for i, record := range got {
 		expectContent(record, sent[5+i])
 	}
 	before.AddOffset(topic, 0, 11, -1)
-	refused := must(admin.DeleteRecords(r.ctx, before))[topic][0]
+	refused := get(r, func() (kadm.DeleteRecordsResponses, error) {
+		return admin.DeleteRecords(r.ctx, before)
+	})[topic][0]
 	expectError(refused.Err, kerr.OffsetOutOfRange)
 }
 
 func (r *Run) topicConfig(topic, key string) kadm.Config {
-	described := must(must(r.admin.DescribeTopicConfigs(r.ctx, topic)).On(topic, nil))
+	var described kadm.ResourceConfig
+	r.waitUntil("a broker that knows "+topic, func() bool {
+		described = must(ask(r, r.admin.DescribeTopicConfigs, topic).On(topic, nil))
+		return !errors.Is(described.Err, kerr.UnknownTopicOrPartition)
+	})
 	check(described.Err)
 	return configOf(described, key)
 }
@@ -143,8 +168,13 @@ func describeConfigs(r *Run) {
 	expect(len(synonyms) == 1 && synonyms[0].Key == "message.max.bytes", "synonyms %v", synonyms)
 
 	admin := r.admin
-	broker := must(admin.ListBrokers(r.ctx))[0].NodeID
-	described := must(admin.DescribeBrokerConfigs(r.ctx, broker))
+	described := get(r, func() (kadm.ResourceConfigs, error) {
+		brokers, err := admin.ListBrokers(r.ctx)
+		if err != nil {
+			return nil, err
+		}
+		return admin.DescribeBrokerConfigs(r.ctx, brokers[0].NodeID)
+	})
 	expect(len(described) == 1, "%d brokers described", len(described))
 	check(described[0].Err)
 	size := configOf(described[0], "message.max.bytes")
@@ -156,13 +186,17 @@ func alterConfigs(r *Run) {
 	configs := map[string]*string{"retention.ms": kadm.StringPtr("1234567")}
 	admin, topic := r.admin, r.topicWith("altered", 1, configs)
 	bytes := kadm.AlterConfig{Name: "retention.bytes", Value: kadm.StringPtr("7654321")}
-	altered := must(admin.AlterTopicConfigsState(r.ctx, []kadm.AlterConfig{bytes}, topic))
+	altered := get(r, func() (kadm.AlterConfigsResponses, error) {
+		return admin.AlterTopicConfigsState(r.ctx, []kadm.AlterConfig{bytes}, topic)
+	})
 	check(altered[0].Err)
 	r.expectTopicConfig(topic, "retention.bytes", "7654321", kmsg.ConfigSourceDynamicTopicConfig)
 	r.expectTopicConfig(topic, "retention.ms", "604800000", kmsg.ConfigSourceDefaultConfig)
 
 	bad := kadm.AlterConfig{Name: "retention.ms", Value: kadm.StringPtr("soon")}
-	altered = must(admin.AlterTopicConfigsState(r.ctx, []kadm.AlterConfig{bad}, topic))
+	altered = get(r, func() (kadm.AlterConfigsResponses, error) {
+		return admin.AlterTopicConfigsState(r.ctx, []kadm.AlterConfig{bad}, topic)
+	})
 	expectError(altered[0].Err, kerr.InvalidConfig)
 }
 
@@ -174,7 +208,9 @@ func incrementalAlterConfigs(r *Run) {
 		if op == kadm.DeleteConfig {
 			config.Value = nil
 		}
-		altered := must(r.admin.AlterTopicConfigs(r.ctx, []kadm.AlterConfig{config}, topic))
+		altered := get(r, func() (kadm.AlterConfigsResponses, error) {
+			return r.admin.AlterTopicConfigs(r.ctx, []kadm.AlterConfig{config}, topic)
+		})
 		return altered[0].Err
 	}
 	dynamic := kmsg.ConfigSourceDynamicTopicConfig
@@ -193,14 +229,16 @@ func incrementalAlterConfigs(r *Run) {
 
 func listOffsets(r *Run) {
 	admin, topic := r.admin, r.topic("listed", 1)
-	r.expectListed(must(admin.ListEndOffsets(r.ctx, topic)), topic, 0)
+	r.expectListed(ask(r, admin.ListEndOffsets, topic), topic, 0)
 	r.produce(records(topic, 1, 0, 100))
-	r.expectListed(must(admin.ListStartOffsets(r.ctx, topic)), topic, 0)
-	r.expectListed(must(admin.ListEndOffsets(r.ctx, topic)), topic, 100)
-	r.expectListed(must(admin.ListOffsetsAfterMilli(r.ctx, start+40, topic)), topic, 40)
-	r.expectListed(must(admin.ListMaxTimestampOffsets(r.ctx, topic)), topic, 99)
+	r.expectListed(ask(r, admin.ListStartOffsets, topic), topic, 0)
+	r.expectListed(ask(r, admin.ListEndOffsets, topic), topic, 100)
+	r.expectListed(get(r, func() (kadm.ListedOffsets, error) {
+		return admin.ListOffsetsAfterMilli(r.ctx, start+40, topic)
+	}), topic, 40)
+	r.expectListed(ask(r, admin.ListMaxTimestampOffsets, topic), topic, 99)
 
-	unknown := must(admin.ListEndOffsets(r.ctx, topic+"-not"))
+	unknown := ask(r, admin.ListEndOffsets, topic+"-not")
 	expectError(unknown.Error(), kerr.UnknownTopicOrPartition)
 }
 

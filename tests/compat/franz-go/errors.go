@@ -15,7 +15,7 @@ func expectError(got, want error) {
 
 func errorUnknownTopic(r *Run) {
 	topic := r.prefix + "-nowhere"
-	described := must(r.admin.ListTopics(r.ctx, topic))
+	described := ask(r, r.admin.ListTopics, topic)
 	expectError(described[topic].Err, kerr.UnknownTopicOrPartition)
 
 	producer := r.client(kgo.UnknownTopicRetries(2), kgo.MetadataMinAge(10*time.Millisecond))
@@ -36,32 +36,35 @@ func errorTooLargeRecord(r *Run) {
 	expect(string(r.readAll(topic, 1, 1)[0].Value) == "small", "wrong record")
 }
 
+func (r *Run) create(topic string, partitions int32) error {
+	return r.retry(func() error {
+		_, err := r.admin.CreateTopic(r.ctx, partitions, 1, nil, topic)
+		return err
+	})
+}
+
 func errorInvalidTopicName(r *Run) {
-	_, err := r.admin.CreateTopic(r.ctx, 1, 1, nil, r.prefix+"-no spaces!")
-	expectError(err, kerr.InvalidTopicException)
+	expectError(r.create(r.prefix+"-no spaces!", 1), kerr.InvalidTopicException)
 }
 
 func errorDuplicateTopic(r *Run) {
 	topic := r.topic("twice", 1)
-	_, err := r.admin.CreateTopic(r.ctx, 1, 1, nil, topic)
-	expectError(err, kerr.TopicAlreadyExists)
+	expectError(r.create(topic, 1), kerr.TopicAlreadyExists)
 }
 
 func errorBadPartitionCount(r *Run) {
-	_, err := r.admin.CreateTopic(r.ctx, 0, 1, nil, r.prefix+"-no-partitions")
-	expectError(err, kerr.InvalidPartitions)
+	expectError(r.create(r.prefix+"-no-partitions", 0), kerr.InvalidPartitions)
 
 	topic := r.topic("shrink", 3)
-	shrunk := must(r.admin.UpdatePartitions(r.ctx, 2, topic))
-	expectError(shrunk[topic].Err, kerr.InvalidPartitions)
+	expectError(r.resize(topic, 2), kerr.InvalidPartitions)
 }
 
 func errorUnknownGroup(r *Run) {
 	group := r.prefix + "-nobody"
-	described := must(r.admin.DescribeGroups(r.ctx, group))
+	described := ask(r, r.admin.DescribeGroups, group)
 	expect(described[group].State == "Dead", "state %q", described[group].State)
 	expectError(described[group].Err, kerr.GroupIDNotFound)
 
-	deleted := must(r.admin.DeleteGroups(r.ctx, group))
+	deleted := ask(r, r.admin.DeleteGroups, group)
 	expectError(deleted[group].Err, kerr.GroupIDNotFound)
 }

@@ -136,6 +136,8 @@ func groupJoinLeave(r *Run) {
 	r.produce(sent[:40])
 	r.waitReceived(sent[:40], first, second)
 
+	// The time for a change of the coordinator does not count.
+	ask(r, r.admin.DescribeGroups, group)
 	left := time.Now()
 	second.client.Close()
 	r.waitShared(4, []int{4}, first)

@@ -24,7 +24,7 @@ func commitAndResume(r *Run) {
 	r.produce(sent)
 	consumer := r.groupConsumer(group, topic, kgo.NewOffset().AtStart())
 	got := r.poll(consumer, 30)
-	check(consumer.CommitRecords(r.ctx, got[:10]...))
+	check(r.retry(func() error { return consumer.CommitRecords(r.ctx, got[:10]...) }))
 	consumer.Close()
 
 	consumer = r.groupConsumer(group, topic, kgo.NewOffset().AtStart())
@@ -33,7 +33,9 @@ func commitAndResume(r *Run) {
 	for i, record := range got {
 		expectContent(record, sent[10+i])
 	}
-	committed := must(r.admin.FetchOffsets(r.ctx, group))
+	committed := get(r, func() (kadm.OffsetResponses, error) {
+		return r.admin.FetchOffsets(r.ctx, group)
+	})
 	offset, found := committed.Lookup(topic, 0)
 	expect(found && offset.At == 10, "committed is %+v", offset)
 }
@@ -43,9 +45,11 @@ func commitMetadata(r *Run) {
 	var offsets kadm.Offsets
 	offsets.Add(kadm.Offset{Topic: topic, Partition: 0, At: 7, LeaderEpoch: -1, Metadata: "seven"})
 	offsets.Add(kadm.Offset{Topic: topic, Partition: 1, At: 8, LeaderEpoch: -1})
-	check(r.admin.CommitAllOffsets(r.ctx, group, offsets))
+	check(r.retry(func() error { return r.admin.CommitAllOffsets(r.ctx, group, offsets) }))
 
-	committed := must(r.admin.FetchOffsets(r.ctx, group))
+	committed := get(r, func() (kadm.OffsetResponses, error) {
+		return r.admin.FetchOffsets(r.ctx, group)
+	})
 	zero, _ := committed.Lookup(topic, 0)
 	one, _ := committed.Lookup(topic, 1)
 	expect(zero.At == 7 && zero.Metadata == "seven", "partition 0: %+v", zero)
@@ -54,7 +58,9 @@ func commitMetadata(r *Run) {
 	// No more than 4096 bytes are allowed unless configured (offset.metadata.max.bytes).
 	var long kadm.Offsets
 	long.Add(kadm.Offset{Topic: topic, At: 9, LeaderEpoch: -1, Metadata: strings.Repeat("x", 4097)})
-	refused := must(r.admin.CommitOffsets(r.ctx, group, long))
+	refused := get(r, func() (kadm.OffsetResponses, error) {
+		return r.admin.CommitOffsets(r.ctx, group, long)
+	})
 	expectError(refused.Error(), kerr.OffsetMetadataTooLarge)
 }
 
@@ -63,7 +69,7 @@ func (r *Run) resetGroups(name, topic string) []string {
 	fresh, astray := r.prefix+"-"+name, r.prefix+"-"+name+"-astray"
 	var beyond kadm.Offsets
 	beyond.AddOffset(topic, 0, 1000, -1)
-	check(r.admin.CommitAllOffsets(r.ctx, astray, beyond))
+	check(r.retry(func() error { return r.admin.CommitAllOffsets(r.ctx, astray, beyond) }))
 	return []string{fresh, astray}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -23,6 +24,7 @@ type Run struct {
 func newRun(ctx context.Context, bootstrap, prefix string) *Run {
 	r := &Run{ctx: ctx, bootstrap: bootstrap, prefix: prefix}
 	r.admin = kadm.NewClient(r.client())
+	r.admin.SetTimeoutMillis(int32(patience.Milliseconds()))
 	return r
 }
 
@@ -34,6 +36,7 @@ func (r *Run) close() {
 
 // client makes a client that is closed when the case is over.
 func (r *Run) client(opts ...kgo.Opt) *kgo.Client {
+	opts = append(opts, kgo.RetryTimeout(patience), kgo.RequestTimeoutOverhead(patience))
 	client := must(kgo.NewClient(append(connection(r.bootstrap), opts...)...))
 	r.cleanup = append(r.cleanup, client.Close)
 	return client
@@ -47,11 +50,14 @@ func (r *Run) topic(name string, partitions int32) string {
 func (r *Run) topicWith(name string, partitions int32, configs map[string]*string) string {
 	topic := r.prefix + "-" + name
 	replicas := int16(len(strings.Split(r.bootstrap, ",")))
-	created := must(r.admin.CreateTopic(r.ctx, partitions, replicas, configs, topic))
-	expect(created.NumPartitions == partitions, "%d partitions answered", created.NumPartitions)
+	check(r.retry(func() error {
+		created, err := r.admin.CreateTopic(r.ctx, partitions, replicas, configs, topic)
+		expect(err != nil || created.NumPartitions == partitions, "answered %+v", created)
+		return err
+	}, kerr.TopicAlreadyExists))
 	// A broker may answer before it can serve what was created.
 	r.waitUntil(topic, func() bool {
-		ends := must(r.admin.ListEndOffsets(r.ctx, topic))
+		ends := ask(r, r.admin.ListEndOffsets, topic)
 		return ends.Error() == nil && len(ends[topic]) == int(partitions)
 	})
 	return topic
@@ -101,7 +107,9 @@ func (r *Run) poll(consumer *kgo.Client, count int) []*kgo.Record {
 	var got []*kgo.Record
 	for len(got) < count {
 		fetches := consumer.PollFetches(r.ctx)
-		check(fetches.Err())
+		fetches.EachError(func(_ string, _ int32, err error) {
+			expect(isTransient(err) && r.ctx.Err() == nil, "%v", err)
+		})
 		got = append(got, fetches.Records()...)
 	}
 	return got

@@ -51,7 +51,9 @@ func transactionOffsets(r *Run) {
 		check(session.ProduceSync(r.ctx, kgo.StringRecord("copy")).FirstErr())
 		expect(must(session.End(r.ctx, end)) == bool(end), "the transaction ended the other way")
 	}
-	found, _ := must(r.admin.FetchOffsets(kadm.RequireStable(r.ctx), r.prefix)).Lookup(topic, 0)
+	found, _ := get(r, func() (kadm.OffsetResponses, error) {
+		return r.admin.FetchOffsets(kadm.RequireStable(r.ctx), r.prefix)
+	}).Lookup(topic, 0)
 	expect(found.At == 1, "the group is at %d", found.At)
 }
 

@@ -44,7 +44,7 @@ async function offsetsAdmin(run) {
   const offsets = (await committed(run, group, topic)).map(({ offset }) => offset)
   assert.deepStrictEqual(offsets, ['5', '6'])
 
-  await admin.deleteGroups([group])
+  await run.change(admin => admin.deleteGroups([group]), 'GROUP_ID_NOT_FOUND')
   assert.ok(!(await list()).includes(group), 'the group is still listed')
 }
 
@@ -57,20 +57,19 @@ async function createTopic(run) {
   const topic = await run.topic('created', 3, [{ name: 'retention.ms', value: '1234567' }])
   const partitions = await partitionsOf(run, topic)
   assert.deepStrictEqual(partitions.map(({ partitionId }) => partitionId).sort(), [0, 1, 2])
-  for (const partition of partitions) {
-    assert.strictEqual(partition.partitionErrorCode, 0)
-    assert.strictEqual(partition.isr.length, 1)
-  }
-  assert.ok((await (await run.admin()).listTopics()).includes(topic), 'the topic is not listed')
+  const isHealthy = it => it.partitionErrorCode === 0 && it.isr.length === run.brokers.length
+  await until('all replicas in sync', async () => (await partitionsOf(run, topic)).every(isHealthy))
+  const admin = await run.admin()
+  await until('a listed topic', async () => (await admin.listTopics()).includes(topic))
   await expectConfig(run, topic, 'retention.ms', '1234567', ConfigSource.TOPIC_CONFIG)
 }
 
 async function createPartitions(run) {
   const topic = await run.topic('grown', 2)
-  const admin = await run.admin()
-  await admin.createPartitions({ topicPartitions: [{ topic, count: 5 }] })
+  const topicPartitions = [{ topic, count: 5 }]
+  await run.change(admin => admin.createPartitions({ topicPartitions }), 'INVALID_PARTITIONS')
   await run.served(topic, 5)
-  assert.strictEqual((await partitionsOf(run, topic)).length, 5)
+  await until('5 partitions', async () => (await partitionsOf(run, topic)).length === 5)
   const sent = records(5, 0, 50)
   await run.produce(topic, sent)
   expectSame(await run.readAll(topic, 50), sent)
@@ -80,7 +79,7 @@ async function deleteTopic(run) {
   const topic = await run.topic('deleted', 2)
   await run.produce(topic, records(2, 0, 10))
   const admin = await run.admin()
-  await admin.deleteTopics({ topics: [topic] })
+  await run.change(admin => admin.deleteTopics({ topics: [topic] }), 'UNKNOWN_TOPIC_OR_PARTITION')
   await until('a topic that is gone', async () => !(await admin.listTopics()).includes(topic))
   const again = (await run.impatientAdmin()).deleteTopics({ topics: [topic] })
   await expectError(again, 'UNKNOWN_TOPIC_OR_PARTITION')
@@ -94,6 +93,8 @@ async function deleteRecords(run) {
   const before = offset => {
     return admin.deleteTopicRecords({ topic, partitions: [{ partition: 0, offset }] })
   }
+  // deleteTopicRecords uses the leader that the previous call has found.
+  await run.served(topic, 1)
   await before('5')
   assert.strictEqual((await admin.fetchTopicOffsets(topic))[0].low, '5')
   const got = await run.readAll(topic, 5)

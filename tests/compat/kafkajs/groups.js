@@ -18,14 +18,18 @@ class Member {
     consumer.on(consumer.events.GROUP_JOIN, ({ payload }) => {
       member.owned = payload.memberAssignment[topic] ?? []
     })
-    consumer.on(consumer.events.REBALANCING, () => {
-      member.owned = []
-    })
+    for (const event of [consumer.events.REBALANCING, consumer.events.CRASH]) {
+      consumer.on(event, () => {
+        member.owned = []
+      })
+    }
     await start()
     return member
   }
 
+  // kafkajs sends LeaveGroup only once. A heartbeat shows that the coordinator works.
   async leave() {
+    await new Promise(resolve => this.consumer.on(this.consumer.events.HEARTBEAT, resolve))
     await this.consumer.disconnect()
   }
 }

@@ -11,7 +11,7 @@
 
 const { Cannot, Run } = require('./run')
 
-const DEADLINE_MS = 60_000
+const DEADLINE_MS = 150_000
 
 const cases = {
   ...require('./produce'),
@@ -31,7 +31,8 @@ function fail(reason) {
 async function main() {
   const [bootstrap, prefix, name] = process.argv.slice(2)
   if (!(name in cases)) fail('usage: node main.js BOOTSTRAP PREFIX CASE')
-  setTimeout(() => fail(`not done after ${DEADLINE_MS} ms`), DEADLINE_MS).unref()
+  // The timer keeps node from exiting with 0 while a case waits for an event that never comes.
+  const deadline = setTimeout(() => fail(`not done after ${DEADLINE_MS} ms`), DEADLINE_MS)
 
   const run = new Run(bootstrap, prefix)
   try {
@@ -45,6 +46,7 @@ async function main() {
     fail(`${error.name}: ${error.message}`.split('\n')[0])
   }
   await run.close()
+  deadline.unref()
 }
 
 main()

@@ -6,6 +6,7 @@ const assert = require('node:assert')
 const { readFileSync } = require('node:fs')
 const { setTimeout: sleep } = require('node:timers/promises')
 const { Kafka, Partitioners, logLevel } = require('kafkajs')
+const { PATIENCE_MS, retry, retrying } = require('./retry')
 
 // The timestamp of the first record that `records` makes, in ms: young enough to be kept.
 const START_MS = Date.now() - 3_600_000
@@ -52,7 +53,14 @@ class Run {
   constructor(bootstrap, prefix) {
     this.bootstrap = bootstrap
     this.prefix = prefix
-    this.kafka = new Kafka({ brokers: bootstrap.split(','), logLevel: logLevel.NOTHING, ...security() })
+    this.brokers = bootstrap.split(',')
+    this.kafka = new Kafka({
+      brokers: this.brokers,
+      logLevel: logLevel.NOTHING,
+      connectionTimeout: PATIENCE_MS,
+      retry: { retries: PATIENCE_MS / 1000, maxRetryTime: 1000 },
+      ...security(),
+    })
     this.open = []
     this.groups = 0
   }
@@ -63,18 +71,24 @@ class Run {
 
   async connect(client) {
     this.open.push(client)
-    await client.connect()
+    await retry(() => client.connect())
     return client
   }
 
   async admin() {
     this.administrator ??= await this.connect(this.kafka.admin())
-    return this.administrator
+    return retrying(this.administrator)
+  }
+
+  // Makes a change whose repetition fails with the error `done`.
+  async change(call, done) {
+    await this.admin()
+    await retry(() => call(this.administrator), done)
   }
 
   // One that does not try again what the broker refuses.
   async impatientAdmin() {
-    return this.connect(this.kafka.admin({ retry: { retries: 0 } }))
+    return retrying(await this.connect(this.kafka.admin({ retry: { retries: 0 } })))
   }
 
   async createTopic(topic, numPartitions, configEntries = []) {
@@ -111,7 +125,13 @@ class Run {
   // Writes records and waits for them, with all acknowledgements unless told otherwise.
   async produce(topic, messages, { acks = -1, compression, ...options } = {}) {
     const producer = await this.producer(options)
-    await producer.send({ topic, messages, acks, compression })
+    // When kafkajs repeats a send, it skips each broker that has answered. So it drops the records
+    // of a partition that has moved to such a broker. A send to one partition is safe.
+    const batchOf = message => (this.brokers.length > 1 ? message.partition : 0)
+    for (const batch of new Set(messages.map(batchOf))) {
+      const part = messages.filter(message => batchOf(message) === batch)
+      await producer.send({ topic, messages: part, acks, compression })
+    }
     await producer.disconnect()
   }
 
@@ -121,12 +141,16 @@ class Run {
     const consumer = await this.connect(
       this.kafka.consumer({ groupId, maxWaitTimeInMs: 500, heartbeatInterval: 1000, ...options })
     )
-    await consumer.subscribe({ topics: [topic], fromBeginning })
+    await retry(() => consumer.subscribe({ topics: [topic], fromBeginning }))
     const messages = []
     const eachMessage = async ({ partition, message }) => {
       messages.push({ partition, ...message })
     }
-    return { consumer, messages, run: config => consumer.run({ eachMessage, ...config }) }
+    consumer.on(consumer.events.CRASH, ({ payload }) => console.error(`crash: ${payload.error}`))
+    // `consumer.run` also returns after a failed join, and joins again in the background.
+    const joined = new Promise(resolve => consumer.on(consumer.events.GROUP_JOIN, resolve))
+    const run = config => Promise.all([consumer.run({ eachMessage, ...config }), joined])
+    return { consumer, messages, run }
   }
 
   // Reads every partition from its beginning, in a group of its own.

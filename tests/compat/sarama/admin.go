@@ -18,29 +18,45 @@ func offsetsAdmin(r *Run) {
 		assigned := must(inGroup.GetMemberAssignment()).Topics[topic]
 		expect(len(assigned) == 2, "assigned %v", assigned)
 	}
-	expectError(r.admin.DeleteConsumerGroup(group), sarama.ErrNonEmptyGroup)
-	check(m.group.Close())
+	expectError(r.deleteGroup(group), sarama.ErrNonEmptyGroup)
+	r.leave(m)
 
 	r.waitUntil("an empty group", func() bool { return r.describeGroup(group).State == "Empty" })
-	listed := must(r.admin.ListConsumerGroups())
+	listed := r.groups()
 	expect(listed[group] == "consumer", "listed as %q", listed[group])
 
 	check(r.commit(group, topic, 0, 5, ""))
 	check(r.commit(group, topic, 1, 6, ""))
 	r.expectCommitted(group, topic, 0, 5, "")
-	check(r.admin.DeleteConsumerGroupOffset(group, topic, 0))
+	check(r.retry(func() error { return r.admin.DeleteConsumerGroupOffset(group, topic, 0) }))
 	r.expectCommitted(group, topic, 0, -1, "")
 	r.expectCommitted(group, topic, 1, 6, "")
 
-	check(r.admin.DeleteConsumerGroup(group))
-	_, there := must(r.admin.ListConsumerGroups())[group]
+	check(r.deleteGroup(group, sarama.ErrGroupIDNotFound))
+	_, there := r.groups()[group]
 	expect(!there, "the group is still listed")
 }
 
-func (r *Run) describeGroup(group string) *sarama.GroupDescription {
-	described := must(r.admin.DescribeConsumerGroups([]string{group}))[0]
-	expect(described.Err == sarama.ErrNoError, "%v", described.Err)
-	return described
+func (r *Run) describeGroup(group string, allowed ...error) *sarama.GroupDescription {
+	return get(r, func() ([]*sarama.GroupDescription, error) {
+		described, err := r.admin.DescribeConsumerGroups([]string{group})
+		if err == nil && !isAny(described[0].Err, allowed...) {
+			err = failure(described[0].Err)
+		}
+		return described, err
+	})[0]
+}
+
+func (r *Run) deleteGroup(group string, done ...error) error {
+	return r.retry(func() error { return r.admin.DeleteConsumerGroup(group) }, done...)
+}
+
+func (r *Run) groups() map[string]string {
+	return get(r, func() (map[string]string, error) { return r.admin.ListConsumerGroups() })
+}
+
+func (r *Run) topics() map[string]sarama.TopicDetail {
+	return get(r, func() (map[string]sarama.TopicDetail, error) { return r.admin.ListTopics() })
 }
 
 func text(value string) *string { return &value }
@@ -48,18 +64,23 @@ func text(value string) *string { return &value }
 func createTopic(r *Run) {
 	configs := map[string]*string{"retention.ms": text("1234567")}
 	topic := r.topicWith("created", 3, configs)
-	for _, partition := range must(r.admin.DescribeTopics([]string{topic}))[0].Partitions {
-		expect(partition.Err == sarama.ErrNoError, "%v", partition.Err)
-		expect(len(partition.Isr) == 1, "in sync: %v", partition.Isr)
-	}
-	listed := must(r.admin.ListTopics())[topic]
-	expect(listed.NumPartitions == 3, "listed with %d partitions", listed.NumPartitions)
+	r.waitUntil("all replicas in sync", func() bool {
+		healthy := 0
+		for _, partition := range r.describeTopic(topic).Partitions {
+			if partition.Err == sarama.ErrNoError && len(partition.Isr) == len(r.addresses()) {
+				healthy++
+			}
+		}
+		return healthy == 3
+	})
+	r.waitUntil("3 listed partitions", func() bool { return r.topics()[topic].NumPartitions == 3 })
 	r.expectTopicConfig(topic, "retention.ms", "1234567", sarama.SourceTopic)
 }
 
 func createPartitions(r *Run) {
 	topic := r.topic("grown", 2)
-	check(r.admin.CreatePartitions(topic, 5, nil, false))
+	grow := func() error { return r.admin.CreatePartitions(topic, 5, nil, false) }
+	check(r.retry(grow, sarama.ErrInvalidPartitions))
 	r.waitUntil("5 partitions", func() bool { return r.partitionCount(topic) == 5 })
 	sent := records(topic, 5, 0, 50)
 	r.produce(sent)
@@ -69,33 +90,48 @@ func createPartitions(r *Run) {
 func deleteTopic(r *Run) {
 	topic := r.topic("deleted", 2)
 	r.produce(records(topic, 2, 0, 10))
-	check(r.admin.DeleteTopic(topic))
+	remove := func() error { return r.admin.DeleteTopic(topic) }
+	check(r.retry(remove, sarama.ErrUnknownTopicOrPartition))
 	r.waitUntil("a topic that is gone", func() bool {
-		_, there := must(r.admin.ListTopics())[topic]
+		_, there := r.topics()[topic]
 		return !there
 	})
-	expectError(r.admin.DeleteTopic(topic), sarama.ErrUnknownTopicOrPartition)
+	expectError(r.retry(remove), sarama.ErrUnknownTopicOrPartition)
 }
 
 func deleteRecords(r *Run) {
 	topic := r.topic("trimmed", 1)
 	sent := records(topic, 1, 0, 10)
 	r.produce(sent)
-	check(r.admin.DeleteRecords(topic, map[int32]int64{0: 5}))
+	check(r.retry(func() error { return r.admin.DeleteRecords(topic, map[int32]int64{0: 5}) }))
 	r.expectListed(topic, sarama.OffsetOldest, 5)
 	got := r.readAll(topic, 1, 5)
 	expect(got[0].Offset == 5, "the first record has offset %d", got[0].Offset)
 	for i, record := range got {
 		expectContent(record, sent[5+i])
 	}
-	refused := r.admin.DeleteRecords(topic, map[int32]int64{0: 11})
+	refused := r.retry(func() error { return r.admin.DeleteRecords(topic, map[int32]int64{0: 11}) })
 	expectError(refused, sarama.ErrOffsetOutOfRange)
 }
 
 func (r *Run) config(kind sarama.ConfigResourceType, name, key string) sarama.ConfigEntry {
 	resource := &sarama.ConfigResource{Type: kind, Name: name}
 	options := sarama.DescribeConfigsOptions{IncludeSynonyms: true}
-	described := must(r.admin.DescribeConfigs([]*sarama.ConfigResource{resource}, options))[0]
+	var described *sarama.ConfigResourceResult
+	r.waitUntil("a broker that knows "+name, func() bool {
+		described = get(r, func() ([]*sarama.ConfigResourceResult, error) {
+			if kind == sarama.BrokerResource {
+				// Each attempt chooses again, because the broker may be dead.
+				broker, err := r.admin.Controller()
+				if err != nil {
+					return nil, err
+				}
+				resource.Name = fmt.Sprint(broker.ID())
+			}
+			return r.admin.DescribeConfigs([]*sarama.ConfigResource{resource}, options)
+		})[0]
+		return described.ErrorCode != sarama.ErrUnknownTopicOrPartition
+	})
 	expect(described.ErrorCode == sarama.ErrNoError, "%s: %v", name, described.ErrorCode)
 	for _, entry := range described.Configs {
 		if entry.Name == key {
@@ -122,10 +158,7 @@ func describeConfigs(r *Run) {
 	expect(len(synonyms) == 1, "%d synonyms", len(synonyms))
 	expect(synonyms[0].ConfigName == "message.max.bytes", "synonym %s", synonyms[0].ConfigName)
 
-	brokers, _, err := r.admin.DescribeCluster()
-	check(err)
-	id := fmt.Sprint(brokers[0].ID())
-	size := r.config(sarama.BrokerResource, id, "message.max.bytes")
+	size := r.config(sarama.BrokerResource, "any broker", "message.max.bytes")
 	expect(size.Value == "1048588", "message.max.bytes is %q", size.Value)
 }
 
@@ -135,7 +168,9 @@ func alterConfigs(r *Run) {
 	topic := r.topicWith("altered", 1, configs)
 	alter := func(key, value string) error {
 		entries := map[string]*string{key: text(value)}
-		return r.admin.AlterConfig(sarama.TopicResource, topic, entries, false)
+		return r.retry(func() error {
+			return r.admin.AlterConfig(sarama.TopicResource, topic, entries, false)
+		})
 	}
 	check(alter("retention.bytes", "7654321"))
 	r.expectTopicConfig(topic, "retention.bytes", "7654321", sarama.SourceTopic)
@@ -149,7 +184,9 @@ func incrementalAlterConfigs(r *Run) {
 	alter := func(do sarama.IncrementalAlterConfigsOperation, key string, value *string) error {
 		entries := map[string]sarama.IncrementalAlterConfigsEntry{
 			key: {Operation: do, Value: value}}
-		return r.admin.IncrementalAlterConfig(sarama.TopicResource, topic, entries, false)
+		return r.retry(func() error {
+			return r.admin.IncrementalAlterConfig(sarama.TopicResource, topic, entries, false)
+		})
 	}
 	const (
 		set       = sarama.IncrementalAlterConfigsOperationSet
@@ -182,10 +219,8 @@ func listOffsets(r *Run) {
 }
 
 func (r *Run) expectListed(topic string, spec, want int64) {
-	asked := map[string]map[int32]int64{topic: {0: spec}}
-	got := must(r.admin.ListOffsets(asked, nil))[topic][0]
-	check(failure(got.Err))
-	expect(got.Offset == want, "listed %d instead of %d", got.Offset, want)
+	got, found := must(r.offsets(topic, map[int32]int64{0: spec}))[0]
+	expect(found && got == want, "listed %d instead of %d", got, want)
 }
 
 func describeCluster(r *Run) {

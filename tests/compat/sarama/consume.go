@@ -13,7 +13,7 @@ func consumeFromTimestamp(r *Run) {
 	r.produce(sent[:50])
 	r.produce(sent[50:])
 
-	from := must(r.client().GetOffset(topic, 0, start+40))
+	from := r.offset(r.client(), topic, 0, start+40)
 	expect(from == 40, "offset %d instead of 40", from)
 	for i, record := range r.read(topic, 0, from, 60) {
 		expectContent(record, sent[40+i])

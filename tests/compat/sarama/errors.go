@@ -13,8 +13,8 @@ func expectError(got, want error) {
 
 func errorUnknownTopic(r *Run) {
 	topic := r.prefix + "-nowhere"
-	described := must(r.admin.DescribeTopics([]string{topic}))
-	expectError(described[0].Err, sarama.ErrUnknownTopicOrPartition)
+	described := r.describeTopic(topic)
+	expectError(described.Err, sarama.ErrUnknownTopicOrPartition)
 
 	config := config()
 	config.Metadata.AllowAutoTopicCreation = false
@@ -45,7 +45,7 @@ func errorTooLargeRecord(r *Run) {
 
 func (r *Run) create(topic string, partitions int32) error {
 	detail := &sarama.TopicDetail{NumPartitions: partitions, ReplicationFactor: 1}
-	return r.admin.CreateTopic(topic, detail, false)
+	return r.retry(func() error { return r.admin.CreateTopic(topic, detail, false) })
 }
 
 func errorInvalidTopicName(r *Run) {
@@ -60,13 +60,13 @@ func errorDuplicateTopic(r *Run) {
 func errorBadPartitionCount(r *Run) {
 	expectError(r.create(r.prefix+"-no-partitions", 0), sarama.ErrInvalidPartitions)
 	topic := r.topic("shrink", 3)
-	err := r.admin.CreatePartitions(topic, 2, nil, false)
+	err := r.retry(func() error { return r.admin.CreatePartitions(topic, 2, nil, false) })
 	expectError(err, sarama.ErrInvalidPartitions)
 }
 
 func errorUnknownGroup(r *Run) {
 	group := r.prefix + "-nobody"
-	described := must(r.admin.DescribeConsumerGroups([]string{group}))[0]
+	described := r.describeGroup(group, sarama.ErrGroupIDNotFound)
 	expect(described.State == "Dead", "state %q", described.State)
-	expectError(r.admin.DeleteConsumerGroup(group), sarama.ErrGroupIDNotFound)
+	expectError(r.deleteGroup(group), sarama.ErrGroupIDNotFound)
 }

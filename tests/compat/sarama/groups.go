@@ -19,9 +19,11 @@ const sessionTimeout = 6 * time.Second
 // A member of a group that consumes in the background and remembers what happened to it. It is the
 // handler that sarama calls.
 type member struct {
-	group sarama.ConsumerGroup
-	mutex sync.Mutex
-	owned map[int32]bool
+	group   sarama.ConsumerGroup
+	groupID string
+	client  sarama.Client
+	mutex   sync.Mutex
+	owned   map[int32]bool
 	// How often a partition was given to it.
 	given    map[int32]int
 	messages []*sarama.ConsumerMessage
@@ -43,7 +45,9 @@ func (r *Run) join(group, topic string, config *sarama.Config) *member {
 
 func (r *Run) joinAndCommit(group, topic string, config *sarama.Config, at int64) *member {
 	m := &member{owned: make(map[int32]bool), given: make(map[int32]int), commitAt: at}
-	m.group = must(sarama.NewConsumerGroup(r.addresses(), group, config))
+	m.groupID, m.client = group, must(sarama.NewClient(r.addresses(), config))
+	r.atEnd(m.client.Close)
+	m.group = must(sarama.NewConsumerGroupFromClient(group, m.client))
 	r.atEnd(m.group.Close)
 	go func() {
 		for err := range m.group.Errors() {
@@ -53,9 +57,17 @@ func (r *Run) joinAndCommit(group, topic string, config *sarama.Config, at int64
 	go func() {
 		// Consume returns at every rebalance; whoever wants to stay calls it again.
 		for !errors.Is(m.group.Consume(r.ctx, []string{topic}, m), sarama.ErrClosedConsumerGroup) {
+			time.Sleep(100 * time.Millisecond)
 		}
 	}()
 	return m
+}
+
+// leave first waits for a working coordinator, because sarama sends LeaveGroup only once.
+func (r *Run) leave(m *member) {
+	r.describeGroup(m.groupID)
+	check(r.retry(func() error { return m.client.RefreshCoordinator(m.groupID) }))
+	check(m.group.Close())
 }
 
 func (m *member) Setup(sarama.ConsumerGroupSession) error   { return nil }
@@ -154,8 +166,8 @@ func groupJoinLeave(r *Run) {
 	r.produce(sent[:40])
 	r.waitReceived(sent[:40], first, second)
 
+	r.leave(second)
 	left := time.Now()
-	check(second.group.Close())
 	r.waitShared(4, []int{4}, first)
 	// Far less than the session timeout.
 	expect(time.Since(left) < 20*time.Second, "took over after %v", time.Since(left))
@@ -234,7 +246,7 @@ func groupStaticMember(r *Run) {
 	r.waitShared(4, []int{2, 2}, first, second)
 	given, before := first.timesGiven(), second.partitions()
 
-	check(second.group.Close())
+	r.leave(second)
 	second = join("second")
 	r.waitUntil("its partitions again", func() bool {
 		return slices.Equal(second.partitions(), before)
@@ -255,7 +267,7 @@ func groupSpareMember(r *Run) {
 	r.waitShared(2, []int{0, 1, 1}, members...)
 
 	busy := slices.IndexFunc(members, func(m *member) bool { return len(m.partitions()) == 1 })
-	check(members[busy].group.Close())
+	r.leave(members[busy])
 	members = slices.Delete(members, busy, busy+1)
 	r.waitShared(2, []int{1, 1}, members...)
 	sent := records(topic, 2, 0, 20)

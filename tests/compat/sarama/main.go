@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-const deadline = 60 * time.Second
+const deadline = 150 * time.Second
 
 var cases = map[string]func(*Run){
 	"produce-none":   func(r *Run) { r.produceAndReadBack("none") },

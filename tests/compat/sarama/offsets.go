@@ -16,7 +16,7 @@ func commitAndResume(r *Run) {
 	config.Consumer.Offsets.AutoCommit.Enable = false
 	first := r.joinAndCommit(group, topic, config, 9)
 	r.waitReceived(sent, first)
-	check(first.group.Close())
+	r.leave(first)
 	r.expectCommitted(group, topic, 0, 10, "")
 
 	second := r.joinAndCommit(group, topic, config, 99)
@@ -32,11 +32,13 @@ func commitAndResume(r *Run) {
 func (r *Run) commit(group, topic string, partition int32, offset int64, metadata string) error {
 	commit := sarama.OffsetAndMetadata{Offset: offset, Metadata: metadata, LeaderEpoch: -1}
 	offsets := map[string]map[int32]sarama.OffsetAndMetadata{topic: {partition: commit}}
-	answer, err := r.admin.AlterConsumerGroupOffsets(group, offsets, nil)
-	if answer != nil && answer.Errors[topic][partition] != sarama.ErrNoError {
-		return answer.Errors[topic][partition]
-	}
-	return err
+	return r.retry(func() error {
+		answer, err := r.admin.AlterConsumerGroupOffsets(group, offsets, nil)
+		if answer != nil && answer.Errors[topic][partition] != sarama.ErrNoError {
+			return answer.Errors[topic][partition]
+		}
+		return err
+	})
 }
 
 // expectCommitted expects an offset, -1 where there is none.
@@ -44,7 +46,9 @@ func (r *Run) expectCommitted(
 	group, topic string, partition int32, offset int64, metadata string,
 ) {
 	asked := map[string][]int32{topic: {partition}}
-	answer := must(r.admin.ListConsumerGroupOffsets(group, asked))
+	answer := get(r, func() (*sarama.OffsetFetchResponse, error) {
+		return r.admin.ListConsumerGroupOffsets(group, asked)
+	})
 	block := answer.GetBlock(topic, partition)
 	expect(block != nil && block.Err == sarama.ErrNoError, "fetched %+v", block)
 	same := block.Offset == offset && block.Metadata == metadata
@@ -78,7 +82,7 @@ func resetEarliest(r *Run) {
 		m := r.join(group, topic, groupConfig())
 		r.waitReceived(sent, m)
 		expectSame(m.received(), sent)
-		check(m.group.Close())
+		r.leave(m)
 	}
 }
 
@@ -98,6 +102,6 @@ func resetLatest(r *Run) {
 		}
 		first := m.received()[0]
 		expect(strings.HasPrefix(string(first.Value), "new"), "got %s of before", first.Key)
-		check(m.group.Close())
+		r.leave(m)
 	}
 }

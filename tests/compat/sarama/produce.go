@@ -29,14 +29,6 @@ func acksNone(r *Run) {
 	topic := r.topic("acks-0", 3)
 	sent := records(topic, 3, 0, 300)
 	r.produceWith(config, sent)
-	client := r.client()
-	r.waitUntil("the records", func() bool {
-		var count int64
-		for p := range int32(3) {
-			count += must(client.GetOffset(topic, p, sarama.OffsetNewest))
-		}
-		return count == int64(len(sent))
-	})
 	expectSame(r.readAll(topic, 3, len(sent)), sent)
 }
 

@@ -23,7 +23,7 @@ type Run struct {
 func newRun(ctx context.Context, bootstrap, prefix string) *Run {
 	r := &Run{ctx: ctx, bootstrap: bootstrap, prefix: prefix}
 	r.admin = must(sarama.NewClusterAdmin(r.addresses(), config()))
-	r.atEnd(r.admin.Close)
+	r.atEnd(func() error { return r.admin.Close() })
 	return r
 }
 
@@ -34,6 +34,12 @@ func config() *sarama.Config {
 	config.Producer.Return.Successes = true
 	config.Producer.Partitioner = sarama.NewManualPartitioner
 	config.Consumer.Return.Errors = true
+	const backoff = 250 * time.Millisecond
+	const retries = int(patience / backoff)
+	config.Metadata.Retry.Max, config.Metadata.Retry.Backoff = retries, backoff
+	config.Producer.Retry.Max, config.Producer.Retry.Backoff = retries, backoff
+	config.Producer.Transaction.Retry.Max = retries
+	config.Producer.Transaction.Retry.Backoff = backoff
 	secure(config)
 	return config
 }
@@ -59,24 +65,34 @@ func (r *Run) topic(name string, partitions int32) string {
 
 func (r *Run) topicWith(name string, partitions int32, configs map[string]*string) string {
 	topic := r.prefix + "-" + name
-	check(r.admin.CreateTopic(topic, &sarama.TopicDetail{
+	detail := &sarama.TopicDetail{
 		NumPartitions:     partitions,
 		ReplicationFactor: int16(len(r.addresses())),
 		ConfigEntries:     configs,
-	}, false))
+	}
+	create := func() error { return r.admin.CreateTopic(topic, detail, false) }
+	check(r.retry(create, sarama.ErrTopicAlreadyExists))
 	// A broker may answer before it can serve what was created.
 	ends := make(map[int32]int64)
 	for p := range partitions {
 		ends[p] = sarama.OffsetNewest
 	}
 	r.waitUntil(topic, func() bool {
-		listed, err := r.admin.ListOffsets(map[string]map[int32]int64{topic: ends}, nil)
-		for _, end := range listed[topic] {
-			err = errors.Join(err, failure(end.Err))
-		}
+		_, err := r.offsets(topic, ends)
 		return err == nil && r.partitionCount(topic) == int(partitions)
 	})
 	return topic
+}
+
+func (r *Run) offsets(topic string, specs map[int32]int64) (map[int32]int64, error) {
+	found := make(map[int32]int64)
+	return found, r.retry(func() error {
+		listed, err := r.admin.ListOffsets(map[string]map[int32]int64{topic: specs}, nil)
+		for p, result := range listed[topic] {
+			found[p], err = result.Offset, errors.Join(err, failure(result.Err))
+		}
+		return err
+	})
 }
 
 // failure is nil for sarama's error that says that there is none.
@@ -87,8 +103,14 @@ func failure(err error) error {
 	return err
 }
 
+func (r *Run) describeTopic(topic string) *sarama.TopicMetadata {
+	return get(r, func() ([]*sarama.TopicMetadata, error) {
+		return r.admin.DescribeTopics([]string{topic})
+	})[0]
+}
+
 func (r *Run) partitionCount(topic string) int {
-	return len(must(r.admin.DescribeTopics([]string{topic}))[0].Partitions)
+	return len(r.describeTopic(topic).Partitions)
 }
 
 // produce writes records with all acknowledgements and waits for them.
@@ -127,11 +149,20 @@ func records(topic string, partitions int32, from, to int) []*sarama.ProducerMes
 
 // readAll reads every partition of a topic from its beginning until it has seen count records.
 func (r *Run) readAll(topic string, partitions int32, count int) []*sarama.ConsumerMessage {
+	client, sizes := r.client(), make([]int, partitions)
+	// With acks 0 and 1, records become visible after the producer has finished.
+	r.waitUntil(fmt.Sprintf("%d records", count), func() bool {
+		total := 0
+		for p := range partitions {
+			end := r.offset(client, topic, p, sarama.OffsetNewest)
+			sizes[p] = int(end - r.offset(client, topic, p, sarama.OffsetOldest))
+			total += sizes[p]
+		}
+		return total >= count
+	})
 	var got []*sarama.ConsumerMessage
 	for p := range partitions {
-		end := must(r.client().GetOffset(topic, p, sarama.OffsetNewest))
-		begin := must(r.client().GetOffset(topic, p, sarama.OffsetOldest))
-		got = append(got, r.read(topic, p, sarama.OffsetOldest, int(end-begin))...)
+		got = append(got, r.read(topic, p, sarama.OffsetOldest, sizes[p])...)
 	}
 	expect(len(got) == count, "%d records instead of %d", len(got), count)
 	return got
@@ -144,22 +175,31 @@ func (r *Run) client() sarama.Client {
 	return client
 }
 
+func (r *Run) offset(client sarama.Client, topic string, partition int32, spec int64) int64 {
+	return get(r, func() (int64, error) { return client.GetOffset(topic, partition, spec) })
+}
+
 // read takes so many records of one partition from an offset on.
 func (r *Run) read(topic string, partition int32, from int64, count int) []*sarama.ConsumerMessage {
 	consumer := must(sarama.NewConsumer(r.addresses(), config()))
-	part := must(consumer.ConsumePartition(topic, partition, from))
+	part := get(r, func() (sarama.PartitionConsumer, error) {
+		return consumer.ConsumePartition(topic, partition, from)
+	})
 	var got []*sarama.ConsumerMessage
 	for len(got) < count {
 		select {
 		case message := <-part.Messages():
 			got = append(got, message)
 		case err := <-part.Errors():
-			fail("%v", err)
+			expect(isTransient(err), "%v", err)
 		case <-r.ctx.Done():
 			fail("%d records instead of %d", len(got), count)
 		}
 	}
-	check(part.Close())
+	part.AsyncClose()
+	for err := range part.Errors() {
+		expect(isTransient(err), "%v", err)
+	}
 	check(consumer.Close())
 	return got
 }

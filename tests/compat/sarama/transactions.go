@@ -12,8 +12,6 @@ func (r *Run) transactional() sarama.SyncProducer {
 	config.Producer.Idempotent = true
 	config.Producer.RequiredAcks = sarama.WaitForAll
 	config.Net.MaxOpenRequests = 1
-	// The first transactional producer waits while the broker creates its internal topic.
-	config.Metadata.Retry.Max = 100
 	return must(sarama.NewSyncProducer(r.addresses(), config))
 }
 
@@ -28,7 +26,9 @@ func (r *Run) expectReadCommitted(topic string, values ...string) {
 	config := config()
 	config.Consumer.IsolationLevel = sarama.ReadCommitted
 	consumer := must(sarama.NewConsumer(r.addresses(), config))
-	messages := must(consumer.ConsumePartition(topic, 0, sarama.OffsetOldest)).Messages()
+	messages := get(r, func() (sarama.PartitionConsumer, error) {
+		return consumer.ConsumePartition(topic, 0, sarama.OffsetOldest)
+	}).Messages()
 	for _, value := range values {
 		found := string((<-messages).Value)
 		expect(found == value, "read %q instead of %q", found, value)
@@ -52,7 +52,9 @@ func transactionOffsets(r *Run) {
 		check(beginWith(producer, topic, "copy").AddOffsetsToTxn(offsets, r.prefix))
 		check(end())
 	}
-	listed := must(r.admin.ListConsumerGroupOffsets(r.prefix, map[string][]int32{topic: {0}}))
+	listed := get(r, func() (*sarama.OffsetFetchResponse, error) {
+		return r.admin.ListConsumerGroupOffsets(r.prefix, map[string][]int32{topic: {0}})
+	})
 	found := listed.GetBlock(topic, 0).Offset
 	expect(found == 1, "the group is at %d", found)
 }
