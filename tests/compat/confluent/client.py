@@ -291,9 +291,9 @@ def consume_from_beginning():
 def consume_from_timestamp():
     create_topic()
     produce([(0, b"%d" % i, {"timestamp": FIRST_TIMESTAMP + i * 1000}) for i in range(10)])
-    reader = consumer()
     at = TopicPartition(TOPIC, 0, FIRST_TIMESTAMP + 4500)
-    found = retry(lambda: reader.offsets_for_times([at], timeout=30))
+    # Each try has a new consumer, because a consumer remembers the old leader.
+    found = retry(lambda: consumer().offsets_for_times([at], timeout=30))
     equal(found[0].offset, 5)
     equal(values(read_from(found[0].offset, 1)), [b"5"])
 
@@ -527,8 +527,8 @@ def delete_records():
     create_topic()
     produce(numbers(10))
     equal(result(lambda: admin().delete_records([TopicPartition(TOPIC, 0, 4)])).low_watermark, 4)
+    equal(retry(lambda: consumer().get_watermark_offsets(TopicPartition(TOPIC, 0), 30)), (4, 10))
     reader = consumer()
-    equal(retry(lambda: reader.get_watermark_offsets(TopicPartition(TOPIC, 0), 30)), (4, 10))
     reader.subscribe([TOPIC])
     equal(read(reader, 1)[0].offset(), 4)
 
