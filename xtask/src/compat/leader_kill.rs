@@ -126,10 +126,9 @@ pub(super) fn run_all(
             }
             outcomes.insert(case.name, outcome);
         }
-        if !waiting.is_empty() {
-            killer.cluster.wait_until_ready(victim)?;
-            Layout::heal(&killer.load, &mut killer.cluster)?;
-        }
+        // Also after the last round: the victim must be able to copy what it missed.
+        killer.cluster.wait_until_ready(victim)?;
+        Layout::heal(&killer.load, &mut killer.cluster)?;
     }
     println!(
         "{}: {kills} kills; {hit} cases lost their leader; cases without a topic: {leaderless:?}; \

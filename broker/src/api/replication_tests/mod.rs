@@ -365,6 +365,23 @@ async fn deleted_records_go_on_every_replica_and_an_empty_one_begins_where_the_l
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_empty_replica_copies_a_log_that_starts_inside_a_batch() {
+    let cluster = Cluster::start("").await;
+    cluster.create("t", &[1, 2], &[]).await;
+    let leader = cluster.replica(1, "t");
+    produce_soon(&leader, "a").await;
+    let appended = enqueue(&leader, records(&["b", "c", "d"])).await;
+    appended.unwrap().unwrap();
+    produce_soon(&leader, "e").await;
+    let below = [(Arc::clone(&leader), DeleteBelow::Offset(2))];
+    assert!(cluster.replicas(1).delete_records(&below)[0].is_ok());
+    cluster.change("t", |partition| partition.replicas.push(3));
+    until(|| cluster.open(3, "t").is_some()).await;
+    cluster.agree("t", &ALL).await;
+    assert_eq!(cluster.replica(3, "t").log_start(), 2);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_record_is_on_the_disk_of_every_replica_where_the_topic_asks_for_it() {
     let cluster = Cluster::start("").await;
     cluster

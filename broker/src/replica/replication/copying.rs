@@ -12,6 +12,7 @@ use std::sync::Arc;
 use odradek_protocol::{
     ErrorCode, LeaderEpoch, Records,
     messages::fetch::{EpochEndOffset, FetchResponse, PartitionData},
+    records::Batches,
 };
 use odradek_storage::checkpoint::Checkpoint;
 use tokio::sync::oneshot;
@@ -46,6 +47,9 @@ enum Demand {
     CutAt(i64),
     /// Remove all records, and continue at this offset.
     StartOverAt(i64),
+    /// The leader's log starts inside its first batch. Start again at the base offset of that
+    /// batch, and append at once: the leader would refuse a fetch from there.
+    StartOverWith(i64, bytes::Bytes, LeaderOffsets),
     /// Nothing: the leader returned an error.
     Nothing(ErrorCode),
 }
@@ -119,7 +123,10 @@ async fn cut_all<'a>(
         return Vec::new();
     }
     for (_, followed, cut) in &cuts {
-        if let Demand::CutAt(offset) | Demand::StartOverAt(offset) = cut {
+        if let Demand::CutAt(offset)
+        | Demand::StartOverAt(offset)
+        | Demand::StartOverWith(offset, ..) = cut
+        {
             let epoch = followed.following.epoch;
             followed.partition.prepare_truncation(epoch, *offset);
         }
@@ -132,6 +139,10 @@ async fn cut_all<'a>(
         let (partition, epoch) = (Arc::clone(&followed.partition), followed.following.epoch);
         let doing = replicas.services.pool.submit(move || match cut {
             Demand::StartOverAt(offset) => partition.start_over(epoch, offset),
+            Demand::StartOverWith(offset, records, told) => {
+                partition.start_over(epoch, offset)?;
+                partition.append_fetched(epoch, records, told)
+            }
             Demand::CutAt(offset) => partition.truncate(epoch, offset),
             Demand::Append(..) | Demand::Nothing(_) => Ok(partition.view().log_end_offset()),
         });
@@ -197,6 +208,12 @@ fn demand(partition: &Partition, data: PartitionData) -> Demand {
         high_watermark: data.high_watermark,
         log_start: data.log_start_offset,
     };
+    if view.log_start_offset() == end
+        && let Some(Ok(first)) = Batches::new(records.clone()).next()
+        && first.header().base_offset < end
+    {
+        return Demand::StartOverWith(first.header().base_offset, records, told);
+    }
     Demand::Append(records, told)
 }
 
