@@ -339,7 +339,7 @@ impl Observer {
                 status.epoch != reign.epoch || status.leader != Some(quorum.me())
             });
             tokio::select! {
-                _ = over => {}
+                ended = over => if ended.is_none() { return },
                 () = self.reign(reign.epoch) => {}
             }
         }

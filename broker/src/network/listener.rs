@@ -266,6 +266,9 @@ impl ConnectionLimits {
         const EXHAUSTED: [Errno; 4] = [Errno::MFILE, Errno::NFILE, Errno::NOBUFS, Errno::NOMEM];
         if !Errno::from_io_error(error).is_some_and(|errno| EXHAUSTED.contains(&errno)) {
             tracing::debug!("accept a connection: {error}");
+            if error.kind() != io::ErrorKind::ConnectionAborted {
+                tokio::time::sleep(PAUSE).await;
+            }
             return;
         }
         self.metrics.connection_refused(Refusal::NoDescriptor);

@@ -385,8 +385,8 @@ impl LogDir {
             .disk
             .open(&path, OpenMode::CreateEmpty)
             .and_then(|file| {
-                // A failed sync removes the file, and the file must stay away. If a sync fails after
-                // this check, the write goes to the removed file.
+                // A failed sync removes the file, and the file must stay away. If a sync fails
+                // after this check, the write goes to the removed file.
                 if self.health.offline().is_some() {
                     return self.disk.remove_file(&path);
                 }
