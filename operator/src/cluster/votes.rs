@@ -115,23 +115,9 @@ async fn change<B: Brokers>(
         .copied()
         .filter(|id| stays(*id) && !has_vote(*id))
     {
-        let mut running = observed.pods.iter();
-        let pod = running.find(|pod| pod.name == pods[id] && pod.running_since.is_some());
-        // `scale` restarts an unregistered broker. With a vote, that could stop the quorum.
-        let pod =
-            pod.filter(|pod| !(pod.terminating || pod.ready && observed.may_have_left(&pod.name)));
-        let Some(address) = pod.and_then(admin_address) else {
+        let Some(address) = lasting_address(context, observed, &pods[id]).await else {
             continue;
         };
-        let is_registered_once = |said: String| said.contains("unfences");
-        if observed.may_have_left(&pods[id])
-            && brokers
-                .readiness(&address)
-                .await
-                .is_ok_and(is_registered_once)
-        {
-            continue;
-        }
         // A broker can vote only if it knows its cluster and runs as a controller. `roll` gives
         // it that role by a restart.
         let membership = brokers.membership(&address).await.ok();
@@ -169,6 +155,25 @@ async fn change<B: Brokers>(
         });
     }
     Ok(())
+}
+
+/// The admin address of a running pod, unless its process is about to end. `scale` restarts an
+/// unregistered broker. With a vote, that could stop the quorum.
+async fn lasting_address<B: Brokers>(
+    context: &Context<B>,
+    observed: &Observed,
+    name: &str,
+) -> Option<String> {
+    let pod = observed.pods.iter().find(|pod| pod.name == name);
+    let pod = pod.filter(|pod| pod.running_since.is_some() && !pod.terminating)?;
+    let address = admin_address(pod)?;
+    if observed.may_have_left(name) {
+        let said = context.brokers.readiness(&address).await;
+        if pod.ready || said.is_ok_and(|said| said.contains("unfences")) {
+            return None;
+        }
+    }
+    Some(address)
 }
 
 #[cfg(test)]
