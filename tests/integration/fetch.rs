@@ -251,3 +251,26 @@ async fn a_thousand_idle_long_polls_wake_nobody_and_go_with_their_connections() 
         (metric(&broker, "odradek_connections") <= 2.0).then_some(())
     });
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_busy_partition_does_not_hold_back_a_large_batch_in_a_session() {
+    let broker = Broker::start();
+    create_topic(&broker, "turns", 2, &[]).await;
+    let mut wire = Wire::connect(&broker);
+    let id = topic_id(&mut wire, "turns");
+    produce(&mut wire, id, 1, batch_of(1, 5000)).unwrap();
+    let small = FetchPartition {
+        partition_max_bytes: 1000,
+        ..asked(1, 0)
+    };
+    let mut fetch = request(id, vec![asked(0, 0), small]);
+    for (epoch, is_sent) in [(0, false), (1, true)] {
+        produce(&mut wire, id, 0, batch_of(1, 10)).unwrap();
+        fetch.session_epoch = epoch;
+        let response: FetchResponse = wire.call(VERSION, &fetch);
+        fetch.session_id = response.session_id;
+        let mut partitions = response.responses.iter().flat_map(|it| &it.partitions);
+        let large = partitions.find(|it| it.partition_index == 1).unwrap();
+        assert_eq!(batches(large).len(), usize::from(is_sent));
+    }
+}

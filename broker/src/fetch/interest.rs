@@ -44,6 +44,20 @@ impl Interest {
         }
     }
 
+    /// Marks tokens ahead of all others, in the given order, without waking anyone.
+    pub(crate) fn put_first(&self, tokens: impl IntoIterator<Item = usize>) {
+        let mut tokens = tokens.into_iter().peekable();
+        if tokens.peek().is_none() {
+            return;
+        }
+        let mut queue = self.queue.lock();
+        let others = std::mem::take(&mut queue.ready);
+        queue.marked.fill(false);
+        for token in tokens.chain(others) {
+            queue.push(token);
+        }
+    }
+
     /// Wakes the fetch that waits, or the next one that would, although nothing was marked.
     pub(crate) fn ring(&self) {
         self.bell.notify_one();

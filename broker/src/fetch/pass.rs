@@ -155,6 +155,10 @@ impl Pass {
     }
 
     fn put_back(&self, looked: &[Looked]) {
+        // Only the first partition with records may exceed the limits, so each must get that place.
+        let starved = looked.iter().filter(|looked| looked.reading.starved);
+        let starved = starved.map(|looked| looked.candidate.token);
+        self.session.interest.put_first(starved);
         let unfinished = looked
             .iter()
             .filter(|looked| !self.answered || looked.reading.is_unfinished())
