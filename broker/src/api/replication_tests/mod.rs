@@ -1,6 +1,7 @@
 //! Followers copy their leader, and the leader knows it: three brokers, everything but the sockets.
 
 mod cluster;
+mod log_start;
 
 use std::{
     path::Path,

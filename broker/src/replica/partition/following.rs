@@ -180,9 +180,14 @@ impl Partition {
 
     /// Announces a truncation at `offset`: from now on no recovery point above `offset` is written
     /// to the checkpoint file. Otherwise, after a crash, the truncation would look like the loss of
-    /// synced records.
+    /// synced records. The same limit applies to the stored log start.
     pub(crate) fn prepare_truncation(&self, epoch: LeaderEpoch, offset: i64) {
         *self.cut.lock() = Some(Cut { epoch, offset });
+    }
+
+    /// Withdraws the announcement of `epoch`.
+    pub(crate) fn cancel_truncation(&self, epoch: LeaderEpoch) {
+        self.cut.lock().take_if(|cut| cut.epoch == epoch);
     }
 
     /// Removes all records at or above `offset`. Before, call

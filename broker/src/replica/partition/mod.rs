@@ -281,7 +281,7 @@ impl Partition {
         StoredOffsets {
             recovery_point: self.view.recovery_point().min(cut),
             high_watermark: self.high_watermark(),
-            log_start: self.log_start(),
+            log_start: self.log_start().min(cut),
             cleaned_to: self.cleaning.cleaned_to(),
         }
     }

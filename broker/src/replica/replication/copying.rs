@@ -5,7 +5,8 @@
 //! the recovery points are written once before.
 //!
 //! **Invariant:** the lower recovery point is in the checkpoint file before a log is truncated.
-//! Otherwise a crash in between would look like the loss of synced records.
+//! Otherwise a crash in between would look like the loss of synced records. A lower log start is
+//! written before, too. Otherwise a recovery would delete new records below the old start.
 
 use std::sync::Arc;
 
@@ -113,7 +114,7 @@ fn append(
     pool.submit(move || partition.append_fetched(epoch, records, told))
 }
 
-/// Writes the lower recovery points, and then starts the truncations.
+/// Writes the lower recovery points and log starts, and then starts the truncations.
 async fn cut_all<'a>(
     replicas: &Arc<Replicas>,
     cuts: Vec<(Key, &'a Followed, Demand)>,
@@ -122,6 +123,7 @@ async fn cut_all<'a>(
     if cuts.is_empty() {
         return Vec::new();
     }
+    let mut lowers_start = false;
     for (_, followed, cut) in &cuts {
         if let Demand::CutAt(offset)
         | Demand::StartOverAt(offset)
@@ -129,10 +131,17 @@ async fn cut_all<'a>(
         {
             let epoch = followed.following.epoch;
             followed.partition.prepare_truncation(epoch, *offset);
+            lowers_start |= *offset < followed.partition.log_start();
         }
     }
-    if !replicas.checkpoint(Checkpoint::RecoveryPoint).await {
-        copied.extend(cuts.into_iter().map(|(key, ..)| (key, Copied::Failed)));
+    if !replicas.checkpoint(Checkpoint::RecoveryPoint).await
+        || (lowers_start && !replicas.checkpoint(Checkpoint::LogStart).await)
+    {
+        for (key, followed, _) in cuts {
+            let epoch = followed.following.epoch;
+            followed.partition.cancel_truncation(epoch);
+            copied.push((key, Copied::Failed));
+        }
         return Vec::new();
     }
     let begin = |(key, followed, cut): (Key, &'a Followed, Demand)| {
