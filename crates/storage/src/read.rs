@@ -250,10 +250,17 @@ impl LogView {
         // librdkafka takes answers without a record for the sign of a record that is too large, and
         // after a dozen of them gives up.
         let mut without_records = None;
+        let mut last_passed = None;
         for index in first.. {
             let Some(segment) = segments.get(index) else {
                 break;
             };
+            // A follower's next segment begins at the requested offset, and must hold the answer.
+            let offsets = segments.end_offset(index, log_end_offset) - request.offset;
+            if without_records.is_some() && i64::from(i32::MAX) < offsets {
+                without_records = last_passed.or(without_records);
+                break;
+            }
             let wanted = wanted(segment, request, log_end_offset);
             let cuts = segment.positions.cuts();
             let known = segment
@@ -277,7 +284,10 @@ impl LogView {
             if !is_empty {
                 return Ok(found);
             }
-            without_records.get_or_insert(found);
+            match without_records {
+                None => without_records = Some(found),
+                Some(_) => last_passed = Some(found),
+            }
         }
         Ok(without_records.unwrap_or(Located::Empty))
     }

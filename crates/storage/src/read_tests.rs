@@ -285,3 +285,49 @@ fn a_damaged_index_never_hides_a_record() {
         assert_eq!(log.view().log_end_offset(), 60);
     }
 }
+
+fn copy(log: &mut crate::log::Log, records: bytes::Bytes) {
+    use crate::append::{AppendOrigin, AppendRequest};
+    let mut context = crate::test_support::from_client();
+    context.origin = AppendOrigin::Leader;
+    let mut outcome = log.append_group(&[AppendRequest::new(records)], context);
+    outcome.results.remove(0).unwrap();
+}
+
+#[test]
+fn a_follower_copies_a_gap_that_is_wider_than_a_segment() {
+    let (here, there) = (Place::new(small_segments()), Place::new(small_segments()));
+    let mut leader = here.open();
+    for (billions, count) in [(1, 0), (2, 0), (3, 0), (4, 1)] {
+        let records = batch(0, count, 10).base_offset(billions * 1_000_000_000);
+        copy(&mut leader, records.build().to_bytes());
+        leader.roll(0).unwrap();
+    }
+    let end = leader.close_clean(0).unwrap();
+    let (leader, mut follower) = (here.open(), there.open());
+    for expected in [2_000_000_001, end] {
+        let offset = follower.view().log_end_offset();
+        let slice = expect_slice(read(leader.view(), &ReadRequest { offset, ..ALL }));
+        copy(&mut follower, bytes_of(&slice));
+        assert_eq!(follower.view().log_end_offset(), expected);
+    }
+    follower.abandon();
+    let (follower, _) = there.try_open(PreviousStop::ProcessDied, 0).unwrap();
+    assert_eq!(follower.view().log_end_offset(), end);
+}
+
+#[test]
+fn a_log_that_was_cut_in_a_gap_opens_again() {
+    for (cut, end) in [(5, 0), (15, 12), (20, 12), (21, 12)] {
+        let place = Place::new(small_segments());
+        let mut log = place.open();
+        for offset in [10, 20] {
+            let records = batch(0, 2, 1000).base_offset(offset);
+            copy(&mut log, records.build().to_bytes());
+        }
+        log.truncate_to(odradek_protocol::Offset(cut), 0).unwrap();
+        let recovery_point = log.close_clean(0).unwrap();
+        let (log, _) = place.try_open(PreviousStop::Clean, recovery_point).unwrap();
+        assert_eq!(log.view().log_end_offset(), end, "{cut}");
+    }
+}

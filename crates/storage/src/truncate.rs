@@ -2,7 +2,7 @@
 //!
 //! Before either call the caller has to checkpoint a recovery point that is not above the end which
 //! the log will have: otherwise a crash in between looks like the loss of synced records. That end
-//! is the offset asked for, or a little less if a batch reaches across it.
+//! is the offset asked for, or less if a batch reaches across it or compaction left a gap below it.
 
 use std::sync::{Arc, atomic::Ordering};
 
@@ -44,6 +44,7 @@ impl Log {
             .expect("above the first base offset");
         let segment = segments.get(index).expect("just found");
         let (end_offset, position) = place_of_cut(segment, offset)?;
+        let end_offset = end_of_kept(segment, end_offset, position)?;
         // Whatever fails from here on leaves a log that only opening it again can put in order.
         self.broken = true;
 
@@ -138,6 +139,24 @@ fn place_of_cut(segment: &Segment, offset: i64) -> Result<(i64, u32), ReadError>
             Ok(Some(batch)) => kept = (batch.header.next_offset(), batch.end_position()),
             Ok(None) => return Ok((offset, segment.size())),
             Err(ReadError::Corrupt { .. }) if kept.0 == offset => return Ok(kept),
+            Err(error) => return Err(error),
+        }
+    }
+}
+
+/// The offset behind the batch that ends at `position`. Recovery finds the same end. It is below
+/// `cut_offset` if compaction left a gap there.
+fn end_of_kept(segment: &Segment, cut_offset: i64, position: u32) -> Result<i64, ReadError> {
+    if position == 0 {
+        return Ok(segment.base_offset());
+    }
+    let mut walk = segment.walk_to(cut_offset - 1)?;
+    loop {
+        match walk.next_batch() {
+            Ok(Some(batch)) if batch.end_position() < position => {}
+            Ok(Some(batch)) => return Ok(cut_offset.min(batch.header.next_offset())),
+            // Earlier damage must not prevent this cut.
+            Ok(None) | Err(ReadError::Corrupt { .. }) => return Ok(cut_offset),
             Err(error) => return Err(error),
         }
     }
