@@ -48,6 +48,10 @@ impl Attendant {
 
 impl Client for Attendant {
     fn next_request(&mut self, world: &mut World) -> Option<Bytes> {
+        world.is_removing &= self.out.is_some();
+        // Two voters do not survive the loss of a disk.
+        let has_spare_voter =
+            3 < self.brokers || world.lost_disk.is_none() && world.leaving.is_none();
         let is_over = world.is_healing;
         if self.asked.is_some() || (is_over && self.out.is_none()) {
             return None;
@@ -57,10 +61,13 @@ impl Client for Attendant {
         }
         let (broker, verb) = match self.out {
             Some(broker) => (broker, Verb::Undrain),
-            None if world.random.bool() => (world.random.usize(..self.brokers), Verb::Drain),
+            None if world.random.bool() || !has_spare_voter => {
+                (world.random.usize(..self.brokers), Verb::Drain)
+            }
             None => (world.random.usize(..self.brokers), Verb::Remove),
         };
         self.asked = Some(verb);
+        world.is_removing |= verb == Verb::Remove;
         // Also if the answer is lost.
         self.out = Some(broker);
         let (key, value) = match verb {

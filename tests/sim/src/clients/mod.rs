@@ -61,6 +61,8 @@ pub(crate) struct World {
     pub(crate) lost_disk: Option<LostDisk>,
     /// A broker that is taken out of the cluster.
     pub(crate) leaving: Option<Leaving>,
+    /// A removal was asked for and is not cancelled, so a broker may lose its vote.
+    pub(crate) is_removing: bool,
     /// A partition that waits for a person.
     pub(crate) rescue: Option<Rescue>,
     /// The newest metadata.
@@ -90,6 +92,7 @@ impl World {
             is_healing: false,
             lost_disk: None,
             leaving: None,
+            is_removing: false,
             rescue: None,
             metadata: Arc::default(),
             unwritten: BTreeSet::new(),

@@ -222,9 +222,12 @@ impl Trouble {
         }
         let have_all_records = self.lacks_records.iter().all(Option::is_none);
         let may_lose_power = have_all_records || self.is_synced;
-        // One voter at a time is replaced.
-        let may_lose_disk =
-            have_all_records && world.lost_disk.is_none() && world.leaving.is_none();
+        // One voter at a time is replaced, and the others must be a majority.
+        let may_lack_voter = world.is_removing || newest.brokers_staying().next().is_some();
+        let may_lose_disk = have_all_records
+            && (3 < hosts.len() || !may_lack_voter)
+            && world.lost_disk.is_none()
+            && world.leaving.is_none();
         match world.random.u32(..100) {
             0..17 => Fault::ProcessDeath,
             17..31 if may_lose_power => Fault::PowerLoss,
