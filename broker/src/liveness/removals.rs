@@ -73,6 +73,8 @@ async fn step(metadata: &MetadataHandle, quorum: &Quorum, active_for: Duration) 
     let image = metadata.image();
     for broker in image.brokers_with(Duty::Leaving) {
         let member = member(&members, broker);
+        let member =
+            member.filter(|it| !it.is_voter || !is_other_stopping(&members, &image, broker));
         if let Some(member) = member.filter(|_| !image.has_replicas(broker)) {
             leave_quorum(quorum, member, image.is_active(broker)).await;
         }
@@ -87,6 +89,15 @@ async fn step(metadata: &MetadataHandle, quorum: &Quorum, active_for: Duration) 
             stays(metadata, broker).await;
         }
     }
+}
+
+/// Whether another voter is in its controlled shutdown. It still answers, so the quorum would count
+/// on it for the smaller majority.
+fn is_other_stopping(members: &[Member], image: &MetadataImage, broker: BrokerId) -> bool {
+    let voters = members.iter().filter(|it| it.is_voter);
+    voters
+        .filter_map(|it| image.brokers.get(&BrokerId(it.key.node_id)))
+        .any(|it| it.id != broker && it.in_controlled_shutdown && !it.fenced)
 }
 
 /// Former voters that were unregistered while they ran. They still receive the metadata, so their
