@@ -51,7 +51,7 @@ impl Client for Attendant {
         world.is_removing &= self.out.is_some();
         // Two voters do not survive the loss of a disk.
         let has_spare_voter =
-            3 < self.brokers || world.lost_disk.is_none() && world.leaving.is_none();
+            3 < world.voters || world.lost_disk.is_none() && world.leaving.is_none();
         let is_over = world.is_healing;
         if self.asked.is_some() || (is_over && self.out.is_none()) {
             return None;
@@ -67,7 +67,10 @@ impl Client for Attendant {
             None => (world.random.usize(..self.brokers), Verb::Remove),
         };
         self.asked = Some(verb);
-        world.is_removing |= verb == Verb::Remove;
+        if verb == Verb::Remove {
+            world.is_removing = true;
+            world.once_removed.insert(broker);
+        }
         // Also if the answer is lost.
         self.out = Some(broker);
         let (key, value) = match verb {
@@ -110,8 +113,8 @@ impl Client for Attendant {
             Verb::Undrain => {}
             Verb::Drain if is_done => world.count(Event::Drain),
             Verb::Remove if is_done => world.count(Event::Removal),
-            // It was refused, and nothing has changed.
-            Verb::Drain | Verb::Remove => self.out = None,
+            // A deposed controller reports an error, and its successor may commit the change.
+            Verb::Drain | Verb::Remove => {}
         }
         Ok(())
     }

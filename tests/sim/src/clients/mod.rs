@@ -63,6 +63,10 @@ pub(crate) struct World {
     pub(crate) leaving: Option<Leaving>,
     /// A removal was asked for and is not cancelled, so a broker may lose its vote.
     pub(crate) is_removing: bool,
+    /// The hosts whose removal was ever asked for.
+    once_removed: BTreeSet<usize>,
+    /// How many voters the last active controller had.
+    pub(crate) voters: usize,
     /// A partition that waits for a person.
     pub(crate) rescue: Option<Rescue>,
     /// The newest metadata.
@@ -93,6 +97,8 @@ impl World {
             lost_disk: None,
             leaving: None,
             is_removing: false,
+            once_removed: BTreeSet::new(),
+            voters: 0,
             rescue: None,
             metadata: Arc::default(),
             unwritten: BTreeSet::new(),

@@ -1,5 +1,6 @@
 //! Replaces a voter of the metadata quorum whose disk was lost, as a person does with
 //! `kafka-metadata-quorum.sh`: the old voter is removed, and then the one with the new disk added.
+//! A voter whose removal ended before it was cancelled is added in the same way.
 
 use bytes::Bytes;
 use odradek_protocol::{
@@ -14,6 +15,7 @@ use uuid::Uuid;
 use super::{Client, World, decode, encode};
 use crate::{
     faults::Event,
+    host::Host,
     network::{self, CLIENT_PORT},
 };
 
@@ -26,9 +28,30 @@ const TIMEOUT_MS: i32 = 3000;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct LostDisk {
     pub(crate) host: usize,
-    /// The ids of the directories on the lost disk and on the new one.
+    /// The ids of the directories on the lost disk and on the new one. `lost` is nil if there
+    /// is no old voter.
     pub(crate) lost: Uuid,
     pub(crate) new: Uuid,
+}
+
+impl LostDisk {
+    /// Finds a broker whose removal is complete, so that the quorum has forgotten it.
+    pub(crate) fn of_removed(hosts: &[Host], world: &World) -> Option<Self> {
+        if world.is_removing || world.metadata.brokers_staying().next().is_some() {
+            return None;
+        }
+        let voters = hosts
+            .iter()
+            .find_map(|it| it.broker()?.voter_sets())?
+            .concat();
+        let mut removed = world.once_removed.iter().copied();
+        let host = removed.find(|host| !voters.contains(&(*host as i32 + 1)))?;
+        Some(Self {
+            host,
+            lost: Uuid::nil(),
+            new: hosts[host].directory_id(),
+        })
+    }
 }
 
 /// See the module's documentation.
@@ -52,7 +75,7 @@ impl Client for Operator {
             return None;
         }
         let voter_id = disk.host as i32 + 1;
-        if self.removed == Some(disk.lost) {
+        if disk.lost.is_nil() || self.removed == Some(disk.lost) {
             self.asked = Some(Asked::ToAdd);
             let listener = Listener {
                 name: "CONTROLLER".to_owned(),
@@ -89,8 +112,10 @@ impl Client for Operator {
             Asked::ToAdd => {
                 let response = decode::<AddRaftVoterRequest>(answer, VERSION)?;
                 if let ErrorCode::None | ErrorCode::DuplicateVoter = response.error_code {
-                    world.lost_disk = None;
-                    world.count(Event::LostDisk);
+                    let disk = world.lost_disk.take();
+                    if disk.is_some_and(|disk| !disk.lost.is_nil()) {
+                        world.count(Event::LostDisk);
+                    }
                 }
             }
         }

@@ -21,7 +21,7 @@ use crate::{
         auditor::Auditor,
         member::Member,
         mover::Mover,
-        operator::Operator,
+        operator::{LostDisk, Operator},
         producer::Producer,
         reader::Reader,
         remover::Remover,
@@ -54,7 +54,7 @@ const READING_MS_MAX: u64 = 20_000;
 /// A client that waits longer for an answer asks somebody else.
 const PATIENCE_MS: u64 = 4_000;
 
-/// How often a person looks for partitions that need an unclean election.
+/// How often a person looks for partitions without a leader, and for forgotten voters.
 const RESCUE_INTERVAL_MS: u64 = 100;
 
 /// Two clocks may be an hour apart.
@@ -234,6 +234,9 @@ impl Cluster {
             Stage::Healing { until_ms, is_whole } => {
                 if now_ms.is_multiple_of(RESCUE_INTERVAL_MS) {
                     self.world.rescue = Rescue::find(&self.world.metadata, &self.hosts);
+                    if self.world.lost_disk.is_none() {
+                        self.world.lost_disk = LostDisk::of_removed(&self.hosts, &self.world);
+                    }
                 }
                 let missing = self.checks.missing(&self.hosts);
                 if until_ms < now_ms {

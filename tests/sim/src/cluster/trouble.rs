@@ -225,7 +225,7 @@ impl Trouble {
         // One voter at a time is replaced, and the others must be a majority.
         let may_lack_voter = world.is_removing || newest.brokers_staying().next().is_some();
         let may_lose_disk = have_all_records
-            && (3 < hosts.len() || !may_lack_voter)
+            && 3 + usize::from(may_lack_voter) <= world.voters
             && world.lost_disk.is_none()
             && world.leaving.is_none();
         match world.random.u32(..100) {

@@ -40,6 +40,7 @@ impl QuorumMajority {
             let Some(sets) = host.broker().and_then(SimulatedBroker::voter_sets) else {
                 continue;
             };
+            world.voters = sets.iter().map(Vec::len).min().unwrap_or(0);
             let [old, new] = sets.as_slice() else {
                 self.settled.insert(at);
                 continue;
