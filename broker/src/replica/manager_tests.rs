@@ -506,6 +506,18 @@ async fn the_recovery_from_a_power_loss_ends_when_the_last_offline_log_opens() {
 }
 
 #[tokio::test]
+async fn a_log_that_lacked_space_opens_although_no_append_noticed_the_full_disk() {
+    let mut broker = TestBroker::new().await;
+    broker.disk.memory.fill();
+    broker.create("t", 1, &[]).await;
+    assert!(broker.replicas().has_offline());
+    broker.disk.memory.set_total_bytes(u64::MAX);
+    broker.manager.applier.retry_failed();
+    broker.settle_logs().await;
+    assert_eq!(append(&broker, "t", 0, "first").await, 0);
+}
+
+#[tokio::test]
 async fn a_late_end_of_the_recovery_does_not_hide_a_failed_sync() {
     let broker = with_a_failed_sync().await;
     broker.replicas().logs.dir.mark_recovered().unwrap();

@@ -52,12 +52,14 @@ impl Applier {
     /// Opens the logs that failed for a reason that may pass, such as wrong permissions.
     pub(in crate::replica) fn retry_failed(&self) {
         if self.replicas.logs.dir.health().offline().is_none() {
-            self.retry(|offline| !offline.needs_space && !offline.is_damaged);
+            // The disk may have been full while no append came. Then nothing reports new room.
+            let is_low = self.replicas.space().is_low();
+            self.retry(|offline| !(offline.is_damaged || offline.needs_space && is_low));
         }
     }
 
     /// Call it at most once between two calls of `settle_logs`, or a log is opened twice.
-    fn retry(&self, is_due: fn(&OfflinePartition) -> bool) {
+    fn retry(&self, is_due: impl Fn(&OfflinePartition) -> bool) {
         let state = &mut *self.state.lock();
         let mut offline = self.replicas.offline();
         offline.sort_unstable_by(|one, other| one.0.cmp(&other.0));
