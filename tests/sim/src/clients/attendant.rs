@@ -108,8 +108,16 @@ impl Client for Attendant {
             .responses
             .iter()
             .all(|it| !it.error_code.is_error());
+        let is_registered = |at: usize| {
+            world
+                .metadata
+                .brokers
+                .keys()
+                .any(|id| id.0 == at as i32 + 1)
+        };
         match verb {
-            Verb::Undrain if is_done => self.out = None,
+            // The removal of an unregistered broker is complete, and cannot be cancelled.
+            Verb::Undrain if is_done || !self.out.is_some_and(is_registered) => self.out = None,
             Verb::Undrain => {}
             Verb::Drain if is_done => world.count(Event::Drain),
             Verb::Remove if is_done => world.count(Event::Removal),
