@@ -92,7 +92,12 @@ impl RemoteController {
                 .map_or(-1, u64::cast_signed),
             ..Default::default()
         };
-        Ok(self.controller.ask(&request).await?.error_code)
+        tokio::select! {
+            biased; // The answer first.
+            answer = self.controller.ask(&request) => Ok(answer?.error_code),
+            // A controller on a dead machine neither answers nor closes the connection.
+            () = self.controller.replaced() => Ok(ErrorCode::NotController),
+        }
     }
 
     /// Waits until there is another controller, or a short time has passed.
