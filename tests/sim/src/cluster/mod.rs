@@ -233,10 +233,7 @@ impl Cluster {
             }
             Stage::Healing { until_ms, is_whole } => {
                 if now_ms.is_multiple_of(RESCUE_INTERVAL_MS) {
-                    self.world.rescue = Rescue::find(&self.world.metadata, &self.hosts);
-                    if self.world.lost_disk.is_none() {
-                        self.world.lost_disk = LostDisk::of_removed(&self.hosts, &self.world);
-                    }
+                    self.look_for_manual_work();
                 }
                 let missing = self.checks.missing(&self.hosts);
                 if until_ms < now_ms {
@@ -266,6 +263,19 @@ impl Cluster {
             Stage::Reading { .. } => {}
         }
         Ok(())
+    }
+
+    /// Finds the repairs that the cluster leaves to a person.
+    fn look_for_manual_work(&mut self) {
+        let world = &mut self.world;
+        world.rescue = Rescue::find(&world.metadata, &self.hosts);
+        if world.lost_disk.is_none()
+            && let Some(removed) = LostDisk::of_removed(&self.hosts, world)
+        {
+            world.lost_disk = Some(removed);
+            // Only a new process registers again.
+            self.hosts[removed.host].disk().stop_after(0);
+        }
     }
 
     fn read_everything(&mut self) {
