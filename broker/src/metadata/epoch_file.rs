@@ -94,14 +94,16 @@ pub(crate) fn missing_logs(dir: &LogDir) -> Result<BTreeSet<TopicPartition>, Log
         !exists(&**dir.disk(), &file).unwrap_or_else(is_listed)
     });
     if dir.previous_stop() != PreviousStop::Clean {
-        // A deletion first renames the folder, and then writes the checkpoint files.
+        // The broker first renames a deleted or stray folder, and then writes the checkpoint files.
         let stem = |name: &str| name.rsplit_once('.').map(|(stem, _)| stem.to_owned());
         let deleted = folders.iter().filter_map(|folder| match folder {
-            PartitionDir::Deleted(name) => Some(stem(name)),
-            PartitionDir::Live(_) | PartitionDir::Stray(_) => None,
+            PartitionDir::Deleted(name) | PartitionDir::Stray(name) => Some(stem(name)),
+            PartitionDir::Live(_) => None,
         });
         let deleted: BTreeSet<_> = deleted.collect();
-        missing.retain(|it| !deleted.contains(&stem(&PartitionDir::deleted_name(it, Uuid::nil()))));
+        for name in [PartitionDir::deleted_name, PartitionDir::stray_name] {
+            missing.retain(|it| !deleted.contains(&stem(&name(it, Uuid::nil()))));
+        }
     }
     Ok(missing)
 }
@@ -238,6 +240,24 @@ mod tests {
         note(&dir, 9).unwrap();
         drop(dir);
         assert_eq!(previous(&open(&disk)).unwrap(), None);
+    }
+
+    #[test]
+    fn a_log_that_was_set_aside_just_before_a_crash_is_not_missing() {
+        let disk = MemoryDisk::new();
+        let dir = open(&disk);
+        dir.mark_recovered().unwrap();
+        note(&dir, 9).unwrap();
+        let partition = TopicPartition::new("t", 0);
+        let stray = dir
+            .path()
+            .join(PartitionDir::stray_name(&partition, Uuid::nil()));
+        dir.write_checkpoint(Checkpoint::HighWatermark, &[(partition, 5)].into())
+            .unwrap();
+        drop(dir);
+        assert_eq!(previous(&open(&disk)).unwrap(), None);
+        disk.create_dir(&stray).unwrap();
+        assert_eq!(previous(&open(&disk)).unwrap(), Some(9));
     }
 
     /// It may have been registered, and that process wrote nothing.
