@@ -30,6 +30,9 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// How long a new voter may take to receive the metadata log.
 const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(10);
 
+/// A broker gets its vote back only if it has answered within this time.
+const CONTACT_AGE_MAX: Duration = Duration::from_secs(1);
+
 /// An unregistered broker counts as stopped when it has not answered for this time.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 
@@ -141,7 +144,9 @@ async fn leave_quorum(quorum: &Quorum, member: &Member, is_running: bool) {
 
 /// Gives the broker its vote back. Returns whether that worked.
 async fn take_back(quorum: &Quorum, observer: Option<&Member>, is_running: bool) -> bool {
-    let Some(Member { key, address, .. }) = observer.filter(|_| is_running) else {
+    // The metadata may not show yet that the process is gone, perhaps with its disk.
+    let answers = |it: &&Member| it.last_contact.is_some_and(|ago| ago < CONTACT_AGE_MAX);
+    let Some(Member { key, address, .. }) = observer.filter(|it| is_running && answers(it)) else {
         return false;
     };
     let added = quorum.add_voter(*key, address.clone(), CATCH_UP_TIME_MAX);
