@@ -60,6 +60,8 @@ pub(crate) struct Operator {
     asked: Option<Asked>,
     /// The voter that was removed last.
     removed: Option<Uuid>,
+    /// Whether the last removal found no such voter.
+    was_absent: bool,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -105,12 +107,18 @@ impl Client for Operator {
         match self.asked.take().ok_or("nothing was asked")? {
             Asked::ToRemove(disk) => {
                 let response = decode::<RemoveRaftVoterRequest>(answer, VERSION)?;
+                self.was_absent = response.error_code == ErrorCode::VoterNotFound;
                 if let ErrorCode::None | ErrorCode::VoterNotFound = response.error_code {
                     self.removed = Some(disk.lost);
                 }
             }
             Asked::ToAdd => {
                 let response = decode::<AddRaftVoterRequest>(answer, VERSION)?;
+                // A cancelled removal of the broker can give the old voter its vote back.
+                let is_duplicate = response.error_code == ErrorCode::DuplicateVoter;
+                if is_duplicate && !self.was_absent && self.removed.take().is_some() {
+                    return Ok(());
+                }
                 if let ErrorCode::None | ErrorCode::DuplicateVoter = response.error_code {
                     let disk = world.lost_disk.take();
                     if disk.is_some_and(|disk| !disk.lost.is_nil()) {

@@ -318,6 +318,13 @@ impl Cluster {
                     self.world.count(Event::Truncation);
                 }
             }
+            // The first start on a new disk needs room for its files. It is repeated.
+            News::StartFailed(_)
+                if self.world.full_disks.contains(&host)
+                    && self.world.lost_disk.is_some_and(|it| it.host == host) =>
+            {
+                self.hosts[host].disk().release_locks();
+            }
             News::StartFailed(reason) => return Err(format!("{name} cannot start: {reason}")),
             News::Stopped => {
                 self.trace.note(now_ms, || format!("{name} stopped"));
