@@ -319,8 +319,16 @@ async fn a_broker_is_unregistered_before_its_stateful_set_shrinks() {
 #[tokio::test]
 async fn an_unregistered_broker_restarts_if_the_specification_is_reverted() {
     for writes in 0..15 {
-        let world = interrupted_removal(writes).await;
-        if world.brokers.is_unregistered(3) {
+        if interrupted_removal(writes + 1)
+            .await
+            .brokers
+            .is_unregistered(3)
+        {
+            // The operator is killed between the unregistration and its next write.
+            let world = interrupted_removal(writes).await;
+            odradek_operator::brokers::Brokers::unregister(&world.brokers, "", 3)
+                .await
+                .unwrap();
             assert_eq!(world.server.wanted_pods(), 4);
             world.change(json!({ "replicas": 4 }));
             assert_eq!(world.reconcile().await, ["demo-broker-3"]);
