@@ -6,9 +6,9 @@
 //!
 //! When the controller changes in the middle, the next one is asked if the request surely did not
 //! arrive, or may be repeated. CreateTopics may: the ids that this broker draws tell the next
-//! controller which topics are there already because of the same request. So may requests that set
-//! values. A repetition of other requests could undo newer changes, or report a success as an
-//! error. The client then gets a closed connection, and decides itself.
+//! controller which topics are there already because of the same request. Requests that set values
+//! may be repeated, too. A repetition of other requests could undo newer changes, or report a
+//! success as an error. The client then gets a closed connection, and decides itself.
 
 use std::{iter, net::IpAddr, time::Duration};
 

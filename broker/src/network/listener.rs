@@ -260,7 +260,7 @@ impl ConnectionLimits {
         None
     }
 
-    /// Deals with an error of `accept`. Those of a single connection need nothing; the others would
+    /// Deals with an error of `accept`. An aborted connection needs nothing. Other errors could
     /// come again at once, so they get a pause.
     async fn survive(&self, error: &io::Error) {
         const EXHAUSTED: [Errno; 4] = [Errno::MFILE, Errno::NFILE, Errno::NOBUFS, Errno::NOMEM];

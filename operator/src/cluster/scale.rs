@@ -3,7 +3,7 @@
 //! New brokers get their share of the partitions ([`moves`](super::moves)). Brokers that shall go
 //! first give away their partitions and their votes, which the cluster itself carries on
 //! (`/v1/brokers/{id}/remove`). When every serving broker has said twice that nothing is left on
-//! them, they are unregistered. Only then their pods end. Their volumes stay.
+//! them, they are unregistered. Their pods end after that. Their volumes stay.
 //!
 //! What is being done with a broker is written down beside its volume ([`Task`]), so that another
 //! number in the specification reverts it at any time. The throttle is removed before the last

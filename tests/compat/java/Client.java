@@ -137,7 +137,7 @@ final class Client {
             case "mixed-range" -> () -> Groups.mixed("RangeAssignor");
             case "mixed-roundrobin" -> () -> Groups.mixed("RoundRobinAssignor");
             case "mixed-cooperative-sticky" -> () -> Groups.mixed("CooperativeStickyAssignor");
-            // Nor this: build.sh records which classes the clients load. It needs no broker.
+            // This is not a case. build.sh records which classes the clients load. It needs no broker.
             case "load-classes" -> () -> {
                 producer(Map.of());
                 var reader = consumer(Map.of());

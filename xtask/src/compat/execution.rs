@@ -21,7 +21,7 @@ use super::{
 };
 use crate::process::wait_at_most;
 
-/// Programs give up by themselves before this time. It is for one that hangs.
+/// The time limit for a program that hangs. Other programs give up earlier by themselves.
 const CASE_LIMIT: Duration = Duration::from_mins(3);
 /// A program exits with this code if its client cannot do the case.
 const CANNOT: i32 = 77;
