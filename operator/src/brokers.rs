@@ -316,3 +316,10 @@ pub trait Brokers: Accounts + Send + Sync + 'static {
         voter: Voter,
     ) -> impl Future<Output = Result<(), Error>> + Send;
 }
+
+/// Whether the process with this admin port has registered and waits to be unfenced. A broker that
+/// was unregistered meanwhile waits for ever. Only the text of `/readyz` shows this state.
+pub(crate) async fn waits_for_unfencing(brokers: &impl Brokers, address: &str) -> bool {
+    let said = brokers.readiness(address).await;
+    said.is_ok_and(|said| said.contains("unfences"))
+}

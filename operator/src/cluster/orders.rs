@@ -157,7 +157,8 @@ impl<'a, B: Brokers> Orders<'a, B> {
             };
             Ok::<_, Failure>(match duty(broker).await? {
                 Some(duty) => holds(&duty),
-                // An earlier version does not know this question. Broker 0 never leaves.
+                // An old broker answers `None` for every id. Broker 0 is always registered, so its
+                // answer tells the cases apart.
                 None => duty(0).await?.is_some(),
             })
         });

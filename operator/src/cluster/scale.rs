@@ -28,7 +28,7 @@ use super::{
     validate::ValidCluster,
 };
 use crate::{
-    brokers::{Brokers, Order},
+    brokers::{Brokers, Order, waits_for_unfencing},
     crd::cluster::KafkaCluster,
     kubernetes::events::tell,
     step::Existing,
@@ -188,14 +188,13 @@ impl<B: Brokers> Scaling<'_, B> {
         Ok(None)
     }
 
-    /// Whether the process in this pod has passed the registration in its start.
+    /// Whether this pod's process has registered since it started.
     async fn has_registered_once(&self, pod: &BrokerPod) -> bool {
         let is_starting = !pod.ready && !pod.terminating && !pod.is_on_silent_node();
         let Some(address) = admin_address(pod).filter(|_| is_starting) else {
             return pod.ready;
         };
-        let said = self.context.brokers.readiness(&address).await;
-        said.is_ok_and(|said| said.contains("unfences"))
+        waits_for_unfencing(&self.context.brokers, &address).await
     }
 
     /// Tells brokers that were to leave that they stay.
@@ -217,7 +216,8 @@ impl<B: Brokers> Scaling<'_, B> {
             }
             let name = &member.claim.pod;
             let message = match self.orders.give(member.id, Order::Undrain).await {
-                // An earlier version also gives no answer about broker 0.
+                // An old broker answers `None` for every id. Broker 0 is always registered, so its
+                // answer tells the cases apart.
                 Ok(None) if !matches!(self.orders.duty(0).await, Ok(None)) => {
                     format!("{name} is not registered yet")
                 }

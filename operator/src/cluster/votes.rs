@@ -15,7 +15,7 @@ use super::{
     voters::{SECOND, Voters},
 };
 use crate::{
-    brokers::{Brokers, Quorum, Voter},
+    brokers::{Brokers, Quorum, Voter, waits_for_unfencing},
     kubernetes::manifest::Kind,
 };
 
@@ -157,8 +157,8 @@ async fn change<B: Brokers>(
     Ok(())
 }
 
-/// The admin address of a running pod, unless its process is about to end. `scale` restarts an
-/// unregistered broker. With a vote, that could stop the quorum.
+/// The admin address of a running pod. `None` also if the broker may be unregistered: `scale`
+/// restarts such a broker, and the restart of a new voter could stop the quorum.
 async fn lasting_address<B: Brokers>(
     context: &Context<B>,
     observed: &Observed,
@@ -167,11 +167,10 @@ async fn lasting_address<B: Brokers>(
     let pod = observed.pods.iter().find(|pod| pod.name == name);
     let pod = pod.filter(|pod| pod.running_since.is_some() && !pod.terminating)?;
     let address = admin_address(pod)?;
-    if observed.may_have_left(name) {
-        let said = context.brokers.readiness(&address).await;
-        if pod.ready || said.is_ok_and(|said| said.contains("unfences")) {
-            return None;
-        }
+    if observed.may_have_left(name)
+        && (pod.ready || waits_for_unfencing(&context.brokers, &address).await)
+    {
+        return None;
     }
     Some(address)
 }

@@ -126,7 +126,7 @@ pub fn properties(cluster: &ValidCluster, startup: &Startup, place: Place<'_>) -
     lines.collect()
 }
 
-/// Makes the settings those that the first operator wrote. Its broker refuses unknown keys.
+/// Writes the first operator's settings, because its broker refuses newer keys.
 fn make_standalone(settings: &mut BTreeMap<&str, String>, host: &str) {
     settings.remove("admin.bootstrap");
     settings.remove("admin.token.file");
