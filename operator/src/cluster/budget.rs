@@ -18,26 +18,39 @@ pub(super) async fn evictions<B: Brokers>(
 ) -> usize {
     let layout = layout(observed).unwrap_or_default();
     let serving = observed.pods.iter().filter(|pod| pod.ready);
-    let answers = serving.filter_map(|pod| {
+    let serving = serving.filter_map(|pod| {
         let broker = layout.broker_of(names, &pod.name)?;
-        let address = admin_address(pod)?;
-        Some(async move {
-            let safety = context
-                .brokers
-                .restart_safety(&address, broker)
-                .await
-                .ok()?;
-            Some(safety.offline.is_empty() && safety.under_min_isr.is_empty())
-        })
+        Some((broker, admin_address(pod)?))
     });
-    let answers = join_all(answers).await;
-    if answers.iter().flatten().next().is_none() {
-        // Nobody knows, so it stays as it is.
+    let serving: Vec<_> = serving.collect();
+    let questions = serving.iter();
+    let questions = questions.map(|(broker, address)| may_go(&context.brokers, address, *broker));
+    let mut answers = join_all(questions).await;
+    // Every broker has the metadata, so a broker that answers can speak for the silent ones.
+    if let Some(witness) = answers.iter().position(Option::is_some) {
+        let (_, address) = &serving[witness];
+        for (answer, (broker, _)) in answers.iter_mut().zip(&serving) {
+            if answer.is_none() {
+                *answer = may_go(&context.brokers, address, *broker).await;
+            }
+        }
+    }
+    if answers.contains(&Some(false)) {
+        return 0;
+    }
+    if answers.is_empty() || answers.contains(&None) {
+        // Without all answers the budget stays as it is.
         let budget = observed
             .objects
             .get(&(Kind::PodDisruptionBudget, names.brokers()));
         let present = budget.and_then(|budget| budget.pointer("/spec/maxUnavailable")?.as_u64());
         return present.map_or(1, |present| usize::from(0 < present));
     }
-    usize::from(answers.into_iter().all(|may_go| may_go == Some(true)))
+    1
+}
+
+/// Whether the partitions can do without `broker`. `None` if the admin port at `address` is silent.
+async fn may_go(brokers: &impl Brokers, address: &str, broker: usize) -> Option<bool> {
+    let safety = brokers.restart_safety(address, broker).await.ok()?;
+    Some(safety.offline.is_empty() && safety.under_min_isr.is_empty())
 }
