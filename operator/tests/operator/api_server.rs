@@ -152,6 +152,14 @@ impl ApiServer {
         state.dies_after = writes.map(|writes| writes + state.writes.len());
     }
 
+    /// Counts a write to the brokers for [`Self::die_after`]. `false` if the operator is dead.
+    pub(crate) fn count_other_write(&self) -> bool {
+        let mut state = self.state.lock();
+        let is_alive = state.dies_after.is_none_or(|it| state.writes.len() < it);
+        state.dies_after = state.dies_after.map(|it| it - usize::from(is_alive));
+        is_alive
+    }
+
     /// Refuses requests to paths that contain this text.
     pub(crate) fn refuse(&self, path: &str, status: StatusCode) {
         self.state.lock().refused.push((path.to_owned(), status));

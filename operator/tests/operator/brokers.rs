@@ -18,6 +18,9 @@ use odradek_operator::{
     step::{Existing, Step},
 };
 use parking_lot::Mutex;
+use serde_json::Value;
+
+use super::{api_server::ApiServer, world::World};
 
 pub(crate) const RATES: [&str; 2] = [
     "leader.replication.throttled.rate",
@@ -29,6 +32,8 @@ pub(crate) const RATES: [&str; 2] = [
 pub(crate) struct MemoryBrokers {
     /// The credentials that the operator shows.
     access: Option<Arc<Access>>,
+    /// The Kubernetes that runs the pods. It also decides when the operator is killed.
+    server: ApiServer,
     pub(crate) accounts: Arc<Mutex<BTreeMap<String, Account>>>,
     /// Every change of an account.
     pub(crate) account_changes: Arc<Mutex<Vec<Change>>>,
@@ -39,6 +44,8 @@ pub(crate) struct MemoryBrokers {
     pub(crate) readiness: Arc<Mutex<String>>,
     /// Whether their admin ports are out of reach.
     pub(crate) silent: Arc<Mutex<bool>>,
+    /// One admin port that does not answer questions about restarts.
+    pub(crate) silent_address: Arc<Mutex<Option<String>>>,
     /// The active controller.
     pub(crate) controller: Arc<Mutex<Option<usize>>>,
     /// A partition of which only one replica is in sync.
@@ -51,8 +58,10 @@ pub(crate) struct MemoryBrokers {
     pub(crate) second_is_broker_only: Arc<Mutex<bool>>,
     /// Whether replicas stay on brokers that are ordered to leave.
     pub(crate) moves_hang: Arc<Mutex<bool>>,
-    /// The unregistered brokers. With `None` the controller refuses, as an earlier version does.
-    pub(crate) unregistered: Arc<Mutex<Option<BTreeSet<usize>>>>,
+    /// The unregistered brokers, each with the UID that its pod had then.
+    unregistered: Arc<Mutex<BTreeMap<usize, Value>>>,
+    /// Whether the controller refuses to unregister a running broker, as an earlier version does.
+    pub(crate) has_old_controller: Arc<Mutex<bool>>,
     /// The ids that an unregistration has cordoned.
     pub(crate) cordoned: Arc<Mutex<BTreeSet<usize>>>,
     /// The orders that brokers follow.
@@ -81,15 +90,41 @@ impl MemoryBrokers {
         new
     }
 
+    /// These brokers in the pods of `server`. An unregistered broker registers again when it has a
+    /// new pod that is ready; only clusters without zones support that.
+    pub(crate) fn beside(&self, server: &ApiServer) -> Self {
+        self.unregistered.lock().retain(|id, uid| {
+            let pod = server.get(&World::pod(*id)).unwrap_or_default();
+            let is_ready = pod["status"]["conditions"][0]["status"] == "True";
+            let registers = is_ready && pod["metadata"]["uid"] != *uid;
+            if registers {
+                self.existing.lock().brokers.insert(*id as i32, None);
+            }
+            !registers
+        });
+        Self {
+            server: server.clone(),
+            ..self.clone()
+        }
+    }
+
+    /// Every change of the brokers is a point at which the operator may be killed.
+    fn count_write(&self) -> Result<(), Error> {
+        let is_alive = self.server.count_other_write();
+        is_alive.then_some(()).ok_or(Error::NoBroker)
+    }
+
+    fn count_admin_write(&self) -> Result<(), kube::Error> {
+        self.count_write()
+            .map_err(|error| kube::Error::Service(error.into()))
+    }
+
     fn token(&self) -> Option<&str> {
         Some(self.access.as_ref()?.token.as_ref()?.reveal())
     }
 
     pub(crate) fn is_unregistered(&self, id: usize) -> bool {
-        self.unregistered
-            .lock()
-            .as_ref()
-            .is_some_and(|all| all.contains(&id))
+        self.unregistered.lock().contains_key(&id)
     }
 
     /// Creates the topic `orders` with these replicas.
@@ -158,8 +193,10 @@ impl Brokers for MemoryBrokers {
         if *self.silent.lock() {
             return Err(kube::Error::Service("connection refused".into()));
         }
+        // The digits of the address make a valid UUID in Kafka's text form.
+        let digits = address.replace(['.', ':'], "");
         Ok(Membership {
-            directory_id: format!("folder of {address}"),
+            directory_id: format!("{digits:A>21}A"),
             is_broker_only: *self.second_is_broker_only.lock() && address.contains(".1:"),
             quorum: self.known.lock().get(address).cloned(),
         })
@@ -177,15 +214,21 @@ impl Brokers for MemoryBrokers {
         Ok(Trouble::default())
     }
 
-    async fn restart_safety(&self, _: &str, leaving: usize) -> Result<RestartSafety, kube::Error> {
-        if *self.silent.lock() {
+    async fn restart_safety(
+        &self,
+        address: &str,
+        leaving: usize,
+    ) -> Result<RestartSafety, kube::Error> {
+        if *self.silent.lock() || self.silent_address.lock().as_deref() == Some(address) {
             return Err(kube::Error::Service("connection refused".into()));
         }
         let offline = Vec::from_iter(self.behind.lock().clone());
         let needs_it = |isr: &Vec<usize>| isr.contains(&leaving) && isr.len() <= 2;
+        let is_needed = self.in_sync.lock().iter().any(needs_it);
         let single = self.single.lock().clone();
         Ok(RestartSafety {
-            is_safe: offline.is_empty() && !self.in_sync.lock().iter().any(needs_it),
+            is_safe: offline.is_empty() && !is_needed,
+            under_min_isr: Vec::from_iter(is_needed.then(|| "orders-0".to_owned())),
             never_safe: single.clone(),
             single_replica: single,
             offline,
@@ -202,6 +245,9 @@ impl Brokers for MemoryBrokers {
         assert_eq!(self.token(), Some("a token"));
         if self.is_unregistered(to) {
             return Ok(None);
+        }
+        if self.orders.lock().get(&to) != Some(&order) {
+            self.count_admin_write()?;
         }
         if order == Order::Undrain {
             self.cordoned.lock().remove(&to);
@@ -251,6 +297,7 @@ impl Brokers for MemoryBrokers {
 
     async fn bootstrap(&self, _: &str, quorum: &Quorum) -> Result<(), kube::Error> {
         assert_eq!(self.token(), Some("a token"));
+        self.count_admin_write()?;
         self.told.lock().push(quorum.clone());
         Ok(())
     }
@@ -334,6 +381,7 @@ impl Brokers for MemoryBrokers {
         targets: BTreeMap<TopicPartition, Vec<i32>>,
     ) -> Result<BTreeMap<TopicPartition, String>, Error> {
         assert!(self.throttle.lock().is_some(), "a move without a throttle");
+        self.count_write()?;
         let mut existing = self.existing.lock();
         for (at, brokers) in targets {
             let topic = existing.topics.get_mut(&*at.topic).expect("it exists");
@@ -348,12 +396,14 @@ impl Brokers for MemoryBrokers {
         if self.defaults.lock().get(RATES[0]) == text.as_ref() {
             return Ok(());
         }
-        *self.throttle.lock() = rate;
         let changes = RATES.map(|key| (key.to_owned(), text.clone()));
-        self.set_defaults("", changes.into()).await
+        self.set_defaults("", changes.into()).await?;
+        *self.throttle.lock() = rate;
+        Ok(())
     }
 
     async fn elect(&self, _: &str, partitions: BTreeSet<TopicPartition>) -> Result<(), Error> {
+        self.count_write()?;
         self.elections.lock().push(partitions.len());
         let mut existing = self.existing.lock();
         for at in partitions {
@@ -373,6 +423,7 @@ impl Brokers for MemoryBrokers {
         _: &str,
         changes: BTreeMap<String, Option<String>>,
     ) -> Result<(), Error> {
+        self.count_write()?;
         for (key, value) in changes {
             match value {
                 Some(value) => self.defaults.lock().insert(key, value),
@@ -387,6 +438,7 @@ impl Brokers for MemoryBrokers {
     }
 
     async fn finalize(&self, _: &str, levels: &BTreeMap<String, i16>) -> Result<(), Error> {
+        self.count_write()?;
         self.newer_features
             .lock()
             .retain(|name, _| !levels.contains_key(name));
@@ -402,12 +454,15 @@ impl Brokers for MemoryBrokers {
         let duty = self.duty("", broker).await.map_err(|_| Error::NoBroker)?;
         let duty = duty.ok_or_else(|| refused(ErrorCode::BrokerIdNotRegistered))?;
         assert!(duty.has_nothing(), "broker {broker} still has replicas");
-        let mut all = self.unregistered.lock();
-        let all = all
-            .as_mut()
-            .ok_or_else(|| refused(ErrorCode::InvalidRequest))?;
+        if *self.has_old_controller.lock() {
+            return Err(refused(ErrorCode::InvalidRequest));
+        }
+        self.count_write()?;
         assert_eq!(self.orders.lock().remove(&broker), Some(Order::Remove));
-        all.insert(broker);
+        let pod = self.server.get(&World::pod(broker)).unwrap_or_default();
+        let uid = pod["metadata"]["uid"].clone();
+        self.unregistered.lock().insert(broker, uid);
+        self.existing.lock().brokers.remove(&(broker as i32));
         self.cordoned.lock().insert(broker);
         Ok(())
     }
@@ -417,11 +472,13 @@ impl Brokers for MemoryBrokers {
     }
 
     async fn add_voter(&self, _: &str, voter: Voter, _: Address) -> Result<(), Error> {
+        self.count_write()?;
         self.voters.lock().push(voter);
         Ok(())
     }
 
     async fn remove_voter(&self, _: &str, voter: Voter) -> Result<(), Error> {
+        self.count_write()?;
         self.voters.lock().retain(|it| *it != voter);
         Ok(())
     }

@@ -165,7 +165,7 @@ async fn a_cluster_that_is_applied_again_is_the_same_cluster() {
     assert_eq!(told.len(), 3);
     for quorum in told {
         assert_eq!(quorum.cluster_id, "a-cluster");
-        let first = "0@demo-broker-0.demo-brokers.default.svc:9093:folder of 10.0.114.0:9644,1@";
+        let first = "0@demo-broker-0.demo-brokers.default.svc:9093:AAAAAAAAAA10011409644A,1@";
         assert!(quorum.voters.starts_with(first), "{}", quorum.voters);
     }
     assert_eq!(server.cluster()["status"]["clusterId"], "a-cluster");

@@ -47,7 +47,7 @@ fn operator(server: &ApiServer, brokers: &MemoryBrokers) -> Context<MemoryBroker
             image: "odradek:1".to_owned(),
             operator_namespace: "odradek-system".to_owned(),
         },
-        brokers: brokers.clone(),
+        brokers: brokers.beside(server),
         keyring: Keyring::default(),
         new_token: || "a token".to_owned(),
         new_cluster_id: || "a-cluster".to_owned(),

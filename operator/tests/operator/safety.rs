@@ -151,13 +151,20 @@ async fn scale_and_repair(changes: Vec<(Change, bool)>) {
 async fn assert_safe_step(world: &World, mut groups: Vec<Vec<usize>>) {
     world.brokers.in_sync.lock().clone_from(&groups);
     groups.push(VOTERS.to_vec());
-    let before = serving(world);
+    // An unregistered broker serves nobody, even if its pod is still ready.
+    let brokers = world.brokers.beside(&world.server);
+    let mut before = serving(world);
+    before.retain(|id| !brokers.is_unregistered(*id));
     let removed = world.reconcile().await;
-    assert_eq!(serving(world), before, "a broker that served was stopped");
+    let mut after = serving(world);
+    after.retain(|id| before.contains(id));
+    assert_eq!(after, before, "a broker that served was stopped");
     let pods = world.server.wanted_pods() as usize;
     for list in replicas(world, None) {
         assert_eq!(list.len(), 3, "a move has changed the replication factor");
         assert!(list.iter().all(|id| *id < pods), "{list:?} on {pods} pods");
+        let is_registered = |id: &usize| !brokers.is_unregistered(*id);
+        assert!(list.iter().all(is_registered), "{list:?} is unregistered");
     }
     let has_lost_claim = |id: &usize| removed.contains(&format!("data-demo-broker-{id}"));
     for group in groups.iter().filter(|it| it.iter().any(has_lost_claim)) {

@@ -1,11 +1,11 @@
 //! Brokers that are added and removed. Each look is that of an operator that was just started, so
 //! all of them together show that none has to remember anything.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use odradek_client::Uuid;
 use odradek_operator::{
-    brokers::{Order, Voter},
+    brokers::{Brokers, Order, Quorum, Voter},
     cluster::reconcile,
 };
 use serde_json::{Value, json};
@@ -151,23 +151,28 @@ async fn an_operator_killed_after_any_write_leaves_what_its_successor_completes(
             server.die_after(Some(writes));
             for _ in 0..20 {
                 let context = operator(&server, &brokers);
-                killed = reconcile("demo", "default", &context).await.is_err();
+                let looked = reconcile("demo", "default", &context).await;
                 assert_nobody_goes_with_replicas(&server, &brokers);
-                if killed {
+                if looked.is_err() {
+                    killed = true;
                     break;
                 }
                 server.run_pods();
             }
             server.die_after(None);
             settle(&server, &brokers).await;
+            let even = (0..replicas).map(|id| (id, 90 / replicas as usize));
+            let shares = self::replicas(&brokers);
+            assert_eq!(shares, even.collect(), "killed after {writes} writes");
         }
         assert_eq!(
             server.contents(),
             undisturbed.contents(),
             "killed after {writes} writes"
         );
+        assert!(brokers.is_unregistered(3) && brokers.is_unregistered(4));
         if !killed {
-            assert!(6 < writes, "the sweep ended after {writes} writes");
+            assert!(15 < writes, "the sweep ended after {writes} writes");
             return;
         }
     }
@@ -215,19 +220,105 @@ async fn a_broker_with_replicas_stays_whatever_its_claim_says() {
     }
 }
 
+/// These brokers vote. All brokers know their cluster, so the others can get a vote.
+fn set_voters(world: &World, ids: &[i32]) {
+    let quorum = Quorum {
+        cluster_id: "a-cluster".to_owned(),
+        voters: String::new(),
+    };
+    let known = (0..3).map(|id| (World::admin_address(id), quorum.clone()));
+    *world.brokers.known.lock() = known.collect();
+    let directory_id = Uuid::from_u128(1);
+    *world.brokers.voters.lock() = ids.iter().map(|&id| Voter { id, directory_id }).collect();
+}
+
+fn voters(world: &World) -> Vec<i32> {
+    let mut ids: Vec<_> = world.brokers.voters.lock().iter().map(|it| it.id).collect();
+    ids.sort_unstable();
+    ids
+}
+
+/// Two brokers become three. Also returns whether the operator was killed after so many writes.
+async fn grow_from_two(writes: Option<usize>) -> (World, bool) {
+    let world = World::new(json!({ "replicas": 2 })).await;
+    let (server, brokers) = (&world.server, &world.brokers);
+    brokers.put_orders((0..6).map(|index| vec![index % 2]).collect());
+    set_voters(&world, &[0]);
+    *brokers.second_is_broker_only.lock() = true;
+    assert!(world.settle().await.is_empty());
+    scale(server, brokers, 3);
+    server.die_after(writes);
+    let mut killed = false;
+    for _ in 0..16 {
+        let context = operator(server, brokers);
+        if reconcile("demo", "default", &context).await.is_err() {
+            killed = true;
+            server.die_after(None);
+        }
+        if server.get(&World::pod(1)).is_none() {
+            *brokers.second_is_broker_only.lock() = !second_starts_as_controller(&world);
+        }
+        assert!(!(*brokers.second_is_broker_only.lock() && voters(&world).contains(&1)));
+        server.run_pods();
+    }
+    (world, killed)
+}
+
 #[tokio::test]
 async fn only_the_second_of_two_brokers_restarts_to_become_a_controller() {
-    let world = World::new(json!({ "replicas": 2 })).await;
-    *world.brokers.second_is_broker_only.lock() = true;
-    assert!(world.settle().await.is_empty());
-    scale(&world.server, &world.brokers, 3);
-    let mut restarted = Vec::new();
-    for _ in 0..12 {
-        restarted.extend(world.reconcile().await);
-        *world.brokers.second_is_broker_only.lock() = restarted.is_empty();
-        world.server.run_pods();
+    let (world, _) = grow_from_two(None).await;
+    let mut evictions = world.server.take_writes();
+    evictions.retain(|it| it.ends_with("/eviction") || it.starts_with("DELETE"));
+    assert_eq!(evictions, [format!("POST {}/eviction", World::pod(1))]);
+    assert_eq!(world.reason("Ready"), "AllBrokersReady");
+    assert_eq!(voters(&world), [0, 1, 2]);
+}
+
+#[tokio::test]
+async fn an_operator_killed_after_any_write_leaves_two_brokers_that_become_three_voters() {
+    let (undisturbed, _) = grow_from_two(None).await;
+    for writes in 0.. {
+        let (world, killed) = grow_from_two(Some(writes)).await;
+        let when = format!("killed after {writes} writes");
+        assert_eq!(voters(&world), [0, 1, 2], "{when}");
+        assert_eq!(
+            replicas(&world.brokers),
+            replicas(&undisturbed.brokers),
+            "{when}"
+        );
+        assert_eq!(
+            world.server.contents(),
+            undisturbed.server.contents(),
+            "{when}"
+        );
+        assert_eq!(*world.brokers.throttle.lock(), None, "{when}");
+        if !killed {
+            assert!(15 < writes, "the sweep ended after {writes} writes");
+            return;
+        }
     }
-    assert_eq!(restarted, ["demo-broker-1"]);
+}
+
+#[tokio::test]
+async fn an_unregistered_broker_that_is_not_ready_gets_a_new_pod_before_it_gets_a_vote() {
+    let world = World::new(json!({ "replicas": 3 })).await;
+    world.change(json!({ "replicas": 2 }));
+    for _ in 0..3 {
+        world.reconcile().await;
+    }
+    assert!(world.brokers.is_unregistered(2));
+    set_voters(&world, &[0, 1]);
+    world.make_unready(2);
+    let say = |text: &str| *world.brokers.readiness.lock() = format!("starting: {text}");
+    say("waiting until the controller unfences this broker");
+    world.change(json!({ "replicas": 3 }));
+    assert_eq!(world.reconcile().await, ["demo-broker-2"]);
+    assert_eq!(voters(&world), [0, 1]);
+
+    say("waiting to be added to the metadata quorum");
+    world.server.run_pods();
+    assert!(world.settle().await.is_empty());
+    assert_eq!(voters(&world), [0, 1, 2]);
     assert_eq!(world.reason("Ready"), "AllBrokersReady");
 }
 
@@ -283,7 +374,6 @@ async fn interrupted_removal(writes: usize) -> World {
     world
         .brokers
         .put_orders((0..4).map(|id| vec![id]).collect());
-    register_all(&world);
     world.change(json!({ "replicas": 3 }));
     world.server.die_after(Some(writes));
     for _ in 0..3 {
@@ -295,12 +385,7 @@ async fn interrupted_removal(writes: usize) -> World {
     world
 }
 
-fn register_all(world: &World) {
-    *world.brokers.unregistered.lock() = Some(BTreeSet::new());
-}
-
 async fn assert_fourth_broker_gets_its_share(world: &World) {
-    register_all(world);
     settle(&world.server, &world.brokers).await;
     assert!(world.brokers.cordoned.lock().is_empty());
     assert_eq!(replicas(&world.brokers)[&3], 1);
@@ -317,6 +402,19 @@ async fn a_broker_is_unregistered_before_its_stateful_set_shrinks() {
 }
 
 #[tokio::test]
+async fn a_broker_is_removed_although_an_old_controller_does_not_unregister_it() {
+    let (server, brokers) = begin().await;
+    *brokers.has_old_controller.lock() = true;
+    for replicas in [5, 3] {
+        scale(&server, &brokers, replicas);
+        settle(&server, &brokers).await;
+    }
+    assert_eq!(ready(&server), (json!("True"), json!("AllBrokersReady")));
+    assert_eq!(server.wanted_pods(), 3);
+    assert!(!brokers.is_unregistered(3));
+}
+
+#[tokio::test]
 async fn an_unregistered_broker_restarts_if_the_specification_is_reverted() {
     for writes in 0..15 {
         if interrupted_removal(writes + 1)
@@ -326,9 +424,8 @@ async fn an_unregistered_broker_restarts_if_the_specification_is_reverted() {
         {
             // The operator is killed between the unregistration and its next write.
             let world = interrupted_removal(writes).await;
-            odradek_operator::brokers::Brokers::unregister(&world.brokers, "", 3)
-                .await
-                .unwrap();
+            let brokers = world.brokers.beside(&world.server);
+            brokers.unregister("", 3).await.unwrap();
             assert_eq!(world.server.wanted_pods(), 4);
             world.change(json!({ "replicas": 4 }));
             assert_eq!(world.reconcile().await, ["demo-broker-3"]);

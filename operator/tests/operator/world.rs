@@ -36,6 +36,11 @@ impl World {
         format!("/api/v1/namespaces/default/persistentvolumeclaims/data-demo-broker-{id}")
     }
 
+    /// The address of a broker's admin port, in a cluster without zones.
+    pub(crate) fn admin_address(id: usize) -> String {
+        format!("10.0.{}.{id}:9644", b'r')
+    }
+
     /// Merges these fields into the specification.
     pub(crate) fn change(&self, spec: Value) {
         self.server
