@@ -6,10 +6,13 @@ use std::time::Duration;
 
 use odradek_metadata::{
     ConfigResource,
-    decide::alter_configs::{Alteration, Changes, Operation},
+    decide::{
+        Refusal,
+        alter_configs::{Alteration, Changes, Operation},
+    },
     duty::DutyChange,
 };
-use odradek_protocol::BrokerId;
+use odradek_protocol::{BrokerId, ErrorCode};
 
 use super::{ChangeError, MetadataHandle};
 
@@ -25,6 +28,7 @@ impl MetadataHandle {
     ) -> Result<(), ChangeError> {
         let mut keys = change.keys();
         if change == DutyChange::Undrain {
+            self.catch_up().await?;
             // During an upgrade the controller may not know keys that were never set.
             let present = self.image().configs.of(&ConfigResource::broker(broker));
             keys.retain(|(key, _)| present.contains_key(*key));
@@ -59,5 +63,22 @@ impl MetadataHandle {
         // If somebody changes it back at once, this broker may never see it.
         let _ = tokio::time::timeout(IN_FORCE_MAX, knows).await;
         Ok(())
+    }
+
+    /// Waits until the image has every change that the controller has committed so far. Another
+    /// broker may have confirmed a drain that this one has not heard of yet.
+    async fn catch_up(&self) -> Result<(), Refusal> {
+        if self.is_active_controller() {
+            return Ok(());
+        }
+        let committed = self.remote().high_watermark().await?;
+        let applied = self.quorum().wait_for(|it| committed <= it.applied_end);
+        match tokio::time::timeout(IN_FORCE_MAX, applied).await {
+            Ok(Some(_)) => Ok(()),
+            _ => Err(Refusal::new(
+                ErrorCode::RequestTimedOut,
+                "this broker has not received the newest metadata",
+            )),
+        }
     }
 }

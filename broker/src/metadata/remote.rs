@@ -23,6 +23,10 @@ use odradek_protocol::{
         create_topics::{
             CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
         },
+        describe_quorum::{
+            DescribeQuorumRequest, DescribeQuorumResponse, METADATA_TOPIC, PartitionRequest,
+            TopicRequest,
+        },
         incremental_alter_configs::{
             AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
             IncrementalAlterConfigsResponse,
@@ -199,6 +203,21 @@ impl RemoteController {
             code,
             message.unwrap_or_else(|| code.to_string()),
         ))
+    }
+
+    /// The index of the first entry of the metadata log that the controller has not committed.
+    pub(super) async fn high_watermark(&self) -> Result<u64, Refusal> {
+        let request = DescribeQuorumRequest {
+            topics: vec![TopicRequest {
+                topic_name: METADATA_TOPIC.to_owned(),
+                partitions: vec![PartitionRequest { partition_index: 0 }],
+            }],
+        };
+        let code = |answer: &DescribeQuorumResponse| answer.error_code;
+        let answer = self.ask(&request, REQUEST_TIMEOUT, code, |_| true).await?;
+        let mut partitions = answer.topics.iter().flat_map(|topic| &topic.partitions);
+        let found = partitions.find_map(|it| u64::try_from(it.high_watermark).ok());
+        found.ok_or_else(|| Refusal::new(answer.error_code, "the quorum was not described"))
     }
 
     /// Asks until there is an answer from a controller that is active, for at most `timeout`.

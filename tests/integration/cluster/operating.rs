@@ -1,7 +1,10 @@
 //! Brokers that are cordoned, drained and removed through the admin port, and by `odradek broker`.
 
+use std::{io::Write, net::TcpStream};
+
 use odradek_client::admin::topics::NewTopic;
 use odradek_tests::{broker::Broker, http, wait};
+use rustix::process::Signal;
 use serde_json::Value;
 
 use super::{
@@ -185,13 +188,35 @@ async fn a_broker_that_stays_after_all_gets_its_vote_back() {
     let cluster = Cluster::start();
     create(&cluster, "elsewhere", &[1, 2]).await;
     change(cluster.broker(1), 3, "remove");
-    wait_until_done(cluster.broker(2), 3);
+    wait_until_done(cluster.broker(1), 3);
     change(cluster.broker(2), 3, "undrain");
     wait::until("the broker votes again", || {
         let state = state(cluster.broker(1), 3)?;
-        (state["is_voter"] == true).then_some(())
+        (state["is_voter"] == true && state["duty"] == "full").then_some(())
     });
     cluster.create_topic("everywhere").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_broker_that_has_not_heard_of_a_drain_ends_it_all_the_same() {
+    let (cluster, follower) = followers::start();
+    // In each round, the request and the news of the drain reach the follower together.
+    for _ in 0..5 {
+        follower.signal(Signal::STOP);
+        for verb in ["cordon", "undrain", "drain"] {
+            change(cluster.broker(1), 3, verb);
+        }
+        let mut asking = TcpStream::connect(("127.0.0.1", follower.admin_port())).unwrap();
+        let request = "POST /v1/brokers/3/undrain HTTP/1.1\r\nHost: localhost\r\n\
+                       Content-Type: application/json\r\nConnection: close\r\n\r\n";
+        asking.write_all(request.as_bytes()).unwrap();
+        follower.signal(Signal::CONT);
+        let answer = std::io::read_to_string(asking).unwrap();
+        assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+        wait::until("the drain has ended", || {
+            (state(cluster.broker(1), 3)?["duty"] == "full").then_some(())
+        });
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
