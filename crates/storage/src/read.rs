@@ -28,7 +28,8 @@ pub struct ReadRequest {
     /// The first offset wanted. The batch that holds it is returned whole.
     pub offset: i64,
     /// No record at or above this is returned: the high watermark, the last stable offset, or
-    /// `i64::MAX` for a follower, who reads up to the log's end.
+    /// `i64::MAX` for a follower. A follower reads up to the log's end, and also gets every batch
+    /// without records: these tell where leader epochs begin.
     pub upper_offset: i64,
     /// The most bytes wanted.
     pub max_bytes: u32,
@@ -246,21 +247,15 @@ impl LogView {
             return Ok(Located::OutOfRange);
         };
         // Compaction can leave an offset, and all behind it in its segment, without a batch, or
-        // with none but batches without records. These are passed over while there is more:
-        // librdkafka takes answers without a record for the sign of a record that is too large, and
-        // after a dozen of them gives up.
+        // with none but batches without records. A consumer is led past these while there is
+        // more: librdkafka takes an answer without records for the sign of a record that is too
+        // large, and gives up after a dozen of them.
         let mut without_records = None;
-        let mut last_passed = None;
+        let is_follower = request.upper_offset == i64::MAX;
         for index in first.. {
             let Some(segment) = segments.get(index) else {
                 break;
             };
-            // A follower's next segment begins at the requested offset, and must hold the answer.
-            let offsets = segments.end_offset(index, log_end_offset) - request.offset;
-            if without_records.is_some() && i64::from(i32::MAX) < offsets {
-                without_records = last_passed.or(without_records);
-                break;
-            }
             let wanted = wanted(segment, request, log_end_offset);
             let cuts = segment.positions.cuts();
             let known = segment
@@ -275,19 +270,16 @@ impl LogView {
             let Some(start) = find_start(segment, &wanted, request.offset)? else {
                 continue;
             };
-            let is_empty = !has_records_from(segment, start)?;
+            let is_passed = !is_follower && !has_records_from(segment, start)?;
             let upper = (!covers_segment).then_some(upper);
             let found = find_end(segment, start, request, upper, cuts)?;
             if !matches!(found, Located::Slice(_)) {
                 break;
             }
-            if !is_empty {
+            if !is_passed {
                 return Ok(found);
             }
-            match without_records {
-                None => without_records = Some(found),
-                Some(_) => last_passed = Some(found),
-            }
+            without_records.get_or_insert(found);
         }
         Ok(without_records.unwrap_or(Located::Empty))
     }

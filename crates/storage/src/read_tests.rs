@@ -305,7 +305,7 @@ fn a_follower_copies_a_gap_that_is_wider_than_a_segment() {
     }
     let end = leader.close_clean(0).unwrap();
     let (leader, mut follower) = (here.open(), there.open());
-    for expected in [2_000_000_001, end] {
+    for expected in [1_000_000_001, 2_000_000_001, 3_000_000_001, end] {
         let offset = follower.view().log_end_offset();
         let slice = expect_slice(read(leader.view(), &ReadRequest { offset, ..ALL }));
         copy(&mut follower, bytes_of(&slice));
@@ -325,6 +325,7 @@ fn a_log_that_was_cut_in_a_gap_opens_again() {
             let records = batch(0, 2, 1000).base_offset(offset);
             copy(&mut log, records.build().to_bytes());
         }
+        assert_eq!(log.view().end_after_truncation(cut).unwrap(), end);
         log.truncate_to(odradek_protocol::Offset(cut), 0).unwrap();
         let recovery_point = log.close_clean(0).unwrap();
         let (log, _) = place.try_open(PreviousStop::Clean, recovery_point).unwrap();

@@ -1,8 +1,8 @@
 //! Taking records back from a log's end: a follower that must agree with its leader.
 //!
 //! Before either call the caller has to checkpoint a recovery point that is not above the end which
-//! the log will have: otherwise a crash in between looks like the loss of synced records. That end
-//! is the offset asked for, or less if a batch reaches across it or compaction left a gap below it.
+//! the log will have: otherwise a crash in between looks like the loss of synced records.
+//! [`LogView::end_after_truncation`] tells that end.
 
 use std::sync::{Arc, atomic::Ordering};
 
@@ -15,12 +15,28 @@ use crate::{
     log::Log,
     positions::BatchStart,
     producer_state::ProducerState,
+    read::LogView,
     recovery::remove_files,
     replay::{list_snapshots, remove_snapshot, replay_producers},
     segment::Segment,
     segment_writer::SegmentWriter,
     segments::Segments,
 };
+
+impl LogView {
+    /// The log end after a truncation at `offset`. It is below `offset` if a batch reaches across
+    /// `offset`, or if compaction left a gap there. Blocks.
+    pub fn end_after_truncation(&self, offset: i64) -> Result<i64, ReadError> {
+        let log_end = self.log_end_offset();
+        let segments = Arc::clone(&*self.state.segments());
+        let segment = segments.index_of(offset).and_then(|it| segments.get(it));
+        let Some(segment) = segment.filter(|_| offset < log_end) else {
+            return Ok(offset.min(log_end));
+        };
+        let (end_offset, position) = place_of_cut(segment, offset)?;
+        end_of_kept(segment, end_offset, position)
+    }
+}
 
 impl Log {
     /// Drops everything at or above `offset`, and what else is in the batch that holds it.

@@ -178,9 +178,9 @@ impl Partition {
         Ok(())
     }
 
-    /// Announces a truncation at `offset`: from now on no recovery point above `offset` is written
-    /// to the checkpoint file. Otherwise, after a crash, the truncation would look like the loss of
-    /// synced records. The same limit applies to the stored log start.
+    /// Announces that the log will end at `offset`: from now on no recovery point above `offset` is
+    /// written to the checkpoint file. Otherwise, after a crash, the truncation would look like the
+    /// loss of synced records. The same limit applies to the stored log start.
     pub(crate) fn prepare_truncation(&self, epoch: LeaderEpoch, offset: i64) {
         *self.cut.lock() = Some(Cut { epoch, offset });
     }

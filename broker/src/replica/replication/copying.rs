@@ -129,9 +129,13 @@ async fn cut_all<'a>(
         | Demand::StartOverAt(offset)
         | Demand::StartOverWith(offset, ..) = cut
         {
+            let end = match cut {
+                Demand::CutAt(_) => end_after_truncation(replicas, followed, *offset).await,
+                _ => *offset,
+            };
             let epoch = followed.following.epoch;
-            followed.partition.prepare_truncation(epoch, *offset);
-            lowers_start |= *offset < followed.partition.log_start();
+            followed.partition.prepare_truncation(epoch, end);
+            lowers_start |= end < followed.partition.log_start();
         }
     }
     if !replicas.checkpoint(Checkpoint::RecoveryPoint).await
@@ -158,6 +162,16 @@ async fn cut_all<'a>(
         (key, followed, doing)
     };
     cuts.into_iter().map(begin).collect()
+}
+
+/// Where the log ends after a truncation at `offset`. If the log cannot be read, the truncation
+/// itself reports that.
+async fn end_after_truncation(replicas: &Replicas, followed: &Followed, offset: i64) -> i64 {
+    let (view, pool) = (followed.partition.view().clone(), &replicas.services.pool);
+    match pool.run(move || view.end_after_truncation(offset)).await {
+        Ok(Ok(end)) => end,
+        Ok(Err(_)) | Err(_) => offset,
+    }
 }
 
 async fn outcome(followed: &Followed, done: Doing) -> Copied {

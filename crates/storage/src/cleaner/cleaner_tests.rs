@@ -3,10 +3,14 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use odradek_protocol::records::{BatchBuilder, BatchRecords, Batches, Compression};
+use odradek_protocol::{
+    LeaderEpoch,
+    records::{BatchBuilder, BatchRecords, Batches, Compression},
+};
 
 use super::*;
 use crate::{
+    append::{AppendContext, AppendOrigin, AppendRequest},
     log::Log,
     read::{Located, LogView, ReadRequest},
     test_support::{NOW_MS, Place, append, bytes_of, read, small_segments},
@@ -274,7 +278,8 @@ fn a_producer_goes_on_where_it_was_although_its_records_are_gone() {
         .iter()
         .map(|batch| (batch.header().producer_id, batch.header().record_count))
         .collect();
-    assert_eq!(left, [(1, 0), (2, 1)]);
+    // The first one begins the leader epoch.
+    assert_eq!(left, [(1, 0), (1, 0), (2, 1)]);
     // Even if the snapshots are lost.
     drop(log);
     for name in place.file_names(".snapshot") {
@@ -284,6 +289,42 @@ fn a_producer_goes_on_where_it_was_although_its_records_are_gone() {
     assert!(append(&mut log, sent(1, 3, "one")).duplicate);
     assert!(append(&mut log, sent(2, 3, "two")).duplicate);
     assert_eq!(append(&mut log, sent(1, 4, "one")).base_offset, 8);
+}
+
+#[test]
+fn a_copy_of_a_compacted_log_knows_where_each_leader_epoch_begins() {
+    let (here, there) = (Place::new(compacted()), Place::new(compacted()));
+    let (mut leader, mut follower) = (here.open(), there.open());
+    let write = |log: &mut Log, records, origin, epoch| {
+        let context = AppendContext {
+            origin,
+            leader_epoch: LeaderEpoch(epoch),
+            now_ms: NOW_MS,
+        };
+        let mut outcome = log.append_group(&[AppendRequest::new(records)], context);
+        outcome.results.remove(0).unwrap();
+    };
+    for number in 0..300 {
+        let value = large(number);
+        let batch = BatchBuilder::new().record(NOW_MS, Some(b"key"), Some(value.as_bytes()));
+        let epoch = 1 + number as i32 / 70;
+        write(
+            &mut leader,
+            batch.build().to_bytes(),
+            AppendOrigin::Client,
+            epoch,
+        );
+    }
+    leader.roll(NOW_MS).unwrap();
+    clean(&here, &leader, NOW_MS);
+    for batch in batches(leader.view()) {
+        write(&mut follower, batch.to_bytes(), AppendOrigin::Leader, 5);
+    }
+    assert_eq!(records(follower.view()).len(), 1);
+    for epoch in 0..5 {
+        let end = follower.view().end_offset_for_epoch(LeaderEpoch(epoch));
+        assert_eq!(end.unwrap().end_offset, i64::from(epoch) * 70);
+    }
 }
 
 /// librdkafka gives up after a dozen answers without a record.
@@ -313,9 +354,9 @@ fn readers_are_led_past_batches_without_records_while_there_is_more() {
             .collect::<Vec<_>>()
     };
     assert!(12 < segments, "{segments}");
-    assert_eq!(kept(i64::MAX), [(1, 299)]);
+    assert_eq!(kept(300), [(1, 299)]);
     // Where there is no more, they lead on.
-    let [(0, last)] = kept(299)[..] else {
+    let [(0, 0), (0, last)] = kept(299)[..] else {
         panic!("{:?}", kept(299));
     };
     assert!(last < 298, "{last}");

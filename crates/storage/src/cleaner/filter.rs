@@ -3,7 +3,7 @@
 //! A record stays if its key has no later one in the part of the log that is known to the map; a
 //! tombstone, until the delete horizon that its batch was stamped with when it was first cleaned
 //! (KIP-534). A batch that loses all its records goes, unless somebody needs its header: the
-//! producer whose last batch it is, or the end of the segment.
+//! producer whose last batch it is, the end of the segment, or the beginning of a leader epoch.
 //!
 //! Records of an aborted transaction all go, and hide no others. Those of a committed one are
 //! records like all others. Everything here lies below the last stable offset, so it is one of the
@@ -40,6 +40,8 @@ pub(super) struct Filter<'a> {
     pub(super) aborted: &'a Aborted,
     /// Offsets of markers that go, ascending.
     pub(super) markers_dropped: Vec<i64>,
+    /// The leader epoch of the batch before; 0 at the beginning, because no epoch is earlier.
+    pub(super) leader_epoch: i32,
 }
 
 /// The transactions that were aborted: from the first record to the marker, by producer.
@@ -100,16 +102,20 @@ impl Filter<'_> {
         if self.mapped_to <= header.base_offset {
             return Ok(Fate::Keep);
         }
+        // A follower learns from the batches where each epoch begins (KIP-101).
+        let begins_epoch = self.leader_epoch < header.partition_leader_epoch;
+        self.leader_epoch = header.partition_leader_epoch.max(0);
+        let is_boundary = ends_segment || begins_epoch;
         if header.attributes.is_control() {
-            return self.apply_to_marker(batch, ends_segment);
+            return self.apply_to_marker(batch, is_boundary);
         }
         if self.aborted.holds(header) {
-            return Ok(self.without_records(header, ends_segment));
+            return Ok(self.without_records(header, is_boundary));
         }
         let records = BatchRecords::read(batch)?;
         let census = self.count(&records, header)?;
         if census.kept == 0 {
-            return Ok(self.without_records(header, ends_segment));
+            return Ok(self.without_records(header, is_boundary));
         }
         if header.attributes.is_transactional() {
             self.open_transactions.insert(header.producer_id);
@@ -126,7 +132,7 @@ impl Filter<'_> {
     fn apply_to_marker(
         &mut self,
         batch: &RecordBatch,
-        ends_segment: bool,
+        is_boundary: bool,
     ) -> Result<Fate, UnreadableRecords> {
         let header = batch.header();
         if self.open_transactions.remove(&header.producer_id) {
@@ -134,7 +140,7 @@ impl Filter<'_> {
         }
         if header.record_count == 0 || self.is_past_horizon(header) {
             self.markers_dropped.push(header.base_offset);
-            return Ok(self.without_records(header, ends_segment));
+            return Ok(self.without_records(header, is_boundary));
         }
         if header.attributes.has_delete_horizon() {
             return Ok(Fate::Keep);
@@ -204,10 +210,11 @@ impl Filter<'_> {
         Ok(Fate::Replace(rewriter.build()))
     }
 
-    fn without_records(&self, header: &BatchHeader, ends_segment: bool) -> Fate {
+    /// `is_boundary`: the batch ends a segment or begins a leader epoch.
+    fn without_records(&self, header: &BatchHeader, is_boundary: bool) -> Fate {
         let is_last_of_producer = header.has_producer_id()
             && self.producers.get(&header.producer_id) == Some(&header.last_offset());
-        if !ends_segment && !is_last_of_producer {
+        if !is_boundary && !is_last_of_producer {
             Fate::Drop
         } else if header.record_count == 0 {
             Fate::Keep

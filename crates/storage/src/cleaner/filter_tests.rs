@@ -32,6 +32,7 @@ fn filter(last_offsets: &OffsetMap) -> Filter<'_> {
         open_transactions: HashSet::new(),
         aborted: &NONE_ABORTED,
         markers_dropped: Vec::new(),
+        leader_epoch: 0,
     }
 }
 

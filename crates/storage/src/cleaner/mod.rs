@@ -15,6 +15,9 @@
 //! - A sealed segment still ends where the next one begins: its last batch stays, without records
 //!   if need be. Recovery can therefore go on to take a hole between segments for a loss.
 //! - The last batch of every producer that is remembered stays, without records if need be.
+//! - The first batch of every leader epoch after epoch 0 stays, without records if need be.
+//!   Otherwise a replica that copies the log would take a later offset for the start of the epoch,
+//!   and as a leader it would not notice that another replica has diverged before that offset.
 //! - Nothing at or above the last stable offset is touched, nor the active segment.
 //!
 //! When to clean which log, how fast, and what to do after a failure, is the caller's business.
@@ -181,6 +184,7 @@ impl LogCleaner {
             open_transactions: HashSet::new(),
             aborted: &aborted,
             markers_dropped: Vec::new(),
+            leader_epoch: 0,
         };
         let sources = pass.sources(&segments, mapped_to)?;
         for group in groups(&sources.portions, config) {
