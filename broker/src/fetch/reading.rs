@@ -246,7 +246,8 @@ fn count(
     wanted: &Wanted,
 ) -> Result<bool, ErrorCode> {
     let (view, log) = (partition.view(), wanted.follower_log());
-    if log.end < view.log_start_offset() || view.log_end_offset() < log.end {
+    let is_outside = log.end < view.log_start_offset() || view.log_end_offset() < log.end;
+    if is_outside || partition.must_start_over(follower, log) {
         return Err(ErrorCode::OffsetOutOfRange);
     }
     partition

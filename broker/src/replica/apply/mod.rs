@@ -310,6 +310,7 @@ impl Applier {
                 .map(|id| OtherReplica {
                     broker: *id,
                     in_sync: partition.isr.contains(id),
+                    is_electable: partition.elr.contains(id),
                     is_arriving: moving.is_some_and(|moving| !moving.from.contains(id)),
                     live_epoch: live_epoch(image, *id),
                 })

@@ -17,6 +17,8 @@ use tokio::time::Instant;
 pub(crate) struct OtherReplica {
     pub(crate) broker: BrokerId,
     pub(crate) in_sync: bool,
+    /// Whether the replica is not in sync, but may be elected (ELR).
+    pub(crate) is_electable: bool,
     /// Whether the partition is moving to this replica. Then it need not be in sync yet.
     pub(crate) is_arriving: bool,
     /// The epoch of the broker's registration; `None` while the broker is fenced. A fenced broker
@@ -205,6 +207,7 @@ mod tests {
         let replica = OtherReplica {
             broker: BrokerId(2),
             is_arriving: false,
+            is_electable: false,
             in_sync,
             live_epoch: Some(5),
         };

@@ -178,6 +178,13 @@ impl Leader {
             && self.may_join(&follower, uncommitted.start))
     }
 
+    /// Whether the controller may elect the replica on `broker`, now or after the open proposal.
+    pub(super) fn may_be_elected(&self, broker: BrokerId) -> bool {
+        let mut replicas = self.followers.iter().map(|it| it.replica);
+        self.is_proposed(broker)
+            || replicas.any(|it| it.broker == broker && (it.in_sync || it.is_electable))
+    }
+
     /// Whether a follower has fetched the same records so often that they may be damaged here. Call
     /// it after each fetch. It returns true at growing intervals.
     pub(super) fn is_stuck(&self, broker: BrokerId) -> bool {

@@ -41,6 +41,15 @@ impl Partition {
         Ok(progress.is_awaited)
     }
 
+    /// Whether a follower must copy this log from its start, because its own log is empty and
+    /// starts later. No leader epoch shows whether it has ever had the records in between: after an
+    /// unclean election they are new. An electable follower has had them, and must not go back.
+    pub(crate) fn must_start_over(&self, follower: FollowerIdentity, log: FollowerLog) -> bool {
+        log.start == log.end
+            && self.log_start() < log.start
+            && self.standing.is_dispensable(follower.broker)
+    }
+
     /// A throttle has left the last fetch of a follower without records.
     pub(crate) fn held_back(&self, follower: FollowerIdentity) {
         self.standing.held_back(follower.broker);

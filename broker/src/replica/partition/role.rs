@@ -331,6 +331,11 @@ impl Standing {
         })
     }
 
+    /// Whether this replica leads and knows that the replica on `follower` cannot be elected.
+    pub(super) fn is_dispensable(&self, follower: BrokerId) -> bool {
+        matches!(&self.state.lock().role, Role::Leader(leader) if !leader.may_be_elected(follower))
+    }
+
     /// A throttle has left the last fetch of a follower without records.
     pub(super) fn held_back(&self, follower: BrokerId) {
         if let Role::Leader(leader) = &mut self.state.lock().role {
