@@ -351,6 +351,7 @@ async fn join(
     }
     readiness.starting("opening the logs");
     node.join(addresses).await?;
+    // The operator takes the word "unfences" as the sign that this process has registered.
     readiness.starting("waiting until the controller unfences this broker");
     node.live(apart.handle());
     node.may_serve().await;

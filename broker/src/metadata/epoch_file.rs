@@ -94,16 +94,14 @@ pub(crate) fn missing_logs(dir: &LogDir) -> Result<BTreeSet<TopicPartition>, Log
         !exists(&**dir.disk(), &file).unwrap_or_else(is_listed)
     });
     if dir.previous_stop() != PreviousStop::Clean {
-        // The broker first renames a deleted or stray folder, and then writes the checkpoint files.
+        // A deletion first renames the folder, and then writes the checkpoint files.
         let stem = |name: &str| name.rsplit_once('.').map(|(stem, _)| stem.to_owned());
         let deleted = folders.iter().filter_map(|folder| match folder {
-            PartitionDir::Deleted(name) | PartitionDir::Stray(name) => Some(stem(name)),
-            PartitionDir::Live(_) => None,
+            PartitionDir::Deleted(name) => Some(stem(name)),
+            PartitionDir::Live(_) | PartitionDir::Stray(_) => None,
         });
         let deleted: BTreeSet<_> = deleted.collect();
-        for name in [PartitionDir::deleted_name, PartitionDir::stray_name] {
-            missing.retain(|it| !deleted.contains(&stem(&name(it, Uuid::nil()))));
-        }
+        missing.retain(|it| !deleted.contains(&stem(&PartitionDir::deleted_name(it, Uuid::nil()))));
     }
     Ok(missing)
 }
@@ -243,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_that_was_set_aside_just_before_a_crash_is_not_missing() {
+    fn an_old_stray_of_the_same_name_does_not_hide_a_missing_log() {
         let disk = MemoryDisk::new();
         let dir = open(&disk);
         dir.mark_recovered().unwrap();
@@ -255,9 +253,8 @@ mod tests {
         dir.write_checkpoint(Checkpoint::HighWatermark, &[(partition, 5)].into())
             .unwrap();
         drop(dir);
-        assert_eq!(previous(&open(&disk)).unwrap(), None);
         disk.create_dir(&stray).unwrap();
-        assert_eq!(previous(&open(&disk)).unwrap(), Some(9));
+        assert_eq!(previous(&open(&disk)).unwrap(), None);
     }
 
     /// It may have been registered, and that process wrote nothing.

@@ -311,14 +311,14 @@ fn tidy(replicas: &Replicas, image: &MetadataImage, me: Incarnation) -> Result<T
     let Inventory {
         broker_epoch,
         known,
-        leftovers,
-    } = inventory::take_inventory(&replicas.logs, image, me, replicas.now_ms())?;
+        unwanted,
+    } = inventory::take_inventory(dir, image, me)?;
     replicas.registered(broker_epoch);
     let entries = stored.len();
     stored.retain(|partition, _| known.contains(partition) || missing.contains(partition));
     if stored.len() < entries {
-        // The last process died during a deletion. The entries of the deleted partitions must go
-        // before a log of the same name is created.
+        // The entries of deleted partitions and of strays must go before a log of the same name is
+        // created.
         match replicas.checkpoints.keep_only(dir, &stored) {
             Err(error) if error.is_no_space() => {
                 tracing::warn!(error = %ErrorChain(&error), "no log can be created for now");
@@ -326,6 +326,8 @@ fn tidy(replicas: &Replicas, image: &MetadataImage, me: Incarnation) -> Result<T
             kept => kept?,
         }
     }
+    let now_ms = replicas.now_ms();
+    let leftovers = inventory::put_away(&replicas.logs, unwanted, image, me.node_id, now_ms)?;
     Ok(Tidied { stored, leftovers })
 }
 

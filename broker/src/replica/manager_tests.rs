@@ -595,3 +595,38 @@ async fn a_thousand_partitions_are_created_and_opened_again() {
     assert_eq!(broker.replicas().online().len(), 1000);
     assert_eq!(append(&broker, "t", 999, "y").await, 1);
 }
+
+/// A missing log would make the broker ineligible for all its partitions.
+#[tokio::test]
+async fn no_crash_while_a_stray_is_set_aside_looks_like_a_missing_log() {
+    for operations in 0.. {
+        let mut broker = TestBroker::new().await;
+        let without_topic = Arc::clone(&broker.image);
+        broker.create("t", 1, &[]).await;
+        append(&broker, "t", 0, "a").await;
+        let disk = broker.disk.clone();
+        broker.manager.stop().await;
+        broker.pool.stop();
+        drop(broker);
+
+        disk.memory.stop_after(operations);
+        let started = TestBroker::try_start(disk.clone(), without_topic, "").await;
+        let has_crashed = disk.memory.has_stopped();
+        if let Ok(broker) = started {
+            broker.pool.stop();
+        }
+        disk.memory.restart();
+        let stored =
+            odradek_disk::read_file(&disk, Path::new("/data/recovery-point-offset-checkpoint"));
+        let has_entry = String::from_utf8(stored.unwrap()).unwrap().contains("t 0 ");
+        let folders = TestBroker::directories_on(&disk);
+        assert!(
+            !has_entry || folders == ["t-0"],
+            "{operations}: {folders:?}"
+        );
+        if !has_crashed {
+            assert!(folders[0].ends_with("-stray"), "{folders:?}");
+            return;
+        }
+    }
+}

@@ -38,59 +38,74 @@ pub(in crate::replica) struct Inventory {
     /// Partitions of this broker that have a log already. Entries of the checkpoint files are valid
     /// only for these partitions.
     pub(in crate::replica) known: BTreeSet<TopicPartition>,
-    /// Files of deleted logs, to be removed now.
-    pub(in crate::replica) leftovers: PendingDeletion,
+    /// The folders that [`put_away`] renames or deletes.
+    pub(in crate::replica) unwanted: Vec<PartitionDir>,
 }
 
-/// Lists the directory, and renames strays.
+/// Lists the directory. Changes nothing.
 pub(in crate::replica) fn take_inventory(
-    logs: &Logs,
+    log_dir: &LogDir,
     image: &MetadataImage,
     me: Incarnation,
-    now_ms: i64,
 ) -> Result<Inventory, InventoryError> {
-    let log_dir = &logs.dir;
     let registered = image.brokers.get(&me.node_id);
     let Some(registered) = registered.filter(|broker| broker.incarnation_id == me.id) else {
         return Err(InventoryError::OldMetadata);
     };
-    let mut known = BTreeSet::new();
-    let mut leftovers = PendingDeletion {
-        due_ms: now_ms,
-        paths: Vec::new(),
-        bytes: 0,
-    };
-    let may_go = |name: &str, partition: &TopicPartition| {
-        is_spare(log_dir, name, partition.partition, image, me.node_id)
-    };
+    let (mut known, mut unwanted) = (BTreeSet::new(), Vec::new());
     for found in log_dir.partitions()? {
-        match found {
-            PartitionDir::Deleted(name) => leftovers.paths.push(log_dir.path().join(name)),
-            PartitionDir::Live(partition) => match claim(log_dir, &partition, image, me.node_id) {
-                Claim::Stray if may_go(&partition.to_string(), &partition) => {
-                    let deleted = delete_unopened(logs, &partition, now_ms)?;
-                    leftovers
-                        .paths
-                        .extend(deleted.into_iter().flat_map(|it| it.paths));
-                }
-                Claim::Stray => set_aside(logs, &partition)?,
-                Claim::Known => {
-                    known.insert(partition);
-                }
-                Claim::Unfinished => {}
-            },
-            PartitionDir::Stray(name) => {
-                let spare = PartitionDir::partition_of_stray(&name).filter(|it| may_go(&name, it));
-                leftovers
-                    .paths
-                    .extend(spare.and_then(|it| delete_stray(logs, &name, &it)));
+        let PartitionDir::Live(partition) = &found else {
+            unwanted.push(found);
+            continue;
+        };
+        match claim(log_dir, partition, image, me.node_id) {
+            Claim::Stray => unwanted.push(found),
+            Claim::Known => {
+                known.insert(partition.clone());
             }
+            Claim::Unfinished => {}
         }
     }
     Ok(Inventory {
         broker_epoch: registered.broker_epoch,
         known,
-        leftovers,
+        unwanted,
+    })
+}
+
+/// Renames strays. Returns the files of deleted logs, to be removed now.
+///
+/// First remove the entries of these folders from the checkpoint files. After a crash, an entry
+/// without a folder looks like the loss of a log.
+pub(in crate::replica) fn put_away(
+    logs: &Logs,
+    unwanted: Vec<PartitionDir>,
+    image: &MetadataImage,
+    me: BrokerId,
+    now_ms: i64,
+) -> Result<PendingDeletion, InventoryError> {
+    let may_go = |name: &str, partition: &TopicPartition| {
+        is_spare(&logs.dir, name, partition.partition, image, me)
+    };
+    let mut paths = Vec::new();
+    for folder in unwanted {
+        match folder {
+            PartitionDir::Deleted(name) => paths.push(logs.dir.path().join(name)),
+            PartitionDir::Live(partition) if may_go(&partition.to_string(), &partition) => {
+                let deleted = delete_unopened(logs, &partition, now_ms)?;
+                paths.extend(deleted.into_iter().flat_map(|it| it.paths));
+            }
+            PartitionDir::Live(partition) => set_aside(logs, &partition)?,
+            PartitionDir::Stray(name) => {
+                let spare = PartitionDir::partition_of_stray(&name).filter(|it| may_go(&name, it));
+                paths.extend(spare.and_then(|it| delete_stray(logs, &name, &it)));
+            }
+        }
+    }
+    Ok(PendingDeletion {
+        due_ms: now_ms,
+        paths,
+        bytes: 0,
     })
 }
 
