@@ -102,8 +102,13 @@ impl<B: Brokers> Welcome<'_, B> {
                 self.add(newcomer, is_controller, plan).await
             }
             None => match self.tell(newcomer, self.quorum).await {
+                // The founder of this id had another disk.
                 Err(kube::Error::Api(refusal)) if refusal.code == 409 => {
-                    self.replace(newcomer, plan).await
+                    if self.has_left(*id).await {
+                        Ok(self.tell(newcomer, &self.joining()).await?)
+                    } else {
+                        self.replace(newcomer, plan).await
+                    }
                 }
                 told => Ok(told?),
             },
@@ -128,6 +133,18 @@ impl<B: Brokers> Welcome<'_, B> {
             (Err(failure), _) => tracing::debug!(%failure, "is the broker new?"),
         }
         Ok(())
+    }
+
+    /// Whether a scale-down has removed this broker, so that its old disk has nothing that the
+    /// cluster needs.
+    async fn has_left(&self, broker: usize) -> bool {
+        let orders = Orders::new(self.context, self.cluster, self.observed);
+        if !orders.is_unregistered(broker).await.unwrap_or(false) {
+            return false;
+        }
+        let bootstrap = self.cluster.names.bootstrap_host();
+        let voters = self.context.brokers.voters(&bootstrap).await;
+        voters.is_ok_and(|voters| voters.iter().all(|it| usize::try_from(it.id) != Ok(broker)))
     }
 
     /// For a node that is added to a quorum that is there already.

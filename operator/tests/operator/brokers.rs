@@ -40,6 +40,8 @@ pub(crate) struct MemoryBrokers {
     pub(crate) existing: Arc<Mutex<Existing>>,
     /// What new brokers were told.
     pub(crate) told: Arc<Mutex<Vec<Quorum>>>,
+    /// Whether new brokers have other disks than the founders of their ids.
+    pub(crate) have_new_disks: Arc<Mutex<bool>>,
     /// What they say of themselves.
     pub(crate) readiness: Arc<Mutex<String>>,
     /// Whether their admin ports are out of reach.
@@ -297,6 +299,10 @@ impl Brokers for MemoryBrokers {
 
     async fn bootstrap(&self, _: &str, quorum: &Quorum) -> Result<(), kube::Error> {
         assert_eq!(self.token(), Some("a token"));
+        if *self.have_new_disks.lock() && !quorum.voters.is_empty() {
+            let refusal = kube::core::Status::failure("another directory id", "Conflict");
+            return Err(kube::Error::Api(refusal.with_code(409).boxed()));
+        }
         self.count_admin_write()?;
         self.told.lock().push(quorum.clone());
         Ok(())

@@ -449,3 +449,26 @@ async fn the_id_of_an_unregistered_broker_works_again_with_any_volume() {
         assert_fourth_broker_gets_its_share(&world).await;
     }
 }
+
+#[tokio::test]
+async fn founders_that_were_removed_together_come_back_with_new_volumes() {
+    let world = World::new(json!({ "replicas": 3 })).await;
+    world.change(json!({ "replicas": 1 }));
+    world.settle().await;
+    world.brokers.voters.lock().retain(|voter| voter.id == 0);
+    for id in [1, 2] {
+        world.server.delete(&World::claim(id));
+    }
+    *world.brokers.have_new_disks.lock() = true;
+    world.brokers.told.lock().clear();
+    world.change(json!({ "replicas": 3 }));
+    world.reconcile().await;
+    world.server.run_pods();
+    for id in [1, 2] {
+        world.make_unready(id);
+    }
+    world.reconcile().await;
+    let told = world.brokers.told.lock().clone();
+    assert_eq!(told.len(), 2, "{}", world.server.cluster()["status"]);
+    assert!(told.iter().all(|quorum| quorum.voters.is_empty()));
+}
