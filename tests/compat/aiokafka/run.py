@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 from aiokafka.admin import NewTopic
-from aiokafka.errors import TopicAlreadyExistsError, for_code
+from aiokafka.errors import KafkaConnectionError, KafkaError, TopicAlreadyExistsError, for_code
 
 from retry import Admin
 from security import security
@@ -105,10 +105,16 @@ class Run:
         return not described["error_code"] and len(described["partitions"]) == count
 
     async def producer(self, **options):
-        producer = AIOKafkaProducer(bootstrap_servers=self.bootstrap, **security(), **options)
-        self.stack.push_async_callback(producer.stop)
-        await producer.start()
-        return producer
+        while True:
+            producer = AIOKafkaProducer(bootstrap_servers=self.bootstrap, **security(), **options)
+            self.stack.push_async_callback(producer.stop)
+            try:
+                await producer.start()
+                return producer
+            except KafkaError as error:
+                # aiokafka gives up if the broker dies that it asks for its coordinator.
+                if not isinstance(error.__cause__, KafkaConnectionError):
+                    raise
 
     async def produce(self, topic, sent, **options):
         """Writes records and waits for them, with all acknowledgements unless told otherwise."""
