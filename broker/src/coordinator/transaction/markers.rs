@@ -3,7 +3,8 @@
 //!
 //! A task for each decided transaction sends markers to the leaders of its partitions, again and
 //! again where one has changed, is away or lacks replicas, and then completes the transaction. A
-//! coordinator that takes over begins anew: a partition that has the marker already takes another.
+//! new coordinator first stores the decision again, and then begins anew: a partition that has the
+//! marker already takes another.
 //!
 //! **Invariants:**
 //! - A transaction is complete only when every partition that still exists has its marker.
@@ -106,6 +107,16 @@ impl Executor for Markers {
                 decided.complete(&transaction).await;
             };
             ended.run_until_cancelled(carrying_out).await;
+        });
+    }
+
+    fn take_over(self: Arc<Self>, shard: &Arc<TransactionShard>, id: &Arc<str>) {
+        let (shard, id) = (Arc::clone(shard), Arc::clone(id));
+        let counted = self.unmarked.token();
+        self.tasks.spawn(async move {
+            let _counted = counted;
+            let storing = store_again(&shard, &id);
+            shard.ended().run_until_cancelled(storing).await;
         });
     }
 }
@@ -253,6 +264,23 @@ impl Decided {
             sleep(pause).await;
             pause = (2 * pause).min(pause_max);
         }
+    }
+}
+
+/// Writes the decision about `id` once more, until every in-sync replica has it.
+async fn store_again(shard: &Arc<TransactionShard>, id: &str) {
+    let [mut pause, pause_max] = PAUSES;
+    loop {
+        let outcome = match shard.store_inherited(id) {
+            Ok(decided) => decided.done().await,
+            Err(error) => Err(error),
+        };
+        let Err(error) = outcome else {
+            return;
+        };
+        tracing::debug!(transactional_id = id, error = %ErrorChain(&error), "not taken over yet");
+        sleep(pause).await;
+        pause = (2 * pause).min(pause_max);
     }
 }
 

@@ -1,7 +1,9 @@
 //! A new coordinator over a partition on a file system in memory.
 #![allow(clippy::unwrap_used)]
 
-use odradek_protocol::records::Compression;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use odradek_protocol::{records::Compression, transaction_records::TransactionStatus};
 use tokio::time::timeout;
 
 use super::*;
@@ -12,18 +14,23 @@ use crate::{
         state_log::{StateLog, StateTopic},
         transaction::shard::Executor,
     },
-    replica::test_support::{TestBroker, enqueue, records},
+    replica::test_support::{TestBroker, enqueue, records, until},
 };
 
-#[derive(Debug)]
-struct NoMarkers;
+/// Counts the decisions whose markers would be sent.
+#[derive(Debug, Default)]
+struct Counted(AtomicUsize);
 
-impl Executor for NoMarkers {
-    fn carry_out(self: Arc<Self>, _: &Arc<TransactionShard>, _: &Arc<str>, _: &Transaction) {}
+impl Executor for Counted {
+    fn carry_out(self: Arc<Self>, _: &Arc<TransactionShard>, _: &Arc<str>, _: &Transaction) {
+        self.0.fetch_add(1, Ordering::Relaxed);
+    }
+
+    fn take_over(self: Arc<Self>, _: &Arc<TransactionShard>, _: &Arc<str>) {}
 }
 
-/// Whether a coordinator in the present leader epoch loads its shard within that time.
-async fn loads_within(broker: &TestBroker, limit: Duration) -> bool {
+/// A shard in the present leader epoch, whose appends wait for `limit`.
+fn shard(broker: &TestBroker, limit: Duration, executor: Arc<Counted>) -> Arc<TransactionShard> {
     let topic = StateTopic {
         name: TRANSACTIONS_TOPIC,
         compression: Compression::None,
@@ -38,7 +45,12 @@ async fn loads_within(broker: &TestBroker, limit: Duration) -> bool {
         0,
         epoch,
     );
-    let shard = TransactionShard::new(0, log, clock, Arc::new(NoMarkers));
+    TransactionShard::new(0, log, clock, executor)
+}
+
+/// Whether a coordinator in the present leader epoch loads its shard within that time.
+async fn loads_within(broker: &TestBroker, limit: Duration) -> bool {
+    let shard = shard(broker, limit, Arc::default());
     let loading = load_committed(vec![Arc::clone(&shard)], Arc::clone(&broker.pool), 1024);
     let _ = timeout(limit, loading).await;
     shard.look("any", |_| ()).is_ok()
@@ -56,4 +68,29 @@ async fn a_new_coordinator_does_not_act_on_records_that_its_followers_lack() {
     assert!(!loads_within(&broker, Duration::from_millis(200)).await);
     broker.elect(TRANSACTIONS_TOPIC, 0, 1, &[1]);
     assert!(loads_within(&broker, Duration::from_mins(1)).await);
+}
+
+#[tokio::test]
+async fn an_inherited_decision_is_carried_out_once_and_only_after_a_commit_in_this_epoch() {
+    let mut broker = TestBroker::new().await;
+    broker.create(TRANSACTIONS_TOPIC, 1, &[]).await;
+    // Broker 2 never fetches, as if it led already.
+    broker.elect(TRANSACTIONS_TOPIC, 0, 1, &[1, 2]);
+    let counted = Arc::new(Counted::default());
+    let carried_out = || counted.0.load(Ordering::Relaxed);
+    let shard = shard(&broker, Duration::from_millis(100), Arc::clone(&counted));
+    let mut decided = Transaction::new(7, 1000, 0);
+    decided.status = TransactionStatus::PrepareCommit;
+    shard.restore("id", Some(decided));
+    shard.loaded();
+    assert!(shard.store_inherited("id").unwrap().done().await.is_err());
+    assert_eq!(carried_out(), 0);
+
+    let mut alone = broker.partition_record(TRANSACTIONS_TOPIC, 0);
+    alone.isr = vec![1];
+    alone.partition_epoch += 1;
+    broker.take_over(vec![alone.into()]);
+    until(|| carried_out() == 1).await;
+    shard.store_inherited("id").unwrap().done().await.unwrap();
+    assert_eq!(carried_out(), 1);
 }

@@ -61,6 +61,14 @@ pub(super) trait Executor: fmt::Debug + Send + Sync {
         id: &Arc<str>,
         transaction: &Transaction,
     );
+
+    /// An earlier coordinator has made this decision. Calls
+    /// [`TransactionShard::store_inherited`] until that works; the shard then calls
+    /// [`carry_out`](Self::carry_out). Must not block, nor look at the shard.
+    ///
+    /// Only a commit proves that this coordinator is not deposed already. The marker of a deposed
+    /// one could end the producer's next transaction.
+    fn take_over(self: Arc<Self>, shard: &Arc<TransactionShard>, id: &Arc<str>);
 }
 
 /// See the module's documentation.
@@ -99,6 +107,8 @@ struct Entry {
     transaction: Option<Transaction>,
     /// A change is on its way to the log.
     is_changing: bool,
+    /// An earlier coordinator has decided the transaction, and this one has not stored that yet.
+    is_inherited: bool,
 }
 
 /// An answer, once the log has what it depends on.
@@ -224,6 +234,24 @@ impl TransactionShard {
         }
     }
 
+    /// Writes the decision of an earlier coordinator again. Does nothing if it is stored by now, so
+    /// that it is carried out only once.
+    pub(super) fn store_inherited(
+        self: &Arc<Self>,
+        id: &str,
+    ) -> Result<Decided<()>, TransactionError> {
+        let mut state = self.active()?;
+        let stored = match state.ids.get(id).filter(|entry| entry.is_inherited) {
+            None => None,
+            Some(entry) if entry.is_changing => return Err(Refusal::Concurrent.into()),
+            Some(entry) => {
+                let decided = entry.transaction.clone();
+                Some(self.write(&mut state, id, decided)?)
+            }
+        };
+        Ok(Decided { answer: (), stored })
+    }
+
     /// Forgets a transactional id for which `condition` still holds.
     pub(super) fn forget(
         self: &Arc<Self>,
@@ -257,6 +285,7 @@ impl TransactionShard {
         let entry = state.ids.entry(Arc::clone(&id)).or_insert(Entry {
             transaction: None,
             is_changing: false,
+            is_inherited: false,
         });
         entry.is_changing = true;
         let shard = Arc::clone(self);
@@ -272,6 +301,7 @@ impl TransactionShard {
             entry.is_changing = false;
             if is_stored {
                 entry.transaction = next;
+                entry.is_inherited = false;
             }
             match &entry.transaction {
                 None => {
@@ -300,6 +330,7 @@ impl TransactionShard {
         match transaction {
             Some(transaction) => {
                 let entry = Entry {
+                    is_inherited: transaction.decision().is_some(),
                     transaction: Some(transaction),
                     is_changing: false,
                 };
@@ -313,7 +344,7 @@ impl TransactionShard {
     }
 
     /// The log was replayed: from now on requests are served, and decisions of the last coordinator
-    /// are carried out.
+    /// are taken over.
     pub(super) fn loaded(self: &Arc<Self>) {
         let mut state = self.state.lock();
         if state.phase != Phase::Loading {
@@ -325,7 +356,9 @@ impl TransactionShard {
             if let Some(transaction) = &mut entry.transaction {
                 // The clock of the last coordinator may be ahead, which would delay the time-out.
                 transaction.started_ms = transaction.started_ms.map(|it| it.min(now_ms));
-                self.carry_out(id, transaction);
+            }
+            if entry.is_inherited {
+                Arc::clone(&self.executor).take_over(self, id);
             }
         }
     }
