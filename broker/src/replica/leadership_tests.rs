@@ -21,7 +21,10 @@ use uuid::Uuid;
 
 use super::{
     AppendError, Partition, PartitionError, RequiredAcks,
-    partition::following::{FollowError, LeaderOffsets},
+    partition::{
+        following::{FollowError, LeaderOffsets},
+        worklist::Worklist,
+    },
     test_support::{DISK_THREADS, ProbedDisk, TestBroker, enqueue, records, until},
 };
 
@@ -338,6 +341,13 @@ async fn a_replica_that_is_reassigned_goes_and_comes_back_empty() {
     let online = broker.replicas().online();
     assert_eq!(online[0].view().log_end_offset(), 0);
     assert!(!online[0].is_leader());
+
+    // A late request for the deleted replica must not take the place of the new one.
+    let list = Worklist::default();
+    online[0].add_to(&list);
+    partition.add_to(&list);
+    assert!(Arc::ptr_eq(&list.take()[0], &online[0]));
+    assert_eq!(partition.following(), None);
 }
 
 /// A move begins, is cancelled at once, and begins again.

@@ -65,10 +65,10 @@ pub(super) struct Cut {
 }
 
 impl Partition {
-    /// The leader that this replica must copy; `None` while this replica leads, or while there is
-    /// no leader.
+    /// The leader that this replica must copy; `None` while this replica leads, while there is no
+    /// leader, and after its deletion.
     pub(crate) fn following(&self) -> Option<Following> {
-        self.standing.following()
+        self.standing.following().filter(|_| !self.is_deleted())
     }
 
     /// Asks for a task that copies the leader, if there is a leader.
@@ -85,9 +85,10 @@ impl Partition {
         self.services.clock.now_ms() < appended_ms + BUSY_FOR_MS
     }
 
-    /// Adds this partition to a list of work.
+    /// Adds this partition to a list of work, unless it is deleted.
     pub(crate) fn add_to(self: &Arc<Self>, list: &Worklist<Self>) {
-        list.add(self.identity.topic_id, self.identity.index, self);
+        let (topic_id, index) = (self.identity.topic_id, self.identity.index);
+        list.add_if(topic_id, index, self, || !self.is_deleted());
     }
 
     /// How many committed records this follower lacks, according to its leader's last response.

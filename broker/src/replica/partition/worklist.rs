@@ -21,7 +21,22 @@ pub(crate) struct Worklist<P> {
 impl<P> Worklist<P> {
     /// Adds a partition, and wakes the loop.
     pub(in crate::replica) fn add(&self, topic_id: Uuid, index: i32, partition: &Arc<P>) {
+        self.add_if(topic_id, index, partition, || true);
+    }
+
+    /// Like [`add`](Self::add), if `is_current` holds. It is called under the lock of the list, so
+    /// a deleted replica never replaces its successor.
+    pub(in crate::replica) fn add_if(
+        &self,
+        topic_id: Uuid,
+        index: i32,
+        partition: &Arc<P>,
+        is_current: impl FnOnce() -> bool,
+    ) {
         let mut partitions = self.partitions.lock();
+        if !is_current() {
+            return;
+        }
         partitions.insert((topic_id, index), Arc::clone(partition));
         drop(partitions);
         self.bell.notify_one();

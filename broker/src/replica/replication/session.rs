@@ -65,7 +65,7 @@ pub(super) struct FetchSession {
 impl Followed {
     /// Whether the partition still follows the same leader in the same epoch.
     pub(super) fn is_current(&self) -> bool {
-        !self.partition.is_deleted() && self.partition.following() == Some(self.following)
+        self.partition.following() == Some(self.following)
     }
 
     /// Whether the next error is the first one that an election does not explain.
