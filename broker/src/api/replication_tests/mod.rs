@@ -504,3 +504,15 @@ async fn brokers_come_and_go_and_answers_are_lost_but_no_acknowledged_record_is(
     stop.store(true, Ordering::Relaxed);
     check_acknowledged(&cluster, producers).await;
 }
+
+/// After a power loss of the leader's machine, both connections to it stay open and silent.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_partition_does_not_wait_for_ever_behind_two_silent_connections() {
+    let cluster = Cluster::start("replica.fetch.wait.max.ms=3600000").await;
+    cluster.create("t", &[1, 2], &[]).await;
+    produce_soon(&cluster.replica(1, "t"), "a").await;
+    cluster.agree("t", &[1, 2]).await;
+    cluster.network.holds_catch_up.send_replace(true);
+    cluster.create("u", &[1, 2], &[]).await;
+    produce_soon(&cluster.replica(1, "u"), "a").await;
+}

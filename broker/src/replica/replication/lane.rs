@@ -26,8 +26,8 @@ use crate::{
     },
 };
 
-/// The time limit for the response after such an empty fetch. A leader that needs longer is dead or
-/// unreachable; the new partition may show that the leader was restarted.
+/// The time limit for the response, from such an empty fetch on. A leader that needs longer is dead
+/// or unreachable; the new partition may show that the leader was restarted.
 const WAIT_ENDS_WITHIN: Duration = Duration::from_secs(5);
 
 /// How many idle partitions join the session with one request. After a failover there can be
@@ -161,16 +161,21 @@ impl LaneTask<'_> {
                 answer = &mut answer => return answer,
                 () = self.inbox.has_work() => {}
             }
-            let end_wait = self.signed(FetchRequest::default());
-            let mut end_wait = pin!(self.leaders.fetch(self.leader, Lane::CatchUp, end_wait));
-            tokio::select! {
-                biased;
-                answer = &mut answer => return answer,
-                // If the empty fetch failed, the wait ends by its own time limit.
-                _ = &mut end_wait => {}
-            }
         }
-        let late = timeout(WAIT_ENDS_WITHIN, answer).await;
+        let hurried = async {
+            if self.lane == Lane::Steady {
+                let end_wait = self.signed(FetchRequest::default());
+                tokio::select! {
+                    biased;
+                    answer = &mut answer => return answer,
+                    // If the empty fetch failed, the wait ends by its own time limit.
+                    _ = self.leaders.fetch(self.leader, Lane::CatchUp, end_wait) => {}
+                }
+            }
+            answer.await
+        };
+        // The limit includes the empty fetch: after a power loss both connections are silent.
+        let late = timeout(WAIT_ENDS_WITHIN, hurried).await;
         late.unwrap_or_else(|_| Err(Unreachable("the leader has gone silent".to_owned())))
     }
 
