@@ -81,6 +81,8 @@ pub struct SimulatedBroker {
     clients: Tasks,
     /// Served longer than clients: they elect a controller while this broker starts and stops.
     controllers: Tasks,
+    /// Outside of this runtime, `Instant::now` is the real time.
+    runtime: tokio::runtime::Handle,
 }
 
 /// What one broker knows of one partition, read while nothing else runs.
@@ -184,6 +186,7 @@ impl SimulatedBroker {
             node,
             clients,
             controllers,
+            runtime: tokio::runtime::Handle::current(),
         })
     }
 
@@ -270,6 +273,8 @@ impl SimulatedBroker {
     /// The node ids of the voters, if this broker is the active controller. During a change there
     /// are two sets: the old voters, then the new ones.
     pub fn voter_sets(&self) -> Option<Vec<Vec<i32>>> {
+        // The controller's lease is measured in virtual time.
+        let _virtual_time = self.runtime.enter();
         let view = self.node.services.metadata.voter()?.view();
         view.active_epoch()?;
         let sets = view.voter_sets().into_iter();

@@ -260,8 +260,16 @@ impl Trouble {
         if let Some(leaving) = world.leaving.take()
             && leaving.stage != Stage::Moving
         {
-            // It has nothing that others lack.
-            self.lose_disk(leaving.host, &mut hosts[leaving.host], world);
+            let host = &mut hosts[leaving.host];
+            if world
+                .metadata
+                .has_replicas(BrokerId(leaving.host as i32 + 1))
+            {
+                // A late move has given it a replica again, so a person would keep its disk.
+                host.crash(world.now_ms, false);
+            } else {
+                self.lose_disk(leaving.host, host, world);
+            }
         }
         for (host, dying) in hosts.iter_mut().zip(&self.dying) {
             host.pause(0);
