@@ -247,7 +247,7 @@ fn count(
 ) -> Result<bool, ErrorCode> {
     let (view, log) = (partition.view(), wanted.follower_log());
     let is_outside = log.end < view.log_start_offset() || view.log_end_offset() < log.end;
-    if is_outside || partition.must_start_over(follower, log) {
+    if is_outside || partition.send_back(follower, log) {
         return Err(ErrorCode::OffsetOutOfRange);
     }
     partition

@@ -102,7 +102,7 @@ impl<B: Brokers> Welcome<'_, B> {
                 self.add(newcomer, is_controller, plan).await
             }
             None => match self.tell(newcomer, self.quorum).await {
-                // The founder of this id had another disk.
+                // This id has founded the cluster with another disk.
                 Err(kube::Error::Api(refusal)) if refusal.code == 409 => {
                     if self.has_left(*id).await {
                         Ok(self.tell(newcomer, &self.joining()).await?)

@@ -234,7 +234,6 @@ impl Brokers for MemoryBrokers {
             never_safe: single.clone(),
             single_replica: single,
             offline,
-            ..RestartSafety::default()
         })
     }
 

@@ -66,8 +66,8 @@ pub(super) trait Executor: fmt::Debug + Send + Sync {
     /// [`TransactionShard::store_inherited`] until that works; the shard then calls
     /// [`carry_out`](Self::carry_out). Must not block, nor look at the shard.
     ///
-    /// Only a commit proves that this coordinator is not deposed already. The marker of a deposed
-    /// one could end the producer's next transaction.
+    /// A successful commit proves that this broker is still the coordinator. A deposed
+    /// coordinator's marker could end the producer's next transaction.
     fn take_over(self: Arc<Self>, shard: &Arc<TransactionShard>, id: &Arc<str>);
 }
 

@@ -118,6 +118,14 @@ impl Follower {
         });
     }
 
+    /// The follower's log will change, so its last fetch proves nothing any more.
+    pub(super) const fn forget_log(&mut self) {
+        self.log = None;
+        self.last_fetch = None;
+        self.complete_at = None;
+        self.keeps_up = false;
+    }
+
     /// The last fetch got no records, so the follower has a good reason to repeat it.
     pub(super) const fn held_back(&mut self) {
         self.repeats = self.repeats.saturating_sub(1);

@@ -178,11 +178,15 @@ impl Leader {
             && self.may_join(&follower, uncommitted.start))
     }
 
-    /// Whether the controller may elect the replica on `broker`, now or after the open proposal.
-    pub(super) fn may_be_elected(&self, broker: BrokerId) -> bool {
-        let mut replicas = self.followers.iter().map(|it| it.replica);
-        self.is_proposed(broker)
-            || replicas.any(|it| it.broker == broker && (it.in_sync || it.is_electable))
+    /// Forgets the log of the follower on `broker`, which will start again at a lower offset.
+    /// Refuses with `false` if the controller may elect it, now or after the open proposal.
+    pub(super) fn send_back(&mut self, broker: BrokerId) -> bool {
+        let is_proposed = self.is_proposed(broker);
+        let mut followers = self.followers.iter_mut();
+        let follower = followers.find(|it| it.replica.broker == broker);
+        let follower =
+            follower.filter(|it| !is_proposed && !it.replica.in_sync && !it.replica.is_electable);
+        follower.map(Follower::forget_log).is_some()
     }
 
     /// Whether a follower has fetched the same records so often that they may be damaged here. Call

@@ -192,6 +192,24 @@ fn a_refused_follower_holds_up_nobody_and_is_proposed_again_only_by_the_clock() 
 }
 
 #[test]
+fn only_a_follower_that_cannot_be_elected_is_sent_back_and_it_does_not_join_meanwhile() {
+    let mut case = Case::new(&[(2, false), (3, true)], 1);
+    assert!(!case.leader.send_back(BrokerId(3)), "in sync");
+    let mut replicas = others(&[(2, false), (3, true)]);
+    replicas[0].is_electable = true;
+    case.leader.update(&replicas, 1, case.now);
+    assert!(case.fetches(2, 9));
+    assert!(!case.leader.send_back(BrokerId(2)), "eligible");
+    replicas[0].is_electable = false;
+    case.leader.update(&replicas, 1, case.now);
+    assert!(case.leader.send_back(BrokerId(2)));
+    assert_eq!(case.proposes(0), None);
+    case.fetches(2, 9);
+    assert_eq!(case.proposes(0), Some(vec![2, 3]));
+    assert!(!case.leader.send_back(BrokerId(2)), "proposed");
+}
+
+#[test]
 fn the_watermark_waits_for_a_follower_that_keeps_up_so_that_it_can_join_under_load() {
     let mut case = Case::new(&[(2, false)], 1);
     case.fetches(2, 9);

@@ -41,13 +41,14 @@ impl Partition {
         Ok(progress.is_awaited)
     }
 
-    /// Whether a follower must copy this log from its start, because its own log is empty and
-    /// starts later. No leader epoch shows whether it has ever had the records in between: after an
-    /// unclean election they are new. An electable follower has had them, and must not go back.
-    pub(crate) fn must_start_over(&self, follower: FollowerIdentity, log: FollowerLog) -> bool {
+    /// Decides whether a follower must copy this log from its start, because its own log is empty
+    /// and starts later. An empty log has no epoch to compare, and after an unclean election this
+    /// log may have new records below the follower's start. An electable follower is never sent
+    /// back: its log end must not fall.
+    pub(crate) fn send_back(&self, follower: FollowerIdentity, log: FollowerLog) -> bool {
         log.start == log.end
             && self.log_start() < log.start
-            && self.standing.is_dispensable(follower.broker)
+            && self.standing.send_back(follower.broker)
     }
 
     /// A throttle has left the last fetch of a follower without records.

@@ -331,9 +331,12 @@ impl Standing {
         })
     }
 
-    /// Whether this replica leads and knows that the replica on `follower` cannot be elected.
-    pub(super) fn is_dispensable(&self, follower: BrokerId) -> bool {
-        matches!(&self.state.lock().role, Role::Leader(leader) if !leader.may_be_elected(follower))
+    /// See [`Leader::send_back`]. `false` if this replica does not lead.
+    pub(super) fn send_back(&self, follower: BrokerId) -> bool {
+        let Role::Leader(leader) = &mut self.state.lock().role else {
+            return false;
+        };
+        leader.send_back(follower)
     }
 
     /// A throttle has left the last fetch of a follower without records.

@@ -24,8 +24,8 @@ impl<P> Worklist<P> {
         self.add_if(topic_id, index, partition, || true);
     }
 
-    /// Like [`add`](Self::add), if `is_current` holds. It is called under the lock of the list, so
-    /// a deleted replica never replaces its successor.
+    /// Adds the partition if `is_current` returns true. The check runs under the lock of the list,
+    /// so a deleted replica cannot replace its successor.
     pub(in crate::replica) fn add_if(
         &self,
         topic_id: Uuid,

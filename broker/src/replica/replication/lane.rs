@@ -26,8 +26,8 @@ use crate::{
     },
 };
 
-/// The time limit for the response, from such an empty fetch on. A leader that needs longer is dead
-/// or unreachable; the new partition may show that the leader was restarted.
+/// How long the response may take after the task has sent such an empty fetch. A slower leader is
+/// dead or unreachable; the new partition may show that the leader was restarted.
 const WAIT_ENDS_WITHIN: Duration = Duration::from_secs(5);
 
 /// How many idle partitions join the session with one request. After a failover there can be

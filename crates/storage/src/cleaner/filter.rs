@@ -40,7 +40,7 @@ pub(super) struct Filter<'a> {
     pub(super) aborted: &'a Aborted,
     /// Offsets of markers that go, ascending.
     pub(super) markers_dropped: Vec<i64>,
-    /// The leader epoch of the batch before; 0 at the beginning, because no epoch is earlier.
+    /// The leader epoch of the previous batch. Starts at 0: the start of epoch 0 need not be kept.
     pub(super) leader_epoch: i32,
 }
 
