@@ -55,11 +55,6 @@ pub(super) async fn handle(ctx: &RequestContext, request: MetadataRequest) -> Me
         },
         version: ctx.api_version,
         with_topic_operations: request.include_topic_authorized_operations,
-        // Producers and consumers name their topics. Tools get the exact list of brokers.
-        just_fenced: match &request.topics {
-            Some(topics) if !topics.is_empty() => services.replicas.just_fenced(),
-            _ => Vec::new(),
-        },
     };
     let topics = match wanted {
         Wanted::All => view.all_topics(),
@@ -162,8 +157,6 @@ struct View<'a> {
     seen_by: Reachability<'a>,
     version: i16,
     with_topic_operations: bool,
-    /// Fenced brokers that are listed all the same (`replica/just_fenced.rs`).
-    just_fenced: Vec<BrokerId>,
 }
 
 impl View<'_> {
@@ -172,9 +165,13 @@ impl View<'_> {
         topics: Vec<MetadataResponseTopic>,
         with_cluster_operations: bool,
     ) -> MetadataResponse {
-        let all = self.seen_by.image.brokers.values();
-        let listed = all.filter(|broker| !broker.fenced || self.just_fenced.contains(&broker.id));
-        let brokers = listed.filter_map(|broker| {
+        let unfenced = self
+            .seen_by
+            .image
+            .brokers
+            .values()
+            .filter(|broker| !broker.fenced);
+        let brokers = unfenced.filter_map(|broker| {
             let endpoint = broker.endpoint(self.seen_by.listener)?;
             Some(MetadataResponseBroker {
                 node_id: broker.id.0,

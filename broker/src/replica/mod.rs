@@ -13,7 +13,6 @@
 //! - [`checkpoints`]: the offsets that the next start reads. [`log_dirs`]: the directory of the
 //!   logs.
 //! - [`deletions`]: files that are removed later. [`backlog`]: how much there is to compact.
-//! - [`just_fenced`]: brokers that have just failed, and that clients still get in their lists.
 //!
 //! Who uses whom: `manager` -> `apply`, `background`, `replication` -> `replicas` -> `catalog`,
 //! `checkpoints` -> `partition`. `cargo xtask tidy` checks this.
@@ -26,7 +25,6 @@ mod checkpoints;
 mod deletions;
 #[cfg(test)]
 mod fault_tests;
-mod just_fenced;
 #[cfg(test)]
 mod leadership_tests;
 mod log_dirs;

@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use odradek_protocol::{BrokerId, TopicPartition};
+use odradek_protocol::TopicPartition;
 use odradek_storage::{
     checkpoint::Checkpoint,
     log_dir::{LogDir, LogDirError},
@@ -25,7 +25,6 @@ use super::{
     catalog::{Catalog, OfflinePartition, PartitionError, Slot},
     checkpoints::CheckpointWriter,
     deletions::Deletions,
-    just_fenced::JustFenced,
     log_dirs::Logs,
     partition::{
         Partition, PartitionServices,
@@ -56,8 +55,6 @@ pub(crate) struct Replicas {
     pub(super) checkpoints: CheckpointWriter,
     pub(super) deletions: Deletions,
     pub(super) backlog: Backlog,
-    /// Only [`apply`](super::apply) adds brokers.
-    pub(super) just_fenced: JustFenced,
     /// The epoch of this broker's registration; -1 before the first one.
     broker_epoch: AtomicI64,
     start_report: OnceLock<StartReport>,
@@ -113,15 +110,9 @@ impl Replicas {
             checkpoints: CheckpointWriter::default(),
             deletions: Deletions::default(),
             backlog: Backlog::default(),
-            just_fenced: JustFenced::default(),
             broker_epoch: AtomicI64::new(-1),
             start_report: OnceLock::new(),
         }
-    }
-
-    /// The brokers that have failed in the last two seconds.
-    pub(crate) fn just_fenced(&self) -> Vec<BrokerId> {
-        self.just_fenced.at(tokio::time::Instant::now())
     }
 
     /// The configuration in force, with the changes of clients.

@@ -42,7 +42,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "checkpoints",
             "catalog",
             "partition",
-            "log_dirs backlog deletions just_fenced",
+            "log_dirs backlog deletions",
         ],
     ),
 ];

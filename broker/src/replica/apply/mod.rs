@@ -35,10 +35,7 @@ use odradek_storage::{
     config::LogConfig, log_dir::PreviousStop, recovery::Recovery, retention::PendingDeletion,
 };
 use parking_lot::Mutex;
-use tokio::{
-    sync::{Notify, Semaphore, oneshot},
-    time::Instant,
-};
+use tokio::sync::{Notify, Semaphore, oneshot};
 use uuid::Uuid;
 
 use super::{
@@ -107,7 +104,6 @@ impl Applier {
         let replicas = &self.replicas;
         let state = &mut *self.state.lock();
         let before = std::mem::replace(&mut state.image, Arc::clone(image));
-        replicas.just_fenced.note(&before, image, Instant::now());
         let depends = |resource| replicas.config.depends_on(resource);
         let reconfigured = image
             .configs
