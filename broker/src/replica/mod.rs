@@ -33,6 +33,8 @@ mod partition;
 mod replicas;
 mod replication;
 #[cfg(test)]
+mod stray_tests;
+#[cfg(test)]
 #[allow(clippy::unwrap_used)]
 pub(crate) mod test_support;
 

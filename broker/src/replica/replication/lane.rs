@@ -168,7 +168,7 @@ impl LaneTask<'_> {
                 tokio::select! {
                     biased;
                     answer = &mut answer => return answer,
-                    // If the empty fetch failed, the wait ends by its own time limit.
+                    // The response may still come, even if the empty fetch failed.
                     _ = self.leaders.fetch(self.leader, Lane::CatchUp, end_wait) => {}
                 }
             }
