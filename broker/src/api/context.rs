@@ -13,7 +13,9 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::{authorizer::Authorizer, sasl_session::SaslSession, turns::Turns};
+use super::{
+    authorizer::Authorizer, sasl_session::SaslSession, sequence_gaps::SequenceGaps, turns::Turns,
+};
 use crate::{
     clock::Clock,
     config::Config,
@@ -111,6 +113,8 @@ pub(crate) struct ConnectionInfo {
     pub(crate) life_line: OnceLock<LifeLine>,
     /// Keeps its transactional produces in order.
     pub(crate) transactional_produces: Turns,
+    /// The batches that were refused and that the client will send again.
+    pub(super) sequence_gaps: SequenceGaps,
     /// How long the client has to wait because of a quota.
     pub(crate) mute: Arc<Mute>,
     /// The end of the wait for the last fetch under a quota.
@@ -136,6 +140,7 @@ impl ConnectionInfo {
             is_forwarded: false,
             life_line: OnceLock::new(),
             transactional_produces: Turns::default(),
+            sequence_gaps: SequenceGaps::default(),
             mute: Arc::default(),
             fetch_paid_at: Mutex::new(None),
         }

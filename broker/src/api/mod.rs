@@ -86,6 +86,7 @@ mod replication_tests;
 mod request;
 mod sasl;
 pub(crate) mod sasl_session;
+mod sequence_gaps;
 mod sync_group;
 mod throttle;
 mod topic_log;

@@ -34,6 +34,7 @@ use super::{
     context::RequestContext,
     error_code,
     leader_hint::LeaderHints,
+    sequence_gaps::Span,
     transactional_produce::{Admissions, admissions, unconfirmed},
     turns::Turn,
 };
@@ -208,7 +209,15 @@ fn enqueue_all(
 struct StartedTopic {
     name: String,
     topic_id: Uuid,
-    partitions: Vec<(i32, Result<Enqueued, Refusal>)>,
+    partitions: Vec<StartedPartition>,
+}
+
+/// A partition's part of a request under way.
+struct StartedPartition {
+    index: i32,
+    /// The sequence numbers of the batch, if its producer is idempotent.
+    span: Option<Span>,
+    enqueued: Result<Enqueued, Refusal>,
 }
 
 /// A record set that waits in its partition's queue.
@@ -249,16 +258,13 @@ impl StartedTopic {
                     } else {
                         replicas.partition(&name, index)
                     };
-                    (
+                    let records = records.unwrap_or_default();
+                    let header = BatchHeader::parse(&records).ok();
+                    StartedPartition {
                         index,
-                        enqueue(
-                            ctx.api_version,
-                            partition,
-                            records.unwrap_or_default(),
-                            acks,
-                            admissions,
-                        ),
-                    )
+                        span: header.and_then(|header| Span::of(index, &header)),
+                        enqueued: enqueue(ctx.api_version, partition, records, acks, admissions),
+                    }
                 });
         Self {
             partitions: partitions.collect(),
@@ -274,12 +280,15 @@ impl StartedTopic {
         deadline: Instant,
     ) -> TopicProduceResponse {
         let mut partition_responses = Vec::with_capacity(self.partitions.len());
-        for (index, started) in self.partitions {
-            let appended = match started {
+        for started in self.partitions {
+            let mut appended = match started.enqueued {
                 Ok(enqueued) => enqueued.finish(&ctx.services.metrics, acks, deadline).await,
                 Err(refusal) => Err(refusal),
             };
-            partition_responses.push(respond(index, appended));
+            if let (Err(refusal), Some(span)) = (&mut appended, started.span) {
+                refusal.code = ctx.connection.sequence_gaps.refuse(span, refusal.code);
+            }
+            partition_responses.push(respond(started.index, appended));
         }
         TopicProduceResponse {
             name: self.name,

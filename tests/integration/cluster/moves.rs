@@ -10,13 +10,18 @@ use odradek_client::{
         topics::NewTopic,
     },
 };
+use odradek_protocol::{ErrorCode, records::BatchBuilder};
 use odradek_tests::wait;
 
 use super::{
     Cluster, NODES,
     records::{Load, check_all_are_there},
 };
-use crate::client::{send_all, values};
+use crate::{
+    client::{send_all, values},
+    produce_raw::{now_ms, produce},
+    wire::Wire,
+};
 
 /// Creates a topic with one partition, and tells on which brokers it is.
 async fn created(cluster: &Cluster, name: &str, replicas: i16) -> Vec<i32> {
@@ -98,4 +103,42 @@ async fn a_drained_broker_leads_nothing_until_that_is_taken_back() {
     cluster
         .wait_for("led", |partition| partition.leader == Some(leader))
         .await;
+}
+
+/// After OUT_OF_ORDER_SEQUENCE_NUMBER, librdkafka would send its unacknowledged batches in a new
+/// epoch, and those in a log would be stored twice.
+#[tokio::test(flavor = "multi_thread")]
+async fn leadership_that_returns_between_two_batches_makes_the_producer_repeat_both() {
+    let cluster = Cluster::start();
+    let topic = cluster.create_topic("back").await.id;
+    let leader = cluster.leader("back").await;
+    let send = |wire: &mut Wire, producer, sequence| {
+        let batch = BatchBuilder::new().producer(producer, 0, sequence);
+        let batch = batch.record(now_ms(), None, None).build().to_bytes();
+        produce(wire, topic, 0, batch).map_err(|refused| refused.error_code)
+    };
+    let (wire, moved) = (
+        &mut Wire::connect(cluster.broker(leader)),
+        Err(ErrorCode::NotLeaderOrFollower),
+    );
+    let wait_for_role = |leads: bool| {
+        let mut other = Wire::connect(cluster.broker(leader));
+        wait::until("the broker knows its role", || {
+            (send(&mut other, 2, 0).is_ok() == leads).then_some(())
+        });
+    };
+    wait_for_role(true);
+    assert_eq!(send(wire, 1, 0), Ok(1));
+
+    let key = "broker.drained";
+    configure(&cluster, leader, key, ConfigChange::Set("true".to_owned())).await;
+    wait_for_role(false);
+    assert_eq!(send(wire, 1, 1), moved);
+    configure(&cluster, leader, key, ConfigChange::Delete).await;
+    wait_for_role(true);
+    assert_eq!(send(wire, 1, 2), moved);
+
+    assert_eq!(send(wire, 1, 1), Ok(2));
+    assert_eq!(send(wire, 1, 2), Ok(3));
+    assert_eq!(send(wire, 1, 4), Err(ErrorCode::OutOfOrderSequenceNumber));
 }

@@ -50,8 +50,15 @@ struct Outcomes {
 struct Memory(Mutex<Outcomes>);
 
 impl ClientContext for Memory {
+    /// A new producer epoch is printed with its reason, because the batches that are in doubt at
+    /// that moment are stored twice.
+    fn log(&self, _: RDKafkaLogLevel, facility: &str, message: &str) {
+        if facility == "ERRSEQ" || message.contains("epoch bump") {
+            eprintln!("librdkafka: {message}");
+        }
+    }
+
     /// Lost connections are part of the exercise.
-    fn log(&self, _: RDKafkaLogLevel, _: &str, _: &str) {}
     fn error(&self, _: KafkaError, _: &str) {}
 }
 
@@ -103,6 +110,8 @@ pub(super) fn write(
     let producer: BaseProducer<Memory> = client::producer_config(broker)
         .set("enable.idempotence", "true")
         .set("linger.ms", "5")
+        .set("debug", "eos")
+        .set_log_level(RDKafkaLogLevel::Debug)
         .set("message.timeout.ms", DELIVERY_LIMIT.as_millis().to_string())
         .set("queue.buffering.max.messages", PENDING_MAX.to_string())
         .create_with_context(Memory::default())?;
