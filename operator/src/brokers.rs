@@ -277,6 +277,21 @@ pub trait Brokers: Accounts + Send + Sync + 'static {
         changes: BTreeMap<String, Option<String>>,
     ) -> impl Future<Output = Result<(), Error>> + Send;
 
+    /// The dynamic configuration of one broker. The value of a secret is `None`.
+    fn own_config(
+        &self,
+        bootstrap: &str,
+        broker: usize,
+    ) -> impl Future<Output = Result<BTreeMap<String, Option<String>>, Error>> + Send;
+
+    /// Changes [`Self::own_config`]. `None` removes a key.
+    fn set_own_config(
+        &self,
+        bootstrap: &str,
+        broker: usize,
+        changes: BTreeMap<String, Option<String>>,
+    ) -> impl Future<Output = Result<(), Error>> + Send;
+
     /// The features of which a broker supports a higher level than the cluster uses, with that
     /// level (KIP-584).
     fn newer_features(

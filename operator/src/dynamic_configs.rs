@@ -75,7 +75,7 @@ pub(crate) const THROTTLED_RATES: [&str; 2] = [
 /// The most resources in one request.
 const RESOURCES_PER_REQUEST: usize = 500;
 
-/// Whether the operator changes this key of the brokers without a restart.
+/// Whether the operator sets this key as a cluster-wide default, without a restart.
 pub(crate) fn is_dynamic(key: &str) -> bool {
     DYNAMIC_KEYS.iter().any(|(name, _)| *name == key)
 }
@@ -113,19 +113,26 @@ pub(crate) fn means_the_same(one: &str, other: &str) -> bool {
 
 /// The dynamic configuration that all brokers share.
 pub(crate) async fn defaults(admin: &Admin) -> Result<BTreeMap<String, String>, Error> {
-    let resources = [ConfigResource::BrokerDefaults];
-    let mut defaults = BTreeMap::new();
-    for values in admin
-        .describe_configs(&resources, ConfigDetail::default())
-        .await
-        .into_values()
-    {
-        let set = values?
-            .into_iter()
-            .filter(|it| it.source == ConfigSource::DynamicDefaultBroker);
-        defaults.extend(set.filter_map(|it| Some((it.name, it.value?))));
+    let source = ConfigSource::DynamicDefaultBroker;
+    let values = read(admin, ConfigResource::BrokerDefaults, source).await?;
+    let shown = |(key, value): (String, Option<String>)| Some((key, value?));
+    Ok(values.into_iter().filter_map(shown).collect())
+}
+
+/// The keys of a resource whose values come from `source`. The value of a secret is `None`.
+pub(crate) async fn read(
+    admin: &Admin,
+    resource: ConfigResource,
+    source: ConfigSource,
+) -> Result<BTreeMap<String, Option<String>>, Error> {
+    let resources = [resource];
+    let described = admin.describe_configs(&resources, ConfigDetail::default());
+    let mut found = BTreeMap::new();
+    for values in described.await.into_values() {
+        let set = values?.into_iter().filter(|it| it.source == source);
+        found.extend(set.map(|it| (it.name, it.value)));
     }
-    Ok(defaults)
+    Ok(found)
 }
 
 /// Makes the same changes to each resource. `None` removes a key.

@@ -379,6 +379,26 @@ impl Brokers for KafkaBrokers {
         dynamic_configs::alter(&admin, vec![ConfigResource::BrokerDefaults], changes).await
     }
 
+    async fn own_config(
+        &self,
+        bootstrap: &str,
+        broker: usize,
+    ) -> Result<BTreeMap<String, Option<String>>, Error> {
+        let resource = ConfigResource::Broker(broker as i32);
+        let admin = self.admin(bootstrap)?;
+        dynamic_configs::read(&admin, resource, ConfigSource::DynamicBroker).await
+    }
+
+    async fn set_own_config(
+        &self,
+        bootstrap: &str,
+        broker: usize,
+        changes: BTreeMap<String, Option<String>>,
+    ) -> Result<(), Error> {
+        let resource = ConfigResource::Broker(broker as i32);
+        dynamic_configs::alter(&self.admin(bootstrap)?, vec![resource], changes).await
+    }
+
     async fn newer_features(&self, bootstrap: &str) -> Result<BTreeMap<String, i16>, Error> {
         let features = self.admin(bootstrap)?.describe_features().await?.features;
         let newer = features

@@ -24,7 +24,7 @@
 //! - `orders`: what single brokers are told
 //! - [`contact`]: how brokers are reached
 //! - `repair`: replaces pods of dead nodes, and lost volumes
-//! - `reconfigure`: changes dynamic configuration without a restart
+//! - `reconfigure`, `listener_keys`: changes dynamic configuration without a restart
 //! - [`features`]: finalizes an upgrade
 //! - [`roll`], `round`, `restart`, `leaders`: restarts brokers for changed settings, one at a time
 //! - [`scale`], `moves`: adds brokers and gives them their share, and removes others
@@ -33,7 +33,8 @@
 //! - [`status`]: what people and tools are told
 //!
 //! Invariant: `validate`, `plan` and `build` are pure. Nothing is kept in memory between two
-//! reconciliations. If nothing has changed, a reconciliation writes nothing.
+//! reconciliations. If nothing has changed, a reconciliation writes nothing, except secrets of
+//! listeners: brokers do not show them, and ignore the same value again.
 
 pub mod activity;
 pub mod advance;
@@ -46,6 +47,7 @@ pub mod enquiry;
 pub mod features;
 pub mod layout;
 mod leaders;
+mod listener_keys;
 mod migration;
 mod moves;
 pub mod names;

@@ -1,23 +1,36 @@
 //! Sets the dynamic keys of `spec.config`, and `topicDefaults.minInSyncReplicas`, on the running
-//! brokers, as cluster-wide defaults.
+//! brokers: the keys of listeners on each broker, and all others as cluster-wide defaults.
 //!
 //! Invariant: the operator touches only keys that the specification sets or has set. A removed key
 //! of `spec.config` is set to its default until all brokers were restarted for some other reason.
 //! Without a dynamic value a broker would fall back to the file of its last start, which may have a
 //! shorter retention than both the old and the new specification.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kube::Resource;
 use odradek_client::Error;
 
-use super::{Context, observe::Observed, plan::startup, task::Task, validate::ValidCluster};
+use super::{
+    Context,
+    build::protection,
+    listener_keys,
+    network::Network,
+    observe::Observed,
+    plan::{layout, startup},
+    startup::Startup,
+    task::Task,
+    validate::ValidCluster,
+};
 use crate::{
     brokers::Brokers,
     crd::cluster::KafkaCluster,
     dynamic_configs::{THROTTLED_RATES, is_dynamic, means_the_same, value_when_unset},
     kubernetes::events::tell,
 };
+
+/// Keys with their values; `None` for a key that must not be set.
+type Values = BTreeMap<String, Option<String>>;
 
 /// Changes the keys whose values differ. Asks nothing if the cluster has no dynamic keys.
 pub(super) async fn reconfigure<B: Brokers>(
@@ -26,50 +39,92 @@ pub(super) async fn reconfigure<B: Brokers>(
     cluster: &ValidCluster,
     observed: &Observed,
 ) -> Result<(), Error> {
-    let mut changes = wanted(cluster, observed);
+    let (bootstrap, startup) = (cluster.names.bootstrap_host(), startup(cluster, observed));
+    let mut changed = set_defaults(&context.brokers, &bootstrap, &startup, observed).await?;
+    let mut outcome = Ok(());
+    for pod in observed.pods.iter().filter(|pod| pod.ready) {
+        let id = layout(observed).and_then(|it| it.broker_of(&cluster.names, &pod.name));
+        let (Some(id), Some(running)) = (id, &pod.startup) else {
+            continue;
+        };
+        let wanted = wanted_of_listeners(&startup, running.network(), observed);
+        // A broker that does not answer must not keep the others from their values.
+        match set_own(&context.brokers, &bootstrap, id, wanted).await {
+            Ok(keys) => changed.extend(keys),
+            Err(error) => outcome = Err(error),
+        }
+    }
+    if !changed.is_empty() {
+        let keys = Vec::from_iter(changed).join(", ");
+        let note = format!("changed on the running brokers: {keys}");
+        let object = resource.object_ref(&());
+        tell(&context.recorder, &object, "ConfigChanged", &note).await;
+    }
+    outcome
+}
+
+/// Changes the cluster-wide defaults. Returns the changed keys.
+async fn set_defaults(
+    brokers: &impl Brokers,
+    bootstrap: &str,
+    startup: &Startup,
+    observed: &Observed,
+) -> Result<BTreeSet<String>, Error> {
+    let mut changes = wanted_defaults(startup, observed);
     // `scale` owns the rates until its last task has ended.
     let mut tasks = observed.volumes().filter_map(|claim| claim.task);
     if tasks.any(|task| matches!(task, Task::Fill | Task::Leave)) {
         changes.retain(|key, _| !THROTTLED_RATES.contains(&key.as_str()));
     }
     if changes.is_empty() || observed.ready() == 0 {
-        return Ok(());
+        return Ok(BTreeSet::new());
     }
-    let bootstrap = cluster.names.bootstrap_host();
-    let present = context.brokers.defaults(&bootstrap).await?;
-    changes.retain(|key, wanted| match (wanted, present.get(key)) {
-        (Some(wanted), Some(present)) => !means_the_same(wanted, present),
-        (wanted, present) => wanted.is_some() || present.is_some(),
-    });
-    if changes.is_empty() {
-        return Ok(());
+    let present = brokers.defaults(bootstrap).await?;
+    changes.retain(|key, wanted| differs(wanted.as_ref(), present.get(key)));
+    let keys: BTreeSet<_> = changes.keys().cloned().collect();
+    if !keys.is_empty() {
+        brokers.set_defaults(bootstrap, changes).await?;
     }
-    let keys: Vec<&str> = changes.keys().map(String::as_str).collect();
-    let note = format!("changed on the running brokers: {}", keys.join(", "));
-    context.brokers.set_defaults(&bootstrap, changes).await?;
-    tell(
-        &context.recorder,
-        &resource.object_ref(&()),
-        "ConfigChanged",
-        &note,
-    )
-    .await;
-    Ok(())
+    Ok(keys)
 }
 
-/// The value of each key that the operator manages now; `None` for a key that must not be set.
-fn wanted(cluster: &ValidCluster, observed: &Observed) -> BTreeMap<String, Option<String>> {
-    let startup = startup(cluster, observed);
-    let removed = startup.chosen.removed_keys.iter().map(|key| {
-        let mut running = observed.pods.iter().map(|pod| pod.startup.as_ref());
-        let is_rolled = running.all(|it| {
-            it.is_some_and(|it| {
-                it.chosen.removed_keys.contains(key) && !startup.needs_restart_of(it)
-            })
-        });
-        let value = value_when_unset(key, startup.config());
-        (key.clone(), value.filter(|_| !is_rolled))
+/// Changes the keys of one broker. Returns the keys that are known to have changed: a secret is
+/// sent every time, because the broker does not show its value.
+async fn set_own(
+    brokers: &impl Brokers,
+    bootstrap: &str,
+    id: usize,
+    mut changes: Values,
+) -> Result<BTreeSet<String>, Error> {
+    let mut keys = BTreeSet::new();
+    if changes.is_empty() {
+        return Ok(keys);
+    }
+    let present = brokers.own_config(bootstrap, id).await?;
+    changes.retain(|key, wanted| {
+        let is_changed = match present.get(key) {
+            Some(None) if wanted.is_some() => return true,
+            Some(None) => true,
+            shown => differs(wanted.as_ref(), shown.and_then(Option::as_ref)),
+        };
+        keys.extend(is_changed.then(|| key.clone()));
+        is_changed
     });
+    if !changes.is_empty() {
+        brokers.set_own_config(bootstrap, id, changes).await?;
+    }
+    Ok(keys)
+}
+
+fn differs(wanted: Option<&String>, present: Option<&String>) -> bool {
+    match (wanted, present) {
+        (Some(wanted), Some(present)) => !means_the_same(wanted, present),
+        (wanted, present) => wanted.is_some() || present.is_some(),
+    }
+}
+
+/// The cluster-wide defaults that the operator manages now.
+fn wanted_defaults(startup: &Startup, observed: &Observed) -> Values {
     let min_in_sync = startup.min_in_sync_replicas();
     // An earlier operator may have begun a roll for this value.
     let mut running = observed.pods.iter().filter_map(|pod| pod.startup.as_ref());
@@ -79,9 +134,45 @@ fn wanted(cluster: &ValidCluster, observed: &Observed) -> BTreeMap<String, Optio
         "min.insync.replicas".to_owned(),
         Some(min_in_sync.to_string()),
     );
-    let set = startup.config().iter().filter(|(key, _)| is_dynamic(key));
-    set.map(|(key, value)| (key.clone(), Some(value.to_string())))
-        .chain(removed)
+    let when_unset = |key: &str| value_when_unset(key, startup.config());
+    specified(startup, observed, when_unset)
+        .filter(|(key, _)| is_dynamic(key))
         .chain(is_managed.then_some(min_in_sync))
         .collect()
+}
+
+/// The keys of listeners that the operator manages on a broker that was started with `network`.
+fn wanted_of_listeners(startup: &Startup, network: &Network, observed: &Observed) -> Values {
+    let when_unset = |key: &str| listener_keys::value_when_unset(key, startup.config(), network);
+    // The operator's own keys win over `spec.config`, as they do in the broker's file.
+    let reserved = protection(network);
+    let is_free =
+        |key: &str| listener_keys::is_dynamic(key, network) && !reserved.contains_key(key);
+    specified(startup, observed, when_unset)
+        .filter(|(key, _)| listener_keys::split(key).is_some())
+        .map(|(key, value)| {
+            let value = value.filter(|_| is_free(&key));
+            (key, value)
+        })
+        .collect()
+}
+
+/// The keys that `spec.config` has, and the dynamic keys that it had.
+fn specified(
+    startup: &Startup,
+    observed: &Observed,
+    when_unset: impl Fn(&str) -> Option<String>,
+) -> impl Iterator<Item = (String, Option<String>)> {
+    let removed = startup.chosen.removed_keys.iter().map(move |key| {
+        let mut running = observed.pods.iter().map(|pod| pod.startup.as_ref());
+        let is_rolled = running.all(|it| {
+            it.is_some_and(|it| {
+                it.chosen.removed_keys.contains(key) && !startup.needs_restart_of(it)
+            })
+        });
+        (key.clone(), when_unset(key).filter(|_| !is_rolled))
+    });
+    let set = startup.config().iter();
+    set.map(|(key, value)| (key.clone(), Some(value.to_string())))
+        .chain(removed)
 }

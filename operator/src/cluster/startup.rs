@@ -10,7 +10,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::network::{Network, TlsStage};
+use super::{
+    listener_keys,
+    network::{Network, TlsStage},
+};
 use crate::{
     crd::{
         cluster::{KafkaClusterSpec, PodSettings, Resources},
@@ -128,9 +131,10 @@ impl Startup {
         let mut chosen = earlier.chosen.clone();
         earlier.image().clone_into(&mut chosen.image);
         chosen.removed_keys.extend(earlier.config().keys().cloned());
-        chosen
-            .removed_keys
-            .retain(|key| is_dynamic(key) && !self.config().contains_key(key));
+        chosen.removed_keys.retain(|key| {
+            let may_be_stored = is_dynamic(key) || listener_keys::split(key).is_some();
+            may_be_stored && !self.config().contains_key(key)
+        });
         let specified = self.specified.clone();
         let mut next = Self { specified, chosen };
         next.chosen.keeps_min_in_sync = earlier.manages_min_in_sync()
@@ -160,7 +164,9 @@ impl Startup {
     }
 
     fn static_config(&self) -> impl Iterator<Item = (&String, &Scalar)> {
-        self.config().iter().filter(|(key, _)| !is_dynamic(key))
+        let config = self.config().iter();
+        config
+            .filter(|(key, _)| !is_dynamic(key) && !listener_keys::is_dynamic(key, self.network()))
     }
 
     /// The image that brokers run.

@@ -76,6 +76,8 @@ pub(crate) struct MemoryBrokers {
     pub(crate) throttle: Arc<Mutex<Option<u64>>>,
     /// The dynamic configuration of all brokers.
     pub(crate) defaults: Arc<Mutex<BTreeMap<String, String>>>,
+    /// The dynamic configuration of single brokers, by broker and key.
+    pub(crate) own_configs: Arc<Mutex<BTreeMap<(usize, String), String>>>,
     /// Feature levels that are not finalized.
     pub(crate) newer_features: Arc<Mutex<BTreeMap<String, i16>>>,
     /// The number of partitions in each request for elections.
@@ -433,6 +435,36 @@ impl Brokers for MemoryBrokers {
             match value {
                 Some(value) => self.defaults.lock().insert(key, value),
                 None => self.defaults.lock().remove(&key),
+            };
+        }
+        Ok(())
+    }
+
+    async fn own_config(
+        &self,
+        _: &str,
+        broker: usize,
+    ) -> Result<BTreeMap<String, Option<String>>, Error> {
+        let configs = self.own_configs.lock();
+        let own = configs.iter().filter(|((id, _), _)| *id == broker);
+        let shown = own.map(|((_, key), value)| {
+            let value = (!key.ends_with("password")).then(|| value.clone());
+            (key.clone(), value)
+        });
+        Ok(shown.collect())
+    }
+
+    async fn set_own_config(
+        &self,
+        _: &str,
+        broker: usize,
+        changes: BTreeMap<String, Option<String>>,
+    ) -> Result<(), Error> {
+        self.count_write()?;
+        for (key, value) in changes {
+            match value {
+                Some(value) => self.own_configs.lock().insert((broker, key), value),
+                None => self.own_configs.lock().remove(&(broker, key)),
             };
         }
         Ok(())

@@ -51,6 +51,35 @@ async fn a_dynamic_key_is_set_and_removed_without_a_roll() {
 }
 
 #[tokio::test]
+async fn a_key_of_a_listener_is_set_on_each_broker_and_removed_without_a_roll() {
+    let listeners = json!([{ "name": "out", "port": 9094, "tls": true }]);
+    let world = World::new(json!({ "listeners": listeners })).await;
+    let change = async |key: &str, value: serde_json::Value, expected: Option<&str>| {
+        let key = format!("listener.name.out.{key}");
+        world.change(json!({ "config": { &key: value } }));
+        assert!(world.settle().await.is_empty(), "{key}");
+        for broker in 0..3 {
+            let configs = world.brokers.own_configs.lock();
+            let present = configs.get(&(broker, key.clone()));
+            assert_eq!(present.map(String::as_str), expected, "{key}");
+        }
+    };
+    let protocols = "ssl.enabled.protocols";
+    change(protocols, json!("TLSv1.3"), Some("TLSv1.3")).await;
+    change(protocols, json!(null), Some("TLSv1.2,TLSv1.3")).await;
+    change("ssl.key.password", json!("old"), Some("old")).await;
+    change("ssl.key.password", json!("new"), Some("new")).await;
+    change("ssl.key.password", json!(null), Some("")).await;
+    change("ssl.keystore.location", json!("/reserved"), None).await;
+
+    // The listener between brokers reads its keys only at a start.
+    let key = "listener.name.replication.ssl.enabled.protocols";
+    world.change(json!({ "config": { key: "TLSv1.3" } }));
+    assert_eq!(world.settle().await.len(), 3);
+    assert!(world.brokers.own_configs.lock().is_empty());
+}
+
+#[tokio::test]
 async fn brokers_that_are_down_together_get_corrected_settings() {
     let world = World::new(json!({})).await;
     world.make_unready(1);

@@ -57,7 +57,7 @@ pub(super) fn addresses(
 }
 
 /// The keys for encryption, authentication and authorization.
-pub(super) fn protection(network: &Network) -> Settings {
+pub(in crate::cluster) fn protection(network: &Network) -> Settings {
     let (inter_broker, plaintext) = match network.stage {
         TlsStage::Off => return Settings::new(),
         TlsStage::Accepted => ("PLAINTEXT", "use"),

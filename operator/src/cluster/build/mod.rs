@@ -18,6 +18,7 @@ mod pods;
 use serde_json::json;
 
 pub use self::configuration::{ADMIN_TOKEN, CLUSTER_ID, Place, properties, secret};
+pub(super) use self::listeners::protection;
 use super::{
     layout::{BrokerSet, Layout},
     startup::Startup,
