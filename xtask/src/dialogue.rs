@@ -2,18 +2,25 @@
 
 use std::{
     io::{BufRead, BufReader, Write},
-    process::{Child, ChildStdin, ChildStdout, Command, Stdio},
+    process::{Child, ChildStdin, Command, Stdio},
+    sync::mpsc::{self, Receiver, RecvTimeoutError},
+    thread::{self, sleep},
+    time::{Duration, Instant},
 };
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use serde::de::DeserializeOwned;
+
+/// How long a child may take for an answer, or for its end. Its own limits are shorter, so it
+/// hangs then.
+const ANSWER_LIMIT: Duration = Duration::from_mins(10);
 
 /// Killed when this value goes away.
 #[derive(Debug)]
 pub(crate) struct Dialogue {
     child: Child,
     input: Option<ChildStdin>,
-    output: BufReader<ChildStdout>,
+    output: Receiver<String>,
 }
 
 impl Dialogue {
@@ -24,10 +31,13 @@ impl Dialogue {
             .with_context(|| format!("start {command:?}"))?;
         let input = child.stdin.take();
         let output = child.stdout.take().context("its output is a pipe")?;
+        let mut lines = BufReader::new(output).lines().map_while(Result::ok);
+        let (sender, output) = mpsc::channel();
+        thread::spawn(move || lines.try_for_each(|line| sender.send(line)));
         Ok(Self {
             child,
             input,
-            output: BufReader::new(output),
+            output,
         })
     }
 
@@ -41,10 +51,17 @@ impl Dialogue {
     /// Closes its input, reads its last line as JSON, and waits for its end.
     pub(crate) fn finish<T: DeserializeOwned>(mut self) -> anyhow::Result<T> {
         self.input = None;
+        let deadline = Instant::now() + ANSWER_LIMIT;
         let last = self.read();
-        let status = self.child.wait()?;
-        ensure!(status.success(), "the load ended with {status}");
-        last
+        loop {
+            if let Some(status) = self.child.try_wait()? {
+                ensure!(status.success(), "the load ended with {status}");
+                return last;
+            }
+            let is_in_time = Instant::now() < deadline;
+            ensure!(is_in_time, "the load did not end in {ANSWER_LIMIT:?}");
+            sleep(Duration::from_millis(10));
+        }
     }
 
     /// Fails when it has ended before it was told to.
@@ -55,9 +72,12 @@ impl Dialogue {
     }
 
     fn read<T: DeserializeOwned>(&mut self) -> anyhow::Result<T> {
-        let mut line = String::new();
-        self.output.read_line(&mut line)?;
-        serde_json::from_str(&line).with_context(|| format!("understand \"{}\"", line.trim_end()))
+        let line = match self.output.recv_timeout(ANSWER_LIMIT) {
+            Ok(line) => line,
+            Err(RecvTimeoutError::Timeout) => bail!("the load did not answer in {ANSWER_LIMIT:?}"),
+            Err(RecvTimeoutError::Disconnected) => bail!("the load ended without an answer"),
+        };
+        serde_json::from_str(&line).with_context(|| format!("understand \"{line}\""))
     }
 }
 

@@ -1,6 +1,6 @@
-//! What every client here has in common: its configuration, and its own cost.
+//! What every client here has in common: its configuration, its end, and its own cost.
 
-use std::{fs, time::Instant};
+use std::{fs, ops::Deref, thread, time::Instant};
 
 use anyhow::Context;
 use rdkafka::ClientConfig;
@@ -28,6 +28,31 @@ pub(crate) fn producer_config(broker: &str) -> ClientConfig {
         (BUFFER_BYTES >> 10).to_string(),
     );
     config
+}
+
+/// A client that is closed on a thread that nobody waits for. Closing one of librdkafka's can hang
+/// for ever after a broker has failed (librdkafka issues 4519 and 5476).
+pub(crate) struct Detached<T: Send + 'static>(Option<T>);
+
+impl<T: Send> Detached<T> {
+    pub(crate) fn new(client: T) -> Self {
+        Self(Some(client))
+    }
+}
+
+impl<T: Send> Deref for Detached<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        self.0.as_ref().expect("only `drop` takes the client")
+    }
+}
+
+impl<T: Send> Drop for Detached<T> {
+    fn drop(&mut self) {
+        let client = self.0.take();
+        thread::spawn(move || drop(client));
+    }
 }
 
 /// Processor seconds of this process so far, user and system.

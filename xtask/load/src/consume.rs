@@ -1,6 +1,9 @@
 //! A topic from its beginning to its end, by assigned partitions: no group, no waiting for one.
 
-use std::time::{Duration, Instant};
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
 
 use anyhow::{Context, ensure};
 use rdkafka::{
@@ -30,7 +33,7 @@ pub(crate) struct Arguments {
 }
 
 pub(crate) fn run(broker: &str, arguments: &Arguments) -> anyhow::Result<Value> {
-    let consumer = assigned(broker, &arguments.topic)?;
+    let consumer = assigned(broker, &arguments.topic, &BTreeMap::new())?;
     read(&consumer, arguments.warm_up)?;
     let (begin, cpu) = (Instant::now(), client::cpu_seconds()?);
     let (records, bytes) = read(&consumer, arguments.bytes)?;
@@ -50,8 +53,28 @@ fn read(consumer: &BaseConsumer, bytes_wanted: u64) -> anyhow::Result<(u64, u64)
     Ok((records, bytes))
 }
 
-/// A consumer of all partitions of a topic from their beginning.
-pub(crate) fn assigned(broker: &str, topic: &str) -> anyhow::Result<BaseConsumer> {
+/// A consumer of all partitions of a topic, from their offsets in `next` or from their beginning.
+pub(crate) fn assigned(
+    broker: &str,
+    topic: &str,
+    next: &BTreeMap<i32, i64>,
+) -> anyhow::Result<BaseConsumer> {
+    let (consumer, partitions) = unassigned(broker, topic)?;
+    let mut list = TopicPartitionList::new();
+    for partition in 0..partitions {
+        let from = next.get(&partition).copied();
+        list.add_partition_offset(
+            topic,
+            partition,
+            from.map_or(Offset::Beginning, Offset::Offset),
+        )?;
+    }
+    consumer.assign(&list)?;
+    Ok(consumer)
+}
+
+/// A consumer without partitions, and the number of partitions that the topic has.
+pub(crate) fn unassigned(broker: &str, topic: &str) -> anyhow::Result<(BaseConsumer, i32)> {
     let mut config = client::config(broker);
     // librdkafka wants a group's name even where no group is used.
     config
@@ -63,10 +86,5 @@ pub(crate) fn assigned(broker: &str, topic: &str) -> anyhow::Result<BaseConsumer
     let found = metadata.topics().iter().find(|found| found.name() == topic);
     let partitions = found.map_or(0, |found| found.partitions().len());
     ensure!(0 < partitions, "there is no topic {topic}");
-    let mut list = TopicPartitionList::new();
-    for partition in 0..partitions as i32 {
-        list.add_partition_offset(topic, partition, Offset::Beginning)?;
-    }
-    consumer.assign(&list)?;
-    Ok(consumer)
+    Ok((consumer, partitions as i32))
 }

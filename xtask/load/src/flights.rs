@@ -7,7 +7,7 @@
 //! of the file (so those of each key do), and the bytes are those that were sent.
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::{BTreeMap, HashMap, HashSet},
     fs,
     sync::Mutex,
     time::{Duration, Instant},
@@ -213,7 +213,7 @@ struct Found {
 }
 
 fn read_back(broker: &str, topic: &str, partitions: usize) -> anyhow::Result<Vec<Found>> {
-    let consumer = consume::assigned(broker, topic)?;
+    let consumer = consume::assigned(broker, topic, &BTreeMap::new())?;
     let mut missing = 0;
     let mut found = vec![Found::default(); partitions];
     for partition in 0..partitions as i32 {

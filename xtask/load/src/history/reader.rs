@@ -1,11 +1,21 @@
 //! A consumer of the whole topic that remembers what it was shown.
+//!
+//! librdkafka's consumer can deadlock when it lets go of a broker while it validates an offset
+//! (librdkafka issue 5476). So it runs on a thread that nobody waits for, and another consumer goes
+//! on from the same offsets if that thread stands still. A consumer that works and gets no records
+//! is not replaced: that would hide a fault of the brokers.
 
 use std::{
-    sync::OnceLock,
+    collections::BTreeMap,
+    sync::{
+        OnceLock,
+        mpsc::{self, Receiver, RecvTimeoutError, Sender},
+    },
+    thread,
     time::{Duration, Instant},
 };
 
-use anyhow::{Context, ensure};
+use anyhow::{bail, ensure};
 use rdkafka::{
     Message,
     consumer::{BaseConsumer, Consumer},
@@ -15,76 +25,118 @@ use super::{
     checker::{Id, Place},
     writer,
 };
-use crate::consume;
+use crate::{
+    client::Detached,
+    consume::{self, SILENCE_MAX},
+};
 
-/// Records as a consumer sees them.
-type Shown = Vec<(Option<Id>, Place)>;
+/// How long the thread of a consumer may give no sign of life. It gives ten in a second.
+const STANDSTILL_MAX: Duration = Duration::from_secs(20);
+
+/// A record as a consumer sees it.
+type Record = (Option<Id>, Place);
 
 pub(super) struct Reader {
-    consumer: BaseConsumer,
+    broker: String,
     topic: String,
-    shown: Shown,
+    /// Records from the consumer's thread; `None` is only a sign of life.
+    inbox: Receiver<Option<Record>>,
+    shown: Vec<Record>,
+    /// When the last record came, or the consumer started.
+    last: Instant,
 }
 
 impl Reader {
     /// A reader of all partitions, from their beginning.
     pub(super) fn new(broker: &str, topic: &str) -> anyhow::Result<Self> {
         Ok(Self {
-            consumer: consume::assigned(broker, topic)?,
+            broker: broker.to_owned(),
             topic: topic.to_owned(),
+            inbox: start(broker, topic, &[])?,
             shown: Vec::new(),
+            last: Instant::now(),
         })
     }
 
     /// Reads what comes until it was shown as many records as the topic turns out to have, or
     /// nothing more comes.
-    pub(super) fn read_until(mut self, length: &OnceLock<usize>) -> anyhow::Result<Shown> {
-        let mut last = Instant::now();
+    pub(super) fn read_until(mut self, length: &OnceLock<usize>) -> anyhow::Result<Vec<Record>> {
         loop {
-            let before = self.shown.len();
-            self.read_one(Duration::from_millis(100));
-            if before < self.shown.len() {
-                last = Instant::now();
-            }
-            let is_complete = |length: &usize| *length <= self.shown.len();
-            let is_over = || consume::SILENCE_MAX < last.elapsed();
-            if length.get().is_some_and(|it| is_complete(it) || is_over()) {
+            self.read_one()?;
+            let is_over = |length| length <= self.shown.len() || SILENCE_MAX < self.last.elapsed();
+            if length.get().copied().is_some_and(is_over) {
                 return Ok(self.shown);
             }
         }
     }
 
     /// Reads up to the high watermarks of now.
-    pub(super) fn read_to_end(mut self) -> anyhow::Result<Shown> {
-        let partitions = self.consumer.assignment()?.count() as i32;
-        let mut missing = 0;
-        for partition in 0..partitions {
-            let limit = Duration::from_secs(30);
-            let (low, high) = self
-                .consumer
-                .fetch_watermarks(&self.topic, partition, limit)?;
-            ensure!(low == 0, "partition {partition} begins at {low}");
-            missing += high as usize;
-        }
-        while self.shown.len() < missing {
-            let before = self.shown.len();
-            self.read_one(consume::SILENCE_MAX);
-            let more = (before < self.shown.len()).then_some(());
-            more.with_context(|| format!("{before} of {missing} records are shown"))?;
+    pub(super) fn read_to_end(mut self) -> anyhow::Result<Vec<Record>> {
+        let length = self.length()?;
+        while self.shown.len() < length {
+            self.read_one()?;
+            let count = self.shown.len();
+            let goes_on = self.last.elapsed() < SILENCE_MAX;
+            ensure!(goes_on, "{count} of {length} records are shown");
         }
         self.shown.sort_by_key(|(_, place)| *place);
         Ok(self.shown)
     }
 
-    /// Errors are told about brokers that are gone; librdkafka goes on by itself.
-    fn read_one(&mut self, patience: Duration) {
-        if let Some(Ok(message)) = self.consumer.poll(patience) {
+    /// How many records the topic has.
+    fn length(&self) -> anyhow::Result<usize> {
+        let (consumer, partitions) = consume::unassigned(&self.broker, &self.topic)?;
+        let consumer = Detached::new(consumer);
+        let mut length = 0;
+        for partition in 0..partitions {
+            let (low, high) = consumer.fetch_watermarks(&self.topic, partition, SILENCE_MAX)?;
+            ensure!(low == 0, "partition {partition} begins at {low}");
+            length += high as usize;
+        }
+        Ok(length)
+    }
+
+    fn read_one(&mut self) -> anyhow::Result<()> {
+        match self.inbox.recv_timeout(STANDSTILL_MAX) {
+            Ok(None) => return Ok(()),
+            Ok(Some(record)) => self.shown.push(record),
+            Err(RecvTimeoutError::Timeout) => {
+                eprintln!("librdkafka's consumer is deadlocked; another one goes on");
+                self.inbox = start(&self.broker, &self.topic, &self.shown)?;
+            }
+            Err(RecvTimeoutError::Disconnected) => bail!("the consumer's thread has ended"),
+        }
+        self.last = Instant::now();
+        Ok(())
+    }
+}
+
+/// Starts a consumer behind the records that were `shown`.
+fn start(broker: &str, topic: &str, shown: &[Record]) -> anyhow::Result<Receiver<Option<Record>>> {
+    let next = shown.iter().map(|(_, at)| (at.partition, at.offset + 1));
+    let consumer = consume::assigned(broker, topic, &BTreeMap::from_iter(next))?;
+    let (outbox, inbox) = mpsc::channel();
+    thread::spawn(move || forward(&consumer, &outbox));
+    Ok(inbox)
+}
+
+/// Ends when nobody listens. Errors are about brokers that are gone; librdkafka goes on by itself.
+fn forward(consumer: &BaseConsumer, outbox: &Sender<Option<Record>>) {
+    loop {
+        let message = consumer.poll(Duration::from_millis(100));
+        let record = message.and_then(Result::ok).map(|message| {
             let place = Place {
                 partition: message.partition(),
                 offset: message.offset(),
             };
-            let id = message.payload().and_then(writer::id);
-            self.shown.push((id, place));
+            (message.payload().and_then(writer::id), place)
+        });
+        if record.is_none() {
+            // Unlike `poll`, this call blocks when librdkafka's own thread does.
+            drop(consumer.assignment());
+        }
+        if outbox.send(record).is_err() {
+            return;
         }
     }
 }

@@ -19,7 +19,7 @@ use rdkafka::{
 };
 
 use super::checker::{Id, Place};
-use crate::client;
+use crate::client::{self, Detached};
 
 /// Longer than any fault lasts: a record that has no outcome by then is a failure of the brokers.
 const DELIVERY_LIMIT: Duration = Duration::from_mins(2);
@@ -115,6 +115,7 @@ pub(super) fn write(
         .set("message.timeout.ms", DELIVERY_LIMIT.as_millis().to_string())
         .set("queue.buffering.max.messages", PENDING_MAX.to_string())
         .create_with_context(Memory::default())?;
+    let producer = Detached::new(producer);
     let begin = Instant::now();
     let mut sent = 0;
     while !stop.load(Ordering::Relaxed) {

@@ -14,7 +14,7 @@ use rdkafka::{
 };
 
 use super::desk::{Journal, entry};
-use crate::client;
+use crate::client::{self, Detached};
 
 /// How long the end of the last transactions may take to reach every partition, and the reading: a
 /// broker may have to come back for that.
@@ -26,7 +26,7 @@ const ANSWER_LIMIT: Duration = Duration::from_secs(10);
 /// The end of each partition.
 pub(super) type Ends = BTreeMap<i32, i64>;
 
-fn consumer(broker: &str, isolation: &str) -> anyhow::Result<BaseConsumer> {
+fn consumer(broker: &str, isolation: &str) -> anyhow::Result<Detached<BaseConsumer>> {
     let consumer = client::config(broker)
         .set("group.id", "auditor")
         .set("enable.auto.commit", "false")
@@ -34,7 +34,7 @@ fn consumer(broker: &str, isolation: &str) -> anyhow::Result<BaseConsumer> {
         .set("enable.partition.eof", "true")
         .set("fetch.wait.max.ms", "10")
         .create()?;
-    Ok(consumer)
+    Ok(Detached::new(consumer))
 }
 
 /// Reads every partition from its offset in `next`, or from its beginning, and updates `next`.

@@ -29,7 +29,7 @@ use rdkafka::{
 use tokio::{runtime::Runtime, time::timeout};
 
 use super::{TOPICS, desk::Outcome};
-use crate::client;
+use crate::client::{self, Detached};
 
 /// How long one call may take. It is repeated as long as the client says that this may help.
 const CALL_LIMIT: Duration = Duration::from_secs(30);
@@ -156,7 +156,7 @@ impl ProducerContext for Quiet {
 pub(super) struct Librdkafka {
     broker: String,
     id: String,
-    producer: ThreadedProducer<Quiet>,
+    producer: Detached<ThreadedProducer<Quiet>>,
 }
 
 impl Librdkafka {
@@ -168,7 +168,7 @@ impl Librdkafka {
         })
     }
 
-    fn producer(broker: &str, id: &str) -> anyhow::Result<ThreadedProducer<Quiet>> {
+    fn producer(broker: &str, id: &str) -> anyhow::Result<Detached<ThreadedProducer<Quiet>>> {
         let producer: ThreadedProducer<Quiet> = client::config(broker)
             .set("transactional.id", id)
             .set("linger.ms", "0")
@@ -178,7 +178,7 @@ impl Librdkafka {
         if let Err(error) = repeated(begin) {
             bail!("{id} cannot begin: {error}");
         }
-        Ok(producer)
+        Ok(Detached::new(producer))
     }
 
     fn transfer(&mut self, records: &Records, is_commit: bool) -> anyhow::Result<Outcome> {
