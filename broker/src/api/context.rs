@@ -113,7 +113,7 @@ pub(crate) struct ConnectionInfo {
     pub(crate) life_line: OnceLock<LifeLine>,
     /// Keeps its transactional produces in order.
     pub(crate) transactional_produces: Turns,
-    /// The batches that were refused and that the client will send again.
+    /// Its batches that are under way, or were refused and will come again.
     pub(super) sequence_gaps: SequenceGaps,
     /// How long the client has to wait because of a quota.
     pub(crate) mute: Arc<Mute>,

@@ -248,7 +248,7 @@ impl StartedTopic {
             topic_id,
             partition_data,
         } = topic;
-        let replicas = &ctx.services.replicas;
+        let (replicas, gaps) = (&ctx.services.replicas, &ctx.connection.sequence_gaps);
         let partitions =
             partition_data
                 .into_iter()
@@ -260,10 +260,15 @@ impl StartedTopic {
                     };
                     let records = records.unwrap_or_default();
                     let header = BatchHeader::parse(&records).ok();
+                    let span = header.and_then(|it| Span::of((&name, topic_id, index), &it));
+                    let request = AppendRequest {
+                        follows_unacknowledged: span.is_some_and(|span| gaps.begin(span)),
+                        ..AppendRequest::new(records)
+                    };
                     StartedPartition {
                         index,
-                        span: header.and_then(|header| Span::of(index, &header)),
-                        enqueued: enqueue(ctx.api_version, partition, records, acks, admissions),
+                        span,
+                        enqueued: enqueue(ctx.api_version, partition, request, acks, admissions),
                     }
                 });
         Self {
@@ -285,8 +290,11 @@ impl StartedTopic {
                 Ok(enqueued) => enqueued.finish(&ctx.services.metrics, acks, deadline).await,
                 Err(refusal) => Err(refusal),
             };
-            if let (Err(refusal), Some(span)) = (&mut appended, started.span) {
-                refusal.code = ctx.connection.sequence_gaps.refuse(span, refusal.code);
+            let gaps = &ctx.connection.sequence_gaps;
+            match (&mut appended, started.span) {
+                (Err(refusal), Some(span)) => refusal.code = gaps.end(span, refusal.code),
+                (Ok(_), Some(span)) => _ = gaps.end(span, ErrorCode::None),
+                (_, None) => {}
             }
             partition_responses.push(respond(started.index, appended));
         }
@@ -301,7 +309,7 @@ impl StartedTopic {
 fn enqueue(
     api_version: i16,
     partition: Result<Arc<Partition>, PartitionError>,
-    records: Bytes,
+    mut request: AppendRequest,
     acks: Result<RequiredAcks, ErrorCode>,
     admissions: &Admissions,
 ) -> Result<Enqueued, Refusal> {
@@ -311,12 +319,12 @@ fn enqueue(
     if topic_name::is_internal(partition.topic()) {
         return Err(ErrorCode::InvalidTopicException.into());
     }
-    if api_version < ZSTD_FROM && is_zstd(&records) {
+    if api_version < ZSTD_FROM && is_zstd(&request.records) {
         return Err(ErrorCode::UnsupportedCompressionType.into());
     }
-    let bytes = records.len() as u64;
-    let admission = admissions.of(&partition)?;
-    let reply = partition.enqueue_append(AppendRequest { records, admission }, acks);
+    let bytes = request.records.len() as u64;
+    request.admission = admissions.of(&partition)?;
+    let reply = partition.enqueue_append(request, acks);
     Ok(Enqueued {
         partition,
         reply,

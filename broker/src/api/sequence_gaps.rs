@@ -1,28 +1,34 @@
-//! Chooses the error for a batch that is out of order because this broker refused the batch before.
+//! Protects the batches of an idempotent producer that are in flight behind a refused batch.
 //!
 //! A producer has up to five batches of a partition in flight. If leadership changes between two of
-//! them, one gets NOT_LEADER_OR_FOLLOWER, and the next one finds a gap in the sequence. Kafka
-//! answers OUT_OF_ORDER_SEQUENCE_NUMBER. librdkafka then raises its epoch and sends all its
-//! unacknowledged batches under new sequence numbers, so those that are in a log already are stored
-//! twice. Here the second batch gets the error of the first, and the producer repeats both.
+//! them, the first one is refused, and the second one reaches the log. Kafka's answers to the second
+//! batch harm librdkafka:
 //!
-//! Invariant: one refusal excuses one batch, once. So a producer learns of a real gap at its next
-//! attempt.
+//! - If the log does not know the producer, Kafka accepts any sequence number. librdkafka then
+//!   reports the first batch as delivered, and it is lost. Here the log refuses the second batch.
+//! - Otherwise Kafka answers OUT_OF_ORDER_SEQUENCE_NUMBER. librdkafka raises its epoch and sends all
+//!   unacknowledged batches under new numbers, so those that are in a log are stored twice. Here the
+//!   second batch gets the error of the first, and the producer repeats both.
+//!
+//! Invariant: each refusal changes the outcome of the next batch only once. So a producer learns of
+//! a real gap at its next attempt.
 
-use std::collections::VecDeque;
+use std::{
+    collections::BTreeMap,
+    hash::{DefaultHasher, Hash, Hasher},
+};
 
 use odradek_protocol::{ErrorCode, records::BatchHeader};
 use parking_lot::Mutex;
+use uuid::Uuid;
 
-/// The most refusals that a connection remembers. Older ones are forgotten.
-const REFUSALS_MAX: usize = 4096;
+/// With so many batches, a connection forgets the refused ones.
+const BATCHES_MAX: usize = 16_384;
 
-/// The gaps that the refusals on one connection have left.
+/// The batches of one connection that are under way or were refused, by the start of their
+/// successor. A refused batch has its error.
 #[derive(Debug, Default)]
-pub(crate) struct SequenceGaps {
-    /// The start of the batch after each refused batch, with the error of the refused one.
-    excused: Mutex<VecDeque<(Position, ErrorCode)>>,
-}
+pub(crate) struct SequenceGaps(Mutex<BTreeMap<Position, Option<ErrorCode>>>);
 
 /// The sequence numbers of one batch of an idempotent producer.
 #[derive(Debug, Clone, Copy)]
@@ -32,48 +38,60 @@ pub(super) struct Span {
     next: Position,
 }
 
-/// A sequence number of a producer. The topic is left out: a mix-up costs only one more attempt.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+/// A sequence number of a producer in a partition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Position {
-    partition: i32,
-    producer_id: i64,
-    producer_epoch: i16,
+    /// A hash of topic, partition, producer id and epoch.
+    stream: u64,
     sequence: i32,
 }
 
 impl Span {
-    /// `None` if the batch has no sequence numbers.
-    pub(super) fn of(partition: i32, header: &BatchHeader) -> Option<Self> {
-        let start = Position {
-            partition,
-            producer_id: header.producer_id,
-            producer_epoch: header.producer_epoch,
-            sequence: header.base_sequence,
-        };
+    /// `partition` is as in the request: topic name, topic id and index. `None` if the batch has no
+    /// sequence numbers.
+    pub(super) fn of(partition: (&str, Uuid, i32), header: &BatchHeader) -> Option<Self> {
+        let sequence = Some(header.base_sequence).filter(|it| 0 <= *it)?;
+        let mut hasher = DefaultHasher::new();
+        (partition, header.producer_id, header.producer_epoch).hash(&mut hasher);
+        let stream = hasher.finish();
+        let start = Position { stream, sequence };
         // 0 follows `i32::MAX`.
-        let sequence = start.sequence.wrapping_add(header.record_count) & i32::MAX;
-        let next = Position { sequence, ..start };
-        (0 <= start.sequence).then_some(Self { start, next })
+        let sequence = sequence.wrapping_add(header.record_count) & i32::MAX;
+        let next = Position { stream, sequence };
+        Some(Self { start, next })
     }
 }
 
 impl SequenceGaps {
-    /// Takes note of a refused batch, and returns the error that the producer gets. Call it in the
+    /// Notes a batch before it is enqueued. Returns whether the batch before it is under way or was
+    /// refused.
+    pub(super) fn begin(&self, batch: Span) -> bool {
+        let mut batches = self.0.lock();
+        let follows_unacknowledged = batches.contains_key(&batch.start);
+        batches.entry(batch.next).or_default();
+        follows_unacknowledged
+    }
+
+    /// Notes the outcome of a batch, and returns the code that the producer gets. Call it in the
     /// order of the requests.
-    pub(super) fn refuse(&self, batch: Span, mut code: ErrorCode) -> ErrorCode {
-        let mut excused = self.excused.lock();
-        if code == ErrorCode::OutOfOrderSequenceNumber {
-            let found = excused.iter().rposition(|(it, _)| *it == batch.start);
-            if let Some((_, earlier)) = found.and_then(|index| excused.remove(index)) {
-                code = earlier;
+    pub(super) fn end(&self, batch: Span, code: ErrorCode) -> ErrorCode {
+        let mut batches = self.0.lock();
+        let code = match batches.get(&batch.start).copied().flatten() {
+            Some(earlier) => {
+                batches.remove(&batch.start);
+                let is_gap = code == ErrorCode::OutOfOrderSequenceNumber;
+                if is_gap { earlier } else { code }
             }
-        }
+            None => code,
+        };
         // Some clients never repeat a damaged batch, so its gap stays.
         if code.retriable() && code != ErrorCode::CorruptMessage {
-            if excused.len() == REFUSALS_MAX {
-                excused.pop_front();
+            if BATCHES_MAX <= batches.len() {
+                batches.retain(|_, refusal| refusal.is_none());
             }
-            excused.push_back((batch.next, code));
+            batches.insert(batch.next, Some(code));
+        } else {
+            batches.remove(&batch.next);
         }
         code
     }
@@ -90,38 +108,55 @@ mod tests {
     const MOVED: ErrorCode = ErrorCode::NotLeaderOrFollower;
 
     /// A batch of two records.
-    fn batch(partition: i32, sequence: i32) -> Span {
+    fn batch(topic: &str, sequence: i32) -> Span {
         let builder = BatchBuilder::new().producer(7, 0, sequence);
         let batch = builder.record(0, None, None).record(0, None, None).build();
-        Span::of(partition, &BatchHeader::parse(&batch.to_bytes()).unwrap()).unwrap()
+        Span::of((topic, Uuid::nil(), 0), batch.header()).unwrap()
     }
 
     #[test]
     fn every_batch_in_flight_behind_a_refused_one_gets_its_error_once() {
         let gaps = SequenceGaps::default();
-        assert_eq!(gaps.refuse(batch(0, i32::MAX - 1), MOVED), MOVED);
-        assert_eq!(gaps.refuse(batch(1, 0), GAP), GAP, "another partition");
-        assert_eq!(gaps.refuse(batch(0, 0), GAP), MOVED);
-        assert_eq!(gaps.refuse(batch(0, 2), GAP), MOVED);
-        assert_eq!(gaps.refuse(batch(0, 0), GAP), GAP, "the second attempt");
+        assert_eq!(gaps.end(batch("a", i32::MAX - 1), MOVED), MOVED);
+        assert_eq!(gaps.end(batch("b", 0), GAP), GAP, "another topic");
+        assert_eq!(gaps.end(batch("a", 0), GAP), MOVED);
+        assert_eq!(gaps.end(batch("a", 2), GAP), MOVED);
+        assert_eq!(gaps.end(batch("a", 0), GAP), GAP, "the second attempt");
+    }
+
+    #[test]
+    fn a_batch_follows_an_unacknowledged_one_until_that_is_stored() {
+        let (gaps, first, second) = (SequenceGaps::default(), batch("a", 0), batch("a", 2));
+        assert!(!gaps.begin(first));
+        assert!(gaps.begin(second), "the first is under way");
+        gaps.end(first, MOVED);
+        gaps.end(second, GAP);
+        assert!(gaps.begin(batch("a", 4)), "the second was refused");
+        gaps.end(batch("a", 4), GAP);
+        for again in [first, second, batch("a", 4), batch("a", 6)] {
+            assert!(!gaps.begin(again));
+            gaps.end(again, ErrorCode::None);
+        }
+        assert!(gaps.0.lock().is_empty());
     }
 
     #[test]
     fn a_batch_that_is_not_repeated_leaves_a_real_gap() {
         for code in [ErrorCode::MessageTooLarge, ErrorCode::CorruptMessage] {
             let gaps = SequenceGaps::default();
-            gaps.refuse(batch(0, 0), code);
-            assert_eq!(gaps.refuse(batch(0, 2), GAP), GAP, "{code}");
+            gaps.end(batch("a", 0), code);
+            assert_eq!(gaps.end(batch("a", 2), GAP), GAP, "{code}");
         }
     }
 
     #[test]
-    fn the_oldest_refusal_is_forgotten_at_the_limit() {
+    fn only_refused_batches_are_forgotten_at_the_limit() {
         let gaps = SequenceGaps::default();
-        for partition in 0..=REFUSALS_MAX as i32 {
-            gaps.refuse(batch(partition, 0), MOVED);
+        gaps.begin(batch("open", 0));
+        for number in 0..BATCHES_MAX as i32 {
+            gaps.end(batch("a", number * 4), MOVED);
         }
-        assert_eq!(gaps.refuse(batch(0, 2), GAP), GAP);
-        assert_eq!(gaps.refuse(batch(1, 2), GAP), MOVED);
+        assert_eq!(gaps.0.lock().len(), 2);
+        assert!(gaps.begin(batch("open", 2)));
     }
 }

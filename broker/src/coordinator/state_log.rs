@@ -320,8 +320,8 @@ impl Shared {
     ) -> Result<(Arc<Partition>, AppendReply), StateLogError> {
         let partition = self.partition()?;
         let request = AppendRequest {
-            records: batch.build().to_bytes(),
             admission,
+            ..AppendRequest::new(batch.build().to_bytes())
         };
         let reply = partition.enqueue_append_in(self.epoch, request, RequiredAcks::All);
         Ok((partition, reply))

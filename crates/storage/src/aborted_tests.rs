@@ -17,8 +17,8 @@ use crate::{
 /// Appends a batch of a transaction, or what ends it. Returns the offset.
 fn push(log: &mut Log, builder: BatchBuilder, admission: Admission) -> i64 {
     let request = AppendRequest {
-        records: builder.build().to_bytes(),
         admission,
+        ..AppendRequest::new(builder.build().to_bytes())
     };
     let mut outcome = log.append_group(&[request], from_client());
     outcome.results.pop().unwrap().unwrap().base_offset

@@ -44,6 +44,9 @@ pub struct AppendRequest {
     pub records: Bytes,
     /// What else the leader knows of it. Without meaning in a follower.
     pub admission: Admission,
+    /// The producer's batch before this one may have been refused. Then a producer that the log
+    /// does not know must start at sequence 0; otherwise it may start anywhere.
+    pub follows_unacknowledged: bool,
 }
 
 impl AppendRequest {
@@ -52,6 +55,7 @@ impl AppendRequest {
         Self {
             records,
             admission: Admission::AsItSays,
+            follows_unacknowledged: false,
         }
     }
 }

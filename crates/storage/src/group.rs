@@ -70,7 +70,7 @@ fn append_group(
         let result = match &group.failed {
             Some(error) => Err(error.clone()),
             None => check(request, &group.log.config, context)
-                .and_then(|batches| group.place_all(batches, request.admission)),
+                .and_then(|batches| group.place_all(batches, request)),
         };
         group.results.push(result);
     }
@@ -114,11 +114,11 @@ impl Group<'_> {
     fn place_all(
         &mut self,
         batches: CheckedBatches,
-        admission: Admission,
+        request: &AppendRequest,
     ) -> Result<Appended, AppendError> {
         let mut whole: Option<Appended> = None;
         for batch in batches {
-            let placed = self.place(batch, admission)?;
+            let placed = self.place(batch, request)?;
             whole = Some(whole.map_or(placed, |whole| Appended {
                 last_offset: placed.last_offset,
                 ..whole
@@ -131,15 +131,16 @@ impl Group<'_> {
     fn place(
         &mut self,
         mut batch: RecordBatch,
-        admission: Admission,
+        request: &AppendRequest,
     ) -> Result<Appended, AppendError> {
+        let admission = request.admission;
         let sequenced = SequencedBatch::from_header(batch.header());
         let marker = transaction_marker(&batch);
         match self.context.origin {
             AppendOrigin::Client => {
                 if let Some(marker) = &marker {
                     self.check_marker(marker, admission)?;
-                } else if let Some(original) = self.check_producer(&batch, admission)? {
+                } else if let Some(original) = self.check_producer(&batch, request)? {
                     return Ok(original);
                 }
                 batch.assign(self.run.next_offset, self.context.leader_epoch.0);
@@ -207,9 +208,9 @@ impl Group<'_> {
     fn check_producer(
         &self,
         batch: &RecordBatch,
-        admission: Admission,
+        request: &AppendRequest,
     ) -> Result<Option<Appended>, AppendError> {
-        let header = batch.header();
+        let (header, admission) = (batch.header(), request.admission);
         let Some(sequenced) = SequencedBatch::from_header(header) else {
             let producer_id = header.producer_id;
             return if header.attributes.is_transactional() {
@@ -224,6 +225,8 @@ impl Group<'_> {
         let verdict = if matches!(admission, Admission::Staged(_)) {
             let checked = pending.check_epoch(&producers, &sequenced);
             checked.map(|()| Verdict::Append)
+        } else if request.follows_unacknowledged {
+            pending.check_from_zero(&producers, &sequenced)
         } else {
             pending.check(&producers, &sequenced)
         };

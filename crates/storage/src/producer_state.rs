@@ -481,6 +481,18 @@ impl PendingProducers {
             .map_or(Ok(Verdict::Append), |producer| producer.check(batch))
     }
 
+    /// As [`check`](Self::check), but an unknown producer must start at sequence 0.
+    pub fn check_from_zero(
+        &self,
+        state: &ProducerState,
+        batch: &SequencedBatch,
+    ) -> Result<Verdict, SequenceError> {
+        match self.get(state, batch.producer_id) {
+            Some(producer) => producer.check(batch),
+            None => Producer::new(batch.producer_epoch).check(batch),
+        }
+    }
+
     /// Checks the epoch alone, for batches without a sequence of their own.
     pub fn check_epoch(
         &self,

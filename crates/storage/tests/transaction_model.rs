@@ -251,8 +251,8 @@ impl World {
 
     fn push(&mut self, batch: &BatchBuilder, admission: Admission) -> i64 {
         let request = AppendRequest {
-            records: batch.clone().build().to_bytes(),
             admission,
+            ..AppendRequest::new(batch.clone().build().to_bytes())
         };
         let context = AppendContext {
             origin: AppendOrigin::Client,

@@ -105,8 +105,8 @@ async fn a_drained_broker_leads_nothing_until_that_is_taken_back() {
         .await;
 }
 
-/// After OUT_OF_ORDER_SEQUENCE_NUMBER, librdkafka would send its unacknowledged batches in a new
-/// epoch, and those in a log would be stored twice.
+/// The log knows producer 1, and does not know producer 3. With any other answer to the second
+/// batch, librdkafka would store records twice, or report the first batch as delivered.
 #[tokio::test(flavor = "multi_thread")]
 async fn leadership_that_returns_between_two_batches_makes_the_producer_repeat_both() {
     let cluster = Cluster::start();
@@ -134,11 +134,15 @@ async fn leadership_that_returns_between_two_batches_makes_the_producer_repeat_b
     configure(&cluster, leader, key, ConfigChange::Set("true".to_owned())).await;
     wait_for_role(false);
     assert_eq!(send(wire, 1, 1), moved);
+    assert_eq!(send(wire, 3, 0), moved);
     configure(&cluster, leader, key, ConfigChange::Delete).await;
     wait_for_role(true);
     assert_eq!(send(wire, 1, 2), moved);
+    assert_eq!(send(wire, 3, 1), moved);
 
     assert_eq!(send(wire, 1, 1), Ok(2));
     assert_eq!(send(wire, 1, 2), Ok(3));
+    assert_eq!(send(wire, 3, 0), Ok(4));
+    assert_eq!(send(wire, 3, 1), Ok(5));
     assert_eq!(send(wire, 1, 4), Err(ErrorCode::OutOfOrderSequenceNumber));
 }

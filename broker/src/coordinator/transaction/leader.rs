@@ -130,10 +130,10 @@ impl MarkerWriter {
         let TopicPartition { topic, partition } = partition;
         let partition = self.replicas.partition(topic, *partition)?;
         let request = AppendRequest {
-            records: marker.batch.build().to_bytes(),
             admission: Admission::Marker {
                 raises_epoch: marker.raises_epoch,
             },
+            ..AppendRequest::new(marker.batch.build().to_bytes())
         };
         let reply = partition.enqueue_append(request, RequiredAcks::All);
         Ok((partition, reply))
