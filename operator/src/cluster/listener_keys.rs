@@ -40,6 +40,32 @@ pub(super) fn is_dynamic(key: &str, network: &Network) -> bool {
     network.stage == TlsStage::Required && split(key).is_some_and(is_for_clients)
 }
 
+/// Whether the listener of the key has the same protection in both networks, or is in neither.
+pub(super) fn is_same_listener(key: &str, one: &Network, other: &Network) -> bool {
+    let name = split(key).map(|(name, _)| name);
+    let [one, other] = [one, other].map(|network| {
+        let found = network.listeners.iter().find(|it| Some(&*it.name) == name);
+        found.map(|it| (it.tls, it.authentication))
+    });
+    one == other
+}
+
+/// Whether the key changes anything on a listener that the operator makes. Brokers ignore many
+/// other keys in their files, and refuse them in a request.
+pub(super) fn has_effect(key: &str) -> bool {
+    split(key).is_some_and(|(_, rest)| row(rest).is_some())
+}
+
+/// The general key for the rest of a key, with its default.
+fn row(rest: &str) -> Option<(&'static str, &'static str)> {
+    let is_for_login = |(general, _): &(&str, &str)| !general.starts_with("ssl.");
+    let find = |name| DEFAULTS.iter().copied().find(|(known, _)| *known == name);
+    match rest.strip_prefix(MECHANISM) {
+        Some(general) => find(general).filter(is_for_login),
+        None => find(rest),
+    }
+}
+
 /// The value that counts on a broker that starts with `config`, which lacks the key. `None` if the
 /// key has no effect.
 pub(super) fn value_when_unset(
@@ -48,15 +74,14 @@ pub(super) fn value_when_unset(
     network: &Network,
 ) -> Option<String> {
     let (name, rest) = split(key)?;
-    let general = rest.strip_prefix(MECHANISM).unwrap_or(rest);
-    let (_, default) = DEFAULTS.iter().find(|(known, _)| *known == general)?;
+    let (general, default) = row(rest)?;
     let listener = network.listeners.iter().find(|it| it.name == name)?;
     // A listener with a login ignores the general `ssl.client.auth` (KIP-684).
     let inherits = general != "ssl.client.auth" || listener.security_protocol() == "SSL";
     let inherited = config
         .get(&format!("listener.name.{name}.{general}"))
         .or_else(|| config.get(general).filter(|_| inherits));
-    Some(inherited.map_or_else(|| (*default).to_owned(), Scalar::to_string))
+    Some(inherited.map_or_else(|| default.to_owned(), Scalar::to_string))
 }
 
 #[cfg(test)]

@@ -34,7 +34,7 @@
 //!
 //! Invariant: `validate`, `plan` and `build` are pure. Nothing is kept in memory between two
 //! reconciliations. If nothing has changed, a reconciliation writes nothing, except secrets of
-//! listeners: brokers do not show them, and ignore the same value again.
+//! listeners: brokers do not show them, and ignore an unchanged value.
 
 pub mod activity;
 pub mod advance;

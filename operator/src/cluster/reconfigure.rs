@@ -105,6 +105,10 @@ async fn set_own(
         let is_changed = match present.get(key) {
             Some(None) if wanted.is_some() => return true,
             Some(None) => true,
+            // The first matching rule wins, so the order counts.
+            Some(Some(shown)) if key.ends_with(".mapping.rules") => {
+                wanted.as_deref().map(str::trim) != Some(shown.trim())
+            }
             shown => differs(wanted.as_ref(), shown.and_then(Option::as_ref)),
         };
         keys.extend(is_changed.then(|| key.clone()));
@@ -141,20 +145,22 @@ fn wanted_defaults(startup: &Startup, observed: &Observed) -> Values {
         .collect()
 }
 
-/// The keys of listeners that the operator manages on a broker that was started with `network`.
-fn wanted_of_listeners(startup: &Startup, network: &Network, observed: &Observed) -> Values {
+/// The keys of listeners that the operator manages on a broker that was started with `running`.
+fn wanted_of_listeners(startup: &Startup, running: &Network, observed: &Observed) -> Values {
+    let network = startup.network();
     let when_unset = |key: &str| listener_keys::value_when_unset(key, startup.config(), network);
     // The operator's own keys win over `spec.config`, as they do in the broker's file.
-    let reserved = protection(network);
-    let is_free =
-        |key: &str| listener_keys::is_dynamic(key, network) && !reserved.contains_key(key);
-    specified(startup, observed, when_unset)
-        .filter(|(key, _)| listener_keys::split(key).is_some())
-        .map(|(key, value)| {
-            let value = value.filter(|_| is_free(&key));
-            (key, value)
-        })
-        .collect()
+    let reserved = protection(running);
+    let managed = specified(startup, observed, when_unset).filter(|(key, _)| {
+        // The values for a changed listener could weaken the old one. They wait for the restart.
+        let is_unchanged = listener_keys::is_same_listener(key, running, network);
+        listener_keys::has_effect(key) && (is_unchanged || !listener_keys::is_dynamic(key, running))
+    });
+    let values = managed.map(|(key, value)| {
+        let is_free = listener_keys::is_dynamic(&key, running) && !reserved.contains_key(&key);
+        (key, value.filter(|_| is_free))
+    });
+    values.collect()
 }
 
 /// The keys that `spec.config` has, and the dynamic keys that it had.

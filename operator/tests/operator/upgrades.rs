@@ -71,12 +71,38 @@ async fn a_key_of_a_listener_is_set_on_each_broker_and_removed_without_a_roll() 
     change("ssl.key.password", json!("new"), Some("new")).await;
     change("ssl.key.password", json!(null), Some("")).await;
     change("ssl.keystore.location", json!("/reserved"), None).await;
+    change("max.connections", json!(5), None).await;
+    let rules = "ssl.principal.mapping.rules";
+    for text in ["RULE:^a$/b/,DEFAULT", "DEFAULT,RULE:^a$/b/"] {
+        change(rules, json!(text), Some(text)).await;
+    }
+    change(rules, json!(null), Some("DEFAULT")).await;
 
     // The listener between brokers reads its keys only at a start.
     let key = "listener.name.replication.ssl.enabled.protocols";
     world.change(json!({ "config": { key: "TLSv1.3" } }));
     assert_eq!(world.settle().await.len(), 3);
     assert!(world.brokers.own_configs.lock().is_empty());
+}
+
+#[tokio::test]
+async fn a_listener_keeps_its_keys_until_the_roll_that_changes_its_authentication() {
+    let mut listener = json!({ "name": "out", "port": 9094, "tls": true });
+    let key = "listener.name.out.ssl.client.auth";
+    let spec = json!({ "listeners": [listener], "config": { key: "required" } });
+    let world = World::new(spec).await;
+    world.settle().await;
+    let stored = || Vec::from_iter(world.brokers.own_configs.lock().values().cloned());
+    assert_eq!(stored(), ["required"; 3]);
+
+    listener["authentication"] = json!("tls");
+    let paused = json!({ "paused": true });
+    world.change(json!({ "listeners": [listener], "config": null, "rollout": paused }));
+    assert!(world.settle().await.is_empty());
+    assert_eq!(stored(), ["required"; 3]);
+    world.change(json!({ "rollout": null }));
+    assert_eq!(world.settle().await.len(), 3);
+    assert!(stored().is_empty());
 }
 
 #[tokio::test]
