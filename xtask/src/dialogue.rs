@@ -11,8 +11,7 @@ use std::{
 use anyhow::{Context, bail, ensure};
 use serde::de::DeserializeOwned;
 
-/// How long a child may take for an answer, or for its end. Its own limits are shorter, so it
-/// hangs then.
+/// How long a child may take for an answer, or for its end. A child that takes longer is stuck.
 const ANSWER_LIMIT: Duration = Duration::from_mins(10);
 
 /// Killed when this value goes away.

@@ -3,13 +3,15 @@
 //! The first question of every client about a topic, and the one that creates it where that is
 //! configured. Kafka answers such a first question with `UnknownTopicOrPartition` and lets the
 //! client ask again; here the answer waits for the new topic, which takes milliseconds.
+//!
+//! The answer also waits if the leader of a named topic has just failed (ADR 0018).
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
 
-use odradek_metadata::{TopicImage, decide::create_topics::NewTopic, topic_name};
+use odradek_metadata::{MetadataImage, TopicImage, decide::create_topics::NewTopic, topic_name};
 use odradek_protocol::{
     BrokerId, ErrorCode,
     messages::metadata::{
@@ -17,6 +19,7 @@ use odradek_protocol::{
         MetadataResponsePartition, MetadataResponseTopic,
     },
 };
+use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;
 
 use super::{
@@ -46,6 +49,15 @@ pub(super) async fn handle(ctx: &RequestContext, request: MetadataRequest) -> Me
         Wanted::Some { names, .. } if may_create => create_missing(ctx, names).await,
         _ => BTreeMap::new(),
     };
+    let lost_leaders = &services.replicas.lost_leaders;
+    if let Wanted::Some { names, ids } = &wanted {
+        for (leader, until) in lost_leaders.awaited(Instant::now()) {
+            let mut images = services.metadata.watch();
+            let elected = images.wait_for(|image| !leads_any(image, leader, names, ids));
+            // Without an election the answer names the old leader, and the client asks again.
+            drop(timeout_at(until, elected).await);
+        }
+    }
     let view = View {
         seen_by: Reachability {
             image: &services.metadata.image(),
@@ -55,6 +67,11 @@ pub(super) async fn handle(ctx: &RequestContext, request: MetadataRequest) -> Me
         },
         version: ctx.api_version,
         with_topic_operations: request.include_topic_authorized_operations,
+        // Producers and consumers name their topics. Tools get the exact list of brokers.
+        just_failed: match &request.topics {
+            Some(topics) if !topics.is_empty() => lost_leaders.listed(Instant::now()),
+            _ => Vec::new(),
+        },
     };
     let topics = match wanted {
         Wanted::All => view.all_topics(),
@@ -68,6 +85,19 @@ pub(super) async fn handle(ctx: &RequestContext, request: MetadataRequest) -> Me
         }
     };
     view.response(topics, request.include_cluster_authorized_operations)
+}
+
+/// Whether `broker` leads a partition of the topics with these names or ids.
+fn leads_any(
+    image: &MetadataImage,
+    broker: BrokerId,
+    names: &BTreeSet<String>,
+    ids: &BTreeSet<Uuid>,
+) -> bool {
+    let named = names.iter().filter_map(|name| image.topic(name));
+    let topics = named.chain(ids.iter().filter_map(|id| image.topic_by_id(*id)));
+    let mut partitions = topics.flat_map(|topic| &topic.partitions);
+    partitions.any(|partition| partition.leader == Some(broker))
 }
 
 /// Which topics a request asks for.
@@ -157,6 +187,8 @@ struct View<'a> {
     seen_by: Reachability<'a>,
     version: i16,
     with_topic_operations: bool,
+    /// Brokers that are listed even if they are fenced.
+    just_failed: Vec<BrokerId>,
 }
 
 impl View<'_> {
@@ -165,13 +197,9 @@ impl View<'_> {
         topics: Vec<MetadataResponseTopic>,
         with_cluster_operations: bool,
     ) -> MetadataResponse {
-        let unfenced = self
-            .seen_by
-            .image
-            .brokers
-            .values()
-            .filter(|broker| !broker.fenced);
-        let brokers = unfenced.filter_map(|broker| {
+        let all = self.seen_by.image.brokers.values();
+        let listed = all.filter(|broker| !broker.fenced || self.just_failed.contains(&broker.id));
+        let brokers = listed.filter_map(|broker| {
             let endpoint = broker.endpoint(self.seen_by.listener)?;
             Some(MetadataResponseBroker {
                 node_id: broker.id.0,

@@ -72,6 +72,7 @@ fn view<'a>(image: &'a MetadataImage, listener: &'a str, version: i16) -> View<'
         },
         version,
         with_topic_operations: false,
+        just_failed: Vec::new(),
     }
 }
 
@@ -257,4 +258,17 @@ fn operations_are_told_only_to_those_who_ask() {
         response.topics[0].topic_authorized_operations,
         authorized_operations::OF_TOPIC
     );
+}
+
+#[test]
+fn a_broker_that_has_just_failed_is_listed_and_leads_nothing() {
+    let image = image();
+    let view = View {
+        just_failed: vec![BrokerId(3)],
+        ..view(&image, "PUBLIC", 12)
+    };
+    let response = view.response(view.all_topics(), false);
+    let listed: Vec<_> = response.brokers.iter().map(|it| it.node_id).collect();
+    assert_eq!(listed, [1, 3]);
+    assert_eq!(response.topics[0].partitions[2].leader_id, -1);
 }

@@ -13,6 +13,7 @@
 //! - [`checkpoints`]: the offsets that the next start reads. [`log_dirs`]: the directory of the
 //!   logs.
 //! - [`deletions`]: files that are removed later. [`backlog`]: how much there is to compact.
+//! - [`lost_leaders`]: the leaders that have just stopped answering.
 //!
 //! Who uses whom: `manager` -> `apply`, `background`, `replication` -> `replicas` -> `catalog`,
 //! `checkpoints` -> `partition`. `cargo xtask tidy` checks this.
@@ -28,6 +29,7 @@ mod fault_tests;
 #[cfg(test)]
 mod leadership_tests;
 mod log_dirs;
+mod lost_leaders;
 mod manager;
 mod partition;
 mod replicas;

@@ -26,6 +26,7 @@ use super::{
     checkpoints::CheckpointWriter,
     deletions::Deletions,
     log_dirs::Logs,
+    lost_leaders::LostLeaders,
     partition::{
         Partition, PartitionServices,
         cleaning::CleaningFailure,
@@ -55,6 +56,7 @@ pub(crate) struct Replicas {
     pub(super) checkpoints: CheckpointWriter,
     pub(super) deletions: Deletions,
     pub(super) backlog: Backlog,
+    pub(crate) lost_leaders: LostLeaders,
     /// The epoch of this broker's registration; -1 before the first one.
     broker_epoch: AtomicI64,
     start_report: OnceLock<StartReport>,
@@ -110,6 +112,7 @@ impl Replicas {
             checkpoints: CheckpointWriter::default(),
             deletions: Deletions::default(),
             backlog: Backlog::default(),
+            lost_leaders: LostLeaders::default(),
             broker_epoch: AtomicI64::new(-1),
             start_report: OnceLock::new(),
         }

@@ -59,6 +59,10 @@ pub(crate) struct Arguments {
     /// Who writes, side by side, separated by commas.
     #[arg(long, value_delimiter = ',', default_value = "probe,librdkafka,java")]
     writers: Vec<Writer>,
+    /// How many seconds a broker serves before it is killed again. With less than 20, librdkafka
+    /// meets a broker that crashes again and again.
+    #[arg(long, default_value_t = 20)]
+    rest: u64,
     /// The first of nine ports, below 32768.
     #[arg(long, default_value_t = 21092)]
     port: u16,
@@ -108,6 +112,9 @@ struct Silence {
     ongoing_ms: f64,
 }
 
+/// The longest silence in ms that each writer met at the partitions of each role.
+type Longest = BTreeMap<(Role, Writer), f64>;
+
 /// Longest silences in ms, one for each fault that was made.
 type Figures = BTreeMap<(Fault, Row), Vec<f64>>;
 
@@ -126,6 +133,10 @@ pub(super) struct Failover {
     pub(super) load: PathBuf,
     pub(super) cluster: Cluster,
     writers: Vec<(Writer, Dialogue)>,
+    /// The victim of the last fault.
+    victim: Option<i32>,
+    /// Since when each earlier victim leads its partitions again.
+    back_since: BTreeMap<i32, Instant>,
 }
 
 /// What `odradek-load topics` tells.
@@ -183,7 +194,7 @@ fn measure(
             _ => kills.div_ceil(5).max(kills.min(5)),
         };
         for number in 1..=count {
-            let silences = failover.strike(fault)?;
+            let silences = failover.strike(fault, Duration::from_secs(arguments.rest))?;
             let shown: Vec<_> = silences
                 .iter()
                 .map(|(row, ms)| format!("{row} {ms:.0} ms"))
@@ -229,6 +240,8 @@ impl Failover {
             writers: writers.collect::<anyhow::Result<_>>()?,
             load,
             cluster,
+            victim: None,
+            back_since: BTreeMap::new(),
         })
     }
 
@@ -257,50 +270,73 @@ impl Failover {
         Layout::heal(&self.load, &mut self.cluster)
     }
 
-    /// Makes one fault on a whole cluster, measures, and makes the cluster whole again.
-    pub(super) fn strike(&mut self, fault: Fault) -> anyhow::Result<BTreeMap<Row, f64>> {
-        let mut layout = self.heal()?;
+    /// Chooses the next victim in a whole cluster. Leaders take turns.
+    fn choose(&mut self, fault: Fault, layout: &Layout) -> anyhow::Result<i32> {
+        let last = self.victim.map(|id| (id, Instant::now()));
+        self.back_since.extend(last);
         let controller = layout.controller.context("there is no controller")?;
-        let victim = match fault {
-            Fault::KillController | Fault::PauseController => controller,
-            _ => layout.busiest_leader()?,
+        self.victim = match fault {
+            Fault::KillController | Fault::PauseController => Some(controller),
+            _ => {
+                let others = self
+                    .cluster
+                    .ids()
+                    .into_iter()
+                    .filter(|id| *id != controller);
+                others.min_by_key(|id| self.back_since.get(id))
+            }
         };
+        self.victim.context("there is only the controller")
+    }
+
+    /// Makes one fault on a whole cluster, measures, and makes the cluster whole again. A broker
+    /// serves for the time `rest` before it is killed again.
+    pub(super) fn strike(
+        &mut self,
+        fault: Fault,
+        rest: Duration,
+    ) -> anyhow::Result<BTreeMap<Row, f64>> {
+        let mut layout = self.heal()?;
+        let victim = self.choose(fault, &layout)?;
+        let back_since = self.back_since.get(&victim);
+        if let (Fault::KillLeader | Fault::KillController, Some(since)) = (fault, back_since) {
+            sleep(rest.saturating_sub(since.elapsed()));
+        }
         // Searching thousands of idle partitions would take processor time from the brokers.
         let is_written = |it: &Partition| TOPICS.iter().any(|(topic, ..)| it.topic == *topic);
         layout.partitions.retain(is_written);
         // The cluster finishes its recovery before the measurement starts.
-        self.watch(&layout, victim, Duration::ZERO)?;
-        let before = self.watch(&layout, victim, WATCH)?;
+        self.watch(&layout, victim, Duration::ZERO, None)?;
+        let before = self.watch(&layout, victim, WATCH, None)?;
         let mut rows = BTreeMap::new();
         for ((_, writer), ms) in before {
             let longest = rows.entry(Row::Before(writer)).or_insert(0.0_f64);
             *longest = longest.max(ms);
         }
-        let watch = match fault {
-            Fault::Pause | Fault::PauseController => PAUSE,
-            _ => WATCH,
-        };
         match fault {
             Fault::KillLeader | Fault::KillController => self.cluster.kill(victim)?,
             Fault::Terminate => self.cluster.terminate(victim)?,
             Fault::Pause | Fault::PauseController => self.cluster.pause(victim)?,
             Fault::Drain => self.cluster.change_duty(victim, "drain")?,
         }
-        let after = self.watch(&layout, victim, watch)?;
+        let is_pause = matches!(fault, Fault::Pause | Fault::PauseController);
+        let after = if is_pause {
+            self.watch_pause(&layout, victim)?
+        } else {
+            self.watch(&layout, victim, WATCH, None)?
+        };
         rows.extend(
             after
                 .into_iter()
                 .map(|((role, writer), ms)| (Row::After(role, writer), ms)),
         );
         let begin = Instant::now();
-        if watch == PAUSE {
-            self.cluster.resume(victim)?;
-        } else if fault == Fault::Drain {
+        if fault == Fault::Drain {
             let partitions = Layout::ask(&self.load, &self.cluster)?.partitions;
             let leads = partitions.iter().any(|it| it.leader == Some(victim));
             ensure!(!leads, "the drained broker {victim} still leads");
             self.cluster.change_duty(victim, "undrain")?;
-        } else {
+        } else if !is_pause {
             self.cluster.spawn(victim)?;
             self.cluster.wait_until_ready(victim)?;
             rows.insert(Row::Return, begin.elapsed().as_secs_f64() * 1000.0);
@@ -308,14 +344,29 @@ impl Failover {
         Ok(rows)
     }
 
-    /// The longest silence that each writer meets at each role's partitions from now on: for so
-    /// long, and until every partition goes on.
+    /// Watches a stopped broker until the probe goes on, and resumes it. The other writers may wait
+    /// for its answer until then, because their timeouts are 30 s or more.
+    fn watch_pause(&mut self, layout: &Layout, victim: i32) -> anyhow::Result<Longest> {
+        let mut longest = self.watch(layout, victim, PAUSE, Some(Writer::Probe))?;
+        self.cluster.resume(victim)?;
+        for (key, ms) in self.watch(layout, victim, Duration::ZERO, None)? {
+            if key.1 != Writer::Probe {
+                longest.entry(key).and_modify(|it| *it = it.max(ms));
+            }
+        }
+        Ok(longest)
+    }
+
+    /// The longest silence that each writer meets at each role's partitions from now on. Watches
+    /// for at least `time`, and until all partitions accept writes. With `only`, waits just for
+    /// that writer.
     fn watch(
         &mut self,
         layout: &Layout,
         victim: i32,
         time: Duration,
-    ) -> anyhow::Result<BTreeMap<(Role, Writer), f64>> {
+        only: Option<Writer>,
+    ) -> anyhow::Result<Longest> {
         let begin = Instant::now();
         let mut longest = BTreeMap::new();
         loop {
@@ -325,7 +376,7 @@ impl Failover {
                     let role = Role::of(victim, silence.partition(layout)?);
                     let longest = longest.entry((role, *writer)).or_insert(0.0_f64);
                     *longest = longest.max(silence.longest_ms);
-                    if GOES_ON_MS <= silence.ongoing_ms {
+                    if GOES_ON_MS <= silence.ongoing_ms && only.is_none_or(|it| it == *writer) {
                         silent.push((*writer, silence));
                     }
                 }

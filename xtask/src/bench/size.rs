@@ -105,7 +105,7 @@ fn measure(
     ]);
     let (mut silences, mut returns) = (Vec::new(), Vec::new());
     for _ in 0..arguments.kills {
-        for (row, ms) in failover.strike(Fault::KillLeader)? {
+        for (row, ms) in failover.strike(Fault::KillLeader, Duration::ZERO)? {
             match row {
                 Row::After(Role::Leader, _) => silences.push(ms),
                 Row::Return => returns.push(ms),

@@ -42,7 +42,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "checkpoints",
             "catalog",
             "partition",
-            "log_dirs backlog deletions",
+            "log_dirs backlog deletions lost_leaders",
         ],
     ),
 ];

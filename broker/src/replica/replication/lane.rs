@@ -182,6 +182,7 @@ impl LaneTask<'_> {
     /// Applies a response.
     async fn take_over(&mut self, response: FetchResponse) {
         self.failures = 0;
+        self.replicas.lost_leaders.find(self.leader, Instant::now());
         if response.error_code != ErrorCode::None {
             // The leader was restarted, or has lost the session for another reason.
             let (leader, error) = (self.leader, response.error_code);
@@ -249,6 +250,7 @@ impl LaneTask<'_> {
     /// Notes a failed request, and pauses.
     async fn lost(&mut self, error: &Unreachable) {
         self.failures += 1;
+        self.replicas.lost_leaders.lose(self.leader, Instant::now());
         if self.failures == 1 {
             tracing::info!(leader = %self.leader, %error, "the leader does not answer");
         }

@@ -73,6 +73,7 @@ impl Reader {
     /// Reads up to the high watermarks of now.
     pub(super) fn read_to_end(mut self) -> anyhow::Result<Vec<Record>> {
         let length = self.length()?;
+        self.last = Instant::now();
         while self.shown.len() < length {
             self.read_one()?;
             let count = self.shown.len();

@@ -1,0 +1,109 @@
+//! The leaders to which this broker has just lost its connection as a follower.
+//!
+//! Clients lose their connections at the same moment, and ask who leads now. Two things help them
+//! (ADR 0018): the answer waits for the election, and it still lists the failed broker.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use odradek_protocol::BrokerId;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+/// How long after the loss an answer may wait. That is enough to elect a controller first.
+const ELECTED_WITHIN: Duration = Duration::from_millis(600);
+
+/// How long a lost leader is listed. librdkafka asks for new leaders once a second.
+const LISTED_FOR: Duration = Duration::from_secs(2);
+
+/// A leader that fails again within this time after its return is not listed. librdkafka doubles
+/// its pause between connections to a listed broker, up to 10 s. It resets the pause 10 s later.
+const STABLE_AFTER: Duration = Duration::from_secs(20);
+
+/// The last change of the connection to each leader. Only replication writes it.
+#[derive(Debug, Default)]
+pub(crate) struct LostLeaders(Mutex<BTreeMap<BrokerId, Contact>>);
+
+#[derive(Debug, Clone, Copy)]
+enum Contact {
+    Lost { at: Instant, was_stable: bool },
+    Back { at: Instant },
+}
+
+impl LostLeaders {
+    /// Notes that a fetch from `leader` has failed.
+    pub(super) fn lose(&self, leader: BrokerId, now: Instant) {
+        let mut contacts = self.0.lock();
+        let was_stable = match contacts.get(&leader) {
+            Some(Contact::Lost { .. }) => return,
+            Some(Contact::Back { at }) => *at + STABLE_AFTER <= now,
+            None => true,
+        };
+        contacts.insert(
+            leader,
+            Contact::Lost {
+                at: now,
+                was_stable,
+            },
+        );
+    }
+
+    /// Notes that `leader` has answered a fetch.
+    pub(super) fn find(&self, leader: BrokerId, now: Instant) {
+        if let Some(contact @ Contact::Lost { .. }) = self.0.lock().get_mut(&leader) {
+            *contact = Contact::Back { at: now };
+        }
+    }
+
+    /// The leaders whose successors are probably being elected, each with the time until which an
+    /// answer may wait for that.
+    pub(crate) fn awaited(&self, now: Instant) -> Vec<(BrokerId, Instant)> {
+        let contacts = self.0.lock();
+        let lost = contacts.iter().filter_map(|(id, contact)| match contact {
+            Contact::Lost { at, .. } => Some((*id, *at + ELECTED_WITHIN)),
+            Contact::Back { .. } => None,
+        });
+        lost.filter(|(_, until)| now < *until).collect()
+    }
+
+    /// The leaders that clients get in their list of brokers, even if they are fenced.
+    pub(crate) fn listed(&self, now: Instant) -> Vec<BrokerId> {
+        let contacts = self.0.lock();
+        let listed = contacts.iter().filter(|(_, contact)| match contact {
+            Contact::Lost { at, was_stable } => *was_stable && now < *at + LISTED_FOR,
+            Contact::Back { .. } => false,
+        });
+        listed.map(|(id, _)| *id).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LEADER: BrokerId = BrokerId(2);
+
+    #[test]
+    fn more_failed_fetches_prolong_neither_the_wait_nor_the_listing() {
+        let (lost, now) = (LostLeaders::default(), Instant::now());
+        lost.lose(LEADER, now);
+        lost.lose(LEADER, now + ELECTED_WITHIN / 2);
+        assert_eq!(lost.awaited(now), [(LEADER, now + ELECTED_WITHIN)]);
+        assert_eq!(lost.awaited(now + ELECTED_WITHIN), []);
+        assert_eq!(lost.listed(now + LISTED_FOR / 2), [LEADER]);
+        assert_eq!(lost.listed(now + LISTED_FOR), []);
+    }
+
+    #[test]
+    fn a_leader_that_fails_soon_after_its_return_is_awaited_but_not_listed() {
+        let (lost, mut now) = (LostLeaders::default(), Instant::now());
+        lost.lose(LEADER, now);
+        for (served, expected) in [(STABLE_AFTER / 2, 0), (STABLE_AFTER, 1)] {
+            lost.find(LEADER, now);
+            assert_eq!(lost.awaited(now), []);
+            now += served;
+            lost.lose(LEADER, now);
+            assert_eq!(lost.awaited(now).len(), 1);
+            assert_eq!(lost.listed(now).len(), expected);
+        }
+    }
+}
