@@ -1,13 +1,13 @@
 //! Protects the batches of an idempotent producer that are in flight behind a refused batch.
 //!
 //! A producer has up to five batches of a partition in flight. If leadership changes between two of
-//! them, the first one is refused, and the second one reaches the log. Kafka's answers to the second
-//! batch harm librdkafka:
+//! them, the first one is refused, and the second one reaches the log. Kafka's answers to the
+//! second batch harm librdkafka:
 //!
 //! - If the log does not know the producer, Kafka accepts any sequence number. librdkafka then
 //!   reports the first batch as delivered, and it is lost. Here the log refuses the second batch.
-//! - Otherwise Kafka answers OUT_OF_ORDER_SEQUENCE_NUMBER. librdkafka raises its epoch and sends all
-//!   unacknowledged batches under new numbers, so those that are in a log are stored twice. Here the
+//! - Otherwise Kafka answers OUT_OF_ORDER_SEQUENCE_NUMBER. librdkafka raises its epoch and sends
+//!   all unacknowledged batches under new numbers, so those in a log are stored twice. Here the
 //!   second batch gets the error of the first, and the producer repeats both.
 //!
 //! Invariant: each refusal changes the outcome of the next batch only once. So a producer learns of

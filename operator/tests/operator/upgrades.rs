@@ -92,7 +92,7 @@ async fn a_listener_keeps_its_keys_until_the_roll_that_changes_its_authenticatio
     let spec = json!({ "listeners": [listener], "config": { key: "required" } });
     let world = World::new(spec).await;
     world.settle().await;
-    let stored = || Vec::from_iter(world.brokers.own_configs.lock().values().cloned());
+    let stored = || -> Vec<_> { world.brokers.own_configs.lock().values().cloned().collect() };
     assert_eq!(stored(), ["required"; 3]);
 
     listener["authentication"] = json!("tls");

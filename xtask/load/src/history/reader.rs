@@ -6,7 +6,6 @@
 //! is not replaced: that would hide a fault of the brokers.
 
 use std::{
-    collections::BTreeMap,
     sync::{
         OnceLock,
         mpsc::{self, Receiver, RecvTimeoutError, Sender},
@@ -115,7 +114,7 @@ impl Reader {
 /// Starts a consumer behind the records that were `shown`.
 fn start(broker: &str, topic: &str, shown: &[Record]) -> anyhow::Result<Receiver<Option<Record>>> {
     let next = shown.iter().map(|(_, at)| (at.partition, at.offset + 1));
-    let consumer = consume::assigned(broker, topic, &BTreeMap::from_iter(next))?;
+    let consumer = consume::assigned(broker, topic, &next.collect())?;
     let (outbox, inbox) = mpsc::channel();
     thread::spawn(move || forward(&consumer, &outbox));
     Ok(inbox)
