@@ -22,11 +22,11 @@ use odradek_protocol::{ErrorCode, records::BatchHeader};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
-/// With so many batches, a connection forgets the refused ones.
+/// When a connection remembers this many batches, it forgets the refused ones.
 const BATCHES_MAX: usize = 16_384;
 
-/// The batches of one connection that are under way or were refused, by the start of their
-/// successor. A refused batch has its error.
+/// The batches of one connection that are under way or were refused. The key is the start of the
+/// next batch. The value is the error of a refused batch.
 #[derive(Debug, Default)]
 pub(crate) struct SequenceGaps(Mutex<BTreeMap<Position, Option<ErrorCode>>>);
 

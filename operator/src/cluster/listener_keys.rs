@@ -34,7 +34,7 @@ pub(super) fn split(key: &str) -> Option<(&str, &str)> {
 }
 
 /// Whether a broker with these listeners changes the key without a restart. Before the last stage
-/// of TLS, brokers may use the only listener among themselves.
+/// of TLS, brokers may use the listener for clients to talk to each other.
 pub(super) fn is_dynamic(key: &str, network: &Network) -> bool {
     let is_for_clients = |(name, _)| network.listeners.iter().any(|it| it.name == name);
     network.stage == TlsStage::Required && split(key).is_some_and(is_for_clients)
@@ -56,7 +56,7 @@ pub(super) fn has_effect(key: &str) -> bool {
     split(key).is_some_and(|(_, rest)| row(rest).is_some())
 }
 
-/// The general key for the rest of a key, with its default.
+/// The row of [`DEFAULTS`] for the part of a key after `listener.name.NAME.`.
 fn row(rest: &str) -> Option<(&'static str, &'static str)> {
     let is_for_login = |(general, _): &(&str, &str)| !general.starts_with("ssl.");
     let find = |name| DEFAULTS.iter().copied().find(|(known, _)| *known == name);

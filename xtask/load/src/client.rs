@@ -30,8 +30,8 @@ pub(crate) fn producer_config(broker: &str) -> ClientConfig {
     config
 }
 
-/// A client that is closed on a thread that nobody waits for. Closing one of librdkafka's can hang
-/// for ever after a broker has failed (librdkafka issues 4519 and 5476).
+/// A client that is closed on a thread that nobody waits for. librdkafka can hang for ever if it
+/// is closed after a broker has failed (librdkafka issues 4519 and 5476).
 pub(crate) struct Detached<T: Send + 'static>(Option<T>);
 
 impl<T: Send> Detached<T> {

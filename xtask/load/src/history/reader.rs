@@ -29,7 +29,7 @@ use crate::{
     consume::{self, SILENCE_MAX},
 };
 
-/// How long the thread of a consumer may give no sign of life. It gives ten in a second.
+/// How long the thread of a consumer may be silent. A working thread reports every 100 ms.
 const STANDSTILL_MAX: Duration = Duration::from_secs(20);
 
 /// A record as a consumer sees it.
