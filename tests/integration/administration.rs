@@ -31,6 +31,7 @@ use crate::{
     client::{
         config, create_topic, delete_topic, producer, send_all, topic_id, values, watermarks,
     },
+    closable::Closable,
     fetch_raw::{batches, fetch},
     list_offsets::offset_at,
     produce_raw::{batch_of, produce},
@@ -114,25 +115,25 @@ fn delete_records(
 }
 
 /// A member of a group, which looks for new partitions all the time.
-fn member(broker: &Broker, group: &str, topic: &str) -> BaseConsumer {
+fn member(broker: &Broker, group: &str, topic: &str) -> Closable {
     let mut settings: ClientConfig = config(broker, &[("group.id", group)]);
     settings
         .set("auto.offset.reset", "earliest")
         .set("topic.metadata.refresh.interval.ms", "200")
         .set("metadata.max.age.ms", "2000");
-    let consumer: BaseConsumer = settings.create().unwrap();
+    let consumer = Closable::consumer(&settings);
     consumer.subscribe(&[topic]).unwrap();
     consumer
 }
 
 /// A reader of all partitions of a topic without a group, from this offset on.
-fn reader(broker: &Broker, topic: &str, partitions: i32, offset: i64) -> BaseConsumer {
+fn reader(broker: &Broker, topic: &str, partitions: i32, offset: i64) -> Closable {
     let mut settings = config(broker, &[("group.id", "unused")]);
     settings
         .set("auto.offset.reset", "earliest")
         .set("topic.metadata.refresh.interval.ms", "200")
         .set("topic.metadata.propagation.max.ms", "500");
-    let consumer: BaseConsumer = settings.create().unwrap();
+    let consumer = Closable::consumer(&settings);
     let mut from = TopicPartitionList::new();
     for partition in 0..partitions {
         from.add_partition_offset(topic, partition, Offset::Offset(offset))

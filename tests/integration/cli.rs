@@ -7,7 +7,7 @@ use std::{
 
 use odradek_tests::{broker::Broker, port, program};
 
-/// Runs a tool to its end with that input. Its own time limits end it.
+/// Runs a tool to its end with that input.
 fn run(broker: &str, arguments: &str, input: &str) -> Output {
     let mut child = Command::new(program::cli())
         .args(arguments.split_whitespace())

@@ -13,12 +13,13 @@ use std::{
 };
 
 use odradek_tests::{broker::Broker, port, wait};
-use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
+use rdkafka::consumer::{CommitMode, Consumer};
 use tempfile::NamedTempFile;
 
 use crate::{
     cli::{said, said_by},
     client::{self, create_topic, delete_topic, producer, send_all, values},
+    closable::Closable,
 };
 
 /// Standard output of a command that succeeds; each line without what pads its last column.
@@ -75,7 +76,7 @@ impl Member {
             .set("auto.offset.reset", "earliest")
             .set("session.timeout.ms", "60000")
             .set("heartbeat.interval.ms", "200");
-        let consumer: BaseConsumer = config.create().unwrap();
+        let consumer = Closable::consumer(&config);
         consumer.subscribe(&[topic]).unwrap();
         let stop = Arc::new(AtomicBool::new(false));
         let stopped = Arc::clone(&stop);

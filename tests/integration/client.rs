@@ -11,13 +11,13 @@ use rdkafka::{
     ClientConfig, Message, Offset, TopicPartitionList,
     admin::{AdminClient, AdminOptions, NewTopic, TopicReplication},
     client::DefaultClientContext,
-    consumer::{BaseConsumer, Consumer},
+    consumer::Consumer,
     error::KafkaError,
     producer::{FutureProducer, FutureRecord},
     types::RDKafkaErrorCode,
 };
 
-use crate::wire::Wire;
+use crate::{closable::Closable, wire::Wire};
 
 /// A record as a test compares it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,8 +41,8 @@ pub(crate) fn config(broker: &Broker, settings: &[(&str, &str)]) -> ClientConfig
     config
 }
 
-pub(crate) fn producer(broker: &Broker, settings: &[(&str, &str)]) -> FutureProducer {
-    config(broker, settings).create().unwrap()
+pub(crate) fn producer(broker: &Broker, settings: &[(&str, &str)]) -> Closable<FutureProducer> {
+    Closable::new(&config(broker, settings))
 }
 
 /// Creates a topic with one replica and these configuration entries.
@@ -135,16 +135,14 @@ pub(crate) fn read(
     from: i64,
     count: usize,
 ) -> Vec<Record> {
-    let consumer: BaseConsumer = config(
+    let consumer = Closable::consumer(&config(
         broker,
         &[
             ("group.id", "unused"),
             ("enable.auto.commit", "false"),
             ("check.crcs", "true"),
         ],
-    )
-    .create()
-    .unwrap();
+    ));
     let mut assignment = TopicPartitionList::new();
     assignment
         .add_partition_offset(topic, partition, Offset::Offset(from))
@@ -172,12 +170,12 @@ pub(crate) fn read_to_end(
     partition: i32,
     settings: &[(&str, &str)],
 ) -> Vec<String> {
-    let consumer: BaseConsumer = config(broker, settings)
-        .set("group.id", "unused")
-        .set("enable.partition.eof", "true")
-        .set("enable.auto.commit", "false")
-        .create()
-        .unwrap();
+    let consumer = Closable::consumer(
+        config(broker, settings)
+            .set("group.id", "unused")
+            .set("enable.partition.eof", "true")
+            .set("enable.auto.commit", "false"),
+    );
     let mut assignment = TopicPartitionList::new();
     assignment
         .add_partition_offset(topic, partition, Offset::Beginning)
@@ -201,7 +199,7 @@ pub(crate) fn read_to_end(
 
 /// Log start and high watermark of a partition.
 pub(crate) fn watermarks(broker: &Broker, topic: &str, partition: i32) -> (i64, i64) {
-    let consumer: BaseConsumer = config(broker, &[]).create().unwrap();
+    let consumer = Closable::consumer(&config(broker, &[]));
     consumer
         .fetch_watermarks(topic, partition, Duration::from_secs(20))
         .unwrap()

@@ -16,7 +16,7 @@ use std::{
 use odradek_tests::{broker::Broker, wait};
 use rdkafka::{
     Message, Offset, TopicPartitionList,
-    consumer::{BaseConsumer, CommitMode, Consumer},
+    consumer::{CommitMode, Consumer},
     error::KafkaError,
     producer::{FutureProducer, FutureRecord},
     types::RDKafkaErrorCode,
@@ -25,6 +25,7 @@ use rdkafka::{
 use crate::{
     admin::{metric, status},
     client::{config, create_topic, producer, watermarks},
+    closable::Closable,
 };
 
 /// Looks for work all the time, and removes what was replaced at once.
@@ -102,7 +103,7 @@ fn read_to_end(broker: &Broker, topic: &str) -> BTreeMap<i64, (String, Option<Ve
         ("enable.partition.eof", "true"),
         ("check.crcs", "true"),
     ];
-    let consumer: BaseConsumer = config(broker, &settings).create().unwrap();
+    let consumer = Closable::consumer(&config(broker, &settings));
     let mut assignment = TopicPartitionList::new();
     assignment
         .add_partition_offset(topic, 0, Offset::Beginning)
@@ -162,7 +163,7 @@ fn size(paths: &[PathBuf]) -> u64 {
     paths.iter().map(len).sum()
 }
 
-fn load(broker: &Broker, codec: &str) -> FutureProducer {
+fn load(broker: &Broker, codec: &str) -> Closable<FutureProducer> {
     let settings = [
         ("enable.idempotence", "true"),
         ("compression.codec", codec),
@@ -373,7 +374,7 @@ async fn the_topic_of_committed_offsets_stays_small() {
     let mut broker = Broker::start_with(&[EAGER, &settings].concat());
     create_topic(&broker, "read", PARTITIONS, &[]).await;
     let commit = |broker: &Broker, offset: i64| {
-        let consumer: BaseConsumer = config(broker, &[("group.id", "reader")]).create().unwrap();
+        let consumer = Closable::consumer(&config(broker, &[("group.id", "reader")]));
         let mut offsets = TopicPartitionList::new();
         for partition in 0..PARTITIONS {
             let offset = Offset::Offset(offset + i64::from(partition));
@@ -384,7 +385,7 @@ async fn the_topic_of_committed_offsets_stays_small() {
         consumer.commit(&offsets, CommitMode::Sync).unwrap();
     };
     let committed = |broker: &Broker| {
-        let consumer: BaseConsumer = config(broker, &[("group.id", "reader")]).create().unwrap();
+        let consumer = Closable::consumer(&config(broker, &[("group.id", "reader")]));
         let mut offsets = TopicPartitionList::new();
         offsets.add_partition_range("read", 0, PARTITIONS - 1);
         let committed = consumer.committed_offsets(offsets, wait::PATIENCE).unwrap();

@@ -6,15 +6,16 @@ use std::{
 };
 
 use odradek_tests::{broker::Broker, wait};
-use rdkafka::consumer::{BaseConsumer, Consumer};
+use rdkafka::consumer::Consumer;
 
 use crate::{
     client::{self, create_topic, send_all, values},
+    closable::Closable,
     groups_raw::document,
 };
 
 /// A consumer of `topic` with these settings of its own.
-fn consumer(broker: &Broker, topic: &str, settings: &[(&str, &str)]) -> BaseConsumer {
+fn consumer(broker: &Broker, topic: &str, settings: &[(&str, &str)]) -> Closable {
     let mut config = client::config(broker, settings);
     config
         .set("group.id", "readers")
@@ -22,12 +23,12 @@ fn consumer(broker: &Broker, topic: &str, settings: &[(&str, &str)]) -> BaseCons
         // Nobody dies here, however busy the machine is.
         .set("session.timeout.ms", "60000")
         .set("heartbeat.interval.ms", "200");
-    let consumer: BaseConsumer = config.create().unwrap();
+    let consumer = Closable::consumer(&config);
     consumer.subscribe(&[topic]).unwrap();
     consumer
 }
 
-fn assigned(consumer: &BaseConsumer) -> BTreeSet<i32> {
+fn assigned(consumer: &Closable) -> BTreeSet<i32> {
     let assignment = consumer.assignment().unwrap();
     let partitions = assignment.elements();
     partitions
@@ -38,7 +39,7 @@ fn assigned(consumer: &BaseConsumer) -> BTreeSet<i32> {
 
 /// Lets them consume until each of `0..partitions` belongs to one of them and shares are as equal
 /// as can be.
-fn balance(consumers: &[BaseConsumer], partitions: i32) {
+fn balance(consumers: &[Closable], partitions: i32) {
     let fair = partitions as usize / consumers.len();
     wait::until("the partitions are shared", || {
         for consumer in consumers {

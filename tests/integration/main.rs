@@ -13,6 +13,7 @@ mod cli_console;
 mod cli_groups;
 mod cli_scripts;
 mod client;
+mod closable;
 mod cluster;
 mod compaction;
 mod config;

@@ -16,6 +16,7 @@ use rdkafka::{
 use crate::{
     admin::metric,
     client::{config, create_topic, delete_topic, producer, send_all, topic_id, values},
+    closable::Closable,
     offsets_raw::{
         Committed, Offsets, Position, commit, commit_as, commit_for, delete, fetch, fetch_all,
         fetch_groups, find_coordinator, is_loaded,
@@ -346,17 +347,15 @@ async fn the_lag_of_a_group_is_a_metric() {
     assert!(metric(&broker, "odradek_consumer_group_lag_omitted").abs() < 0.5);
 }
 
-fn consumer(broker: &Broker, group: &str) -> BaseConsumer {
-    config(
+fn consumer(broker: &Broker, group: &str) -> Closable {
+    Closable::consumer(&config(
         broker,
         &[
             ("group.id", group),
             ("auto.offset.reset", "earliest"),
             ("enable.auto.commit", "false"),
         ],
-    )
-    .create()
-    .unwrap()
+    ))
 }
 
 /// The offset of the next record.

@@ -6,14 +6,12 @@ use std::{
 };
 
 use odradek_tests::{broker::Broker, wait::PATIENCE};
-use rdkafka::{
-    Message,
-    consumer::{BaseConsumer, Consumer as _},
-};
+use rdkafka::{Message, consumer::Consumer as _};
 use tokio::time::Instant;
 
 use crate::{
     client::{self, create_topic, send_all, values},
+    closable::Closable,
     groups_raw::document,
     own_group_members::{broker, reader, share, times_read},
 };
@@ -24,11 +22,11 @@ const PARTITIONS: i32 = 6;
 /// The members, and what they have read.
 struct Group {
     ours: Vec<odradek_client::Consumer>,
-    theirs: Vec<BaseConsumer>,
+    theirs: Vec<Closable>,
     read: BTreeMap<String, usize>,
 }
 
-fn theirs(broker: &Broker, assignor: &str) -> BaseConsumer {
+fn theirs(broker: &Broker, assignor: &str) -> Closable {
     let config = client::config(
         broker,
         &[
@@ -39,7 +37,7 @@ fn theirs(broker: &Broker, assignor: &str) -> BaseConsumer {
             ("partition.assignment.strategy", assignor),
         ],
     );
-    let consumer: BaseConsumer = config.create().unwrap();
+    let consumer = Closable::consumer(&config);
     consumer.subscribe(&[TOPIC]).unwrap();
     consumer
 }

@@ -10,13 +10,11 @@ use odradek_protocol::{
     },
 };
 use odradek_tests::{broker::Broker, wait};
-use rdkafka::{
-    Message, Offset, TopicPartitionList,
-    consumer::{BaseConsumer, Consumer},
-};
+use rdkafka::{Message, Offset, TopicPartitionList, consumer::Consumer};
 
 use crate::{
     client::{config, create_topic, topic_id},
+    closable::Closable,
     fetch_raw::{self, asked, batches, fetch},
     list_offsets::offset_at,
     produce_raw::{batch_at, batch_of, now_ms, produce},
@@ -107,7 +105,7 @@ fn first_offset_after_reset(broker: &Broker, topic: &str, reset: &str) -> i64 {
         ("fetch.error.backoff.ms", "10"),
         ("enable.partition.eof", "true"),
     ];
-    let consumer: BaseConsumer = config(broker, &settings).create().unwrap();
+    let consumer = Closable::consumer(&config(broker, &settings));
     let mut assignment = TopicPartitionList::new();
     assignment
         .add_partition_offset(topic, 0, Offset::Offset(0))

@@ -11,13 +11,16 @@ use rdkafka::{
     producer::{FutureProducer, Producer as _},
 };
 
-use crate::client::{config, create_topic, producer, read_to_end, send_all, values};
+use crate::{
+    client::{config, create_topic, producer, read_to_end, send_all, values},
+    closable::Closable,
+};
 
 /// How long one call of a transactional producer may take.
 const PATIENCE: Duration = wait::PATIENCE;
 
 /// A producer that has begun with its transactional id.
-fn transactional(broker: &Broker, id: &str, settings: &[(&str, &str)]) -> FutureProducer {
+fn transactional(broker: &Broker, id: &str, settings: &[(&str, &str)]) -> Closable<FutureProducer> {
     let mut all = vec![("transactional.id", id), ("linger.ms", "1")];
     all.extend(settings);
     let producer = producer(broker, &all);
@@ -171,7 +174,7 @@ async fn offsets_count_if_their_transaction_is_committed() {
         ("enable.auto.commit", "false"),
         ("auto.offset.reset", "earliest"),
     ];
-    let consumer: BaseConsumer = config(&broker, &settings).create().unwrap();
+    let consumer = Closable::consumer(&config(&broker, &settings));
     consumer.subscribe(&["in"]).unwrap();
     wait::until("a record is read", || {
         consumer.poll(Duration::from_millis(50))?.ok().map(drop)

@@ -12,7 +12,7 @@ use std::{
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
-use crate::{http, log_errors, port, program, wait};
+use crate::{http, log_errors, port, program, wait, watchdog};
 
 /// A running broker with its own directory and ports. Killed when dropped: then the test fails if
 /// the log has an ERROR that no call of [`expect_error`](Broker::expect_error) announced.
@@ -149,6 +149,7 @@ impl Setup {
                 shell
             }
         };
+        watchdog::restart();
         let controller = self.controller_port.map(|port| ("CONTROLLER", port));
         let others = self.listeners.iter().copied().chain(controller);
         let listeners = [("PLAINTEXT", port)].into_iter().chain(others);

@@ -6,6 +6,7 @@
 //! - [`port`]: ports that a client cannot connect to by accident
 //! - [`program`]: the programs that are run
 //! - [`wait`]: waiting for a condition with a deadline
+//! - `watchdog`: a test that hangs ends the test program
 //! - [`http`]: one GET to the admin port
 //!
 //! The tests themselves are in `integration/`, one file per subject, all in one binary.
@@ -17,3 +18,4 @@ mod log_errors;
 pub mod port;
 pub mod program;
 pub mod wait;
+mod watchdog;

@@ -1,6 +1,7 @@
 //! Waiting for a condition with a deadline: tests never sleep and hope.
 
 use std::{
+    sync::mpsc,
     thread,
     time::{Duration, Instant},
 };
@@ -24,4 +25,15 @@ pub fn until<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> T {
         );
         thread::sleep(Duration::from_millis(2));
     }
+}
+
+/// Runs `work` on another thread. Returns `None` if it panics or takes longer than `limit`; the
+/// thread is then left running.
+pub fn at_most<T: Send + 'static>(
+    limit: Duration,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Option<T> {
+    let (sender, receiver) = mpsc::channel();
+    thread::spawn(move || drop(sender.send(work())));
+    receiver.recv_timeout(limit).ok()
 }

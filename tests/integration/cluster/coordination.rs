@@ -28,6 +28,7 @@ use rustix::process::Signal;
 use super::{Cluster, NODES, Plan};
 use crate::{
     client::{self, send_all, values},
+    closable::Closable,
     groups_raw::document,
     wire::Wire,
 };
@@ -65,7 +66,7 @@ async fn a_group_goes_on_from_its_offsets_when_its_coordinator_is_killed() {
     cluster.create_topic("read").await;
     let producer = cluster.producer();
     send_all(&producer, "read", None, &values("before", 10)).await;
-    let consumer: BaseConsumer = client::config(
+    let consumer = Closable::consumer(&client::config(
         cluster.broker(1),
         &[
             ("bootstrap.servers", &cluster.bootstrap()),
@@ -76,9 +77,7 @@ async fn a_group_goes_on_from_its_offsets_when_its_coordinator_is_killed() {
             ("session.timeout.ms", "60000"),
             ("heartbeat.interval.ms", "200"),
         ],
-    )
-    .create()
-    .unwrap();
+    ));
     consumer.subscribe(&["read"]).unwrap();
     assert_eq!(read_and_commit(&consumer, 10).len(), 10);
     let topic = cluster.topic("__consumer_offsets").await;

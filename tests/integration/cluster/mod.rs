@@ -54,7 +54,7 @@ use odradek_tests::{
 };
 use rdkafka::producer::FutureProducer;
 
-use crate::client;
+use crate::{client, closable::Closable};
 
 /// The node ids of the cluster's brokers.
 const NODES: [i32; 3] = [1, 2, 3];
@@ -206,7 +206,7 @@ impl Cluster {
     }
 
     /// A producer of librdkafka that may use all brokers and loses or doubles nothing.
-    fn producer(&self) -> FutureProducer {
+    fn producer(&self) -> Closable<FutureProducer> {
         client::producer(
             self.broker(1),
             &[

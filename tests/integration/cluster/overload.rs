@@ -9,6 +9,7 @@ use rdkafka::{
 };
 
 use super::{Cluster, NODES};
+use crate::closable::Closable;
 
 /// Many times as long as a broker may be silent (`broker.session.timeout.ms`).
 const OVERLOAD: Duration = Duration::from_mins(1);
@@ -18,7 +19,7 @@ const BUDGET_BYTES: u64 = 2 << 20;
 const RECORD_BYTES: usize = 900_000;
 
 /// Sends large records as fast as they go until `end`, whatever becomes of them.
-async fn overload(producer: FutureProducer, end: Instant) {
+async fn overload(producer: Closable<FutureProducer>, end: Instant) {
     let value = vec![b'x'; RECORD_BYTES];
     while Instant::now() < end {
         let record = FutureRecord::<str, _>::to("wanted").payload(&value);

@@ -5,15 +5,13 @@ use odradek_client::{
     consumer::config::{ConsumerConfig, OffsetReset},
 };
 use odradek_tests::{broker::Broker, wait};
-use rdkafka::{
-    Message, Offset, TopicPartitionList,
-    consumer::{BaseConsumer, Consumer as _},
-};
+use rdkafka::{Message, Offset, TopicPartitionList, consumer::Consumer as _};
 
 use super::{Cluster, NODES};
 use crate::{
     admin::metric,
     client::{self, send_all, values},
+    closable::Closable,
 };
 
 /// Bytes of records that a broker has sent to consumers.
@@ -48,7 +46,7 @@ async fn consumers_read_from_the_replica_in_their_rack_and_from_the_leader_when_
     for (key, value) in &settings {
         config.set(*key, value);
     }
-    let librdkafka: BaseConsumer = config.create().unwrap();
+    let librdkafka = Closable::consumer(&config);
     let mut all = TopicPartitionList::new();
     all.add_partition_offset("near", 0, Offset::Beginning)
         .unwrap();

@@ -20,6 +20,7 @@ use tokio::task::JoinHandle;
 use super::{Cluster, NODES};
 use crate::{
     client::{read, send_all, values},
+    closable::Closable,
     fetch_raw::{batches, fetch},
     produce_raw::{batch_of, produce},
     wire::Wire,
@@ -37,7 +38,7 @@ pub(super) struct Load {
 }
 
 impl Load {
-    pub(super) fn start(producer: FutureProducer, topic: &'static str) -> Self {
+    pub(super) fn start(producer: Closable<FutureProducer>, topic: &'static str) -> Self {
         let (acknowledged, enough) = (Arc::<AtomicUsize>::default(), Arc::<AtomicBool>::default());
         let (count, end) = (Arc::clone(&acknowledged), Arc::clone(&enough));
         let sending = tokio::spawn(async move {

@@ -25,12 +25,13 @@ use rdkafka::{
 use super::{Cluster, NODES};
 use crate::{
     client::{self, send_all, values},
+    closable::Closable,
     wire::Wire,
 };
 
 const PATIENCE: Duration = wait::PATIENCE;
 
-fn transactional(cluster: &Cluster, id: &str) -> FutureProducer {
+fn transactional(cluster: &Cluster, id: &str) -> Closable<FutureProducer> {
     let producer = client::producer(
         cluster.broker(1),
         &[
@@ -73,17 +74,17 @@ fn committed(cluster: &Cluster, topic: &str) -> Vec<String> {
 /// Ends a transaction as the client has to: it is committed, or else aborted. Returns whether it
 /// was committed.
 fn end(producer: &FutureProducer) -> bool {
-    loop {
+    wait::until("the transaction ends", || {
         match producer.commit_transaction(PATIENCE) {
-            Ok(()) => return true,
-            Err(KafkaError::Transaction(error)) if error.is_retriable() => {}
+            Ok(()) => Some(true),
+            Err(KafkaError::Transaction(error)) if error.is_retriable() => None,
             Err(KafkaError::Transaction(error)) if error.txn_requires_abort() => {
                 producer.abort_transaction(PATIENCE).unwrap();
-                return false;
+                Some(false)
             }
             Err(error) => panic!("{error}"),
         }
-    }
+    })
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -149,24 +150,30 @@ fn some_records(consumer: &BaseConsumer) -> Vec<(i64, Vec<u8>)> {
 }
 
 /// Ends a transaction that copied what lies below `next`. Returns whether it is committed.
+///
+/// librdkafka looks for the coordinator of the group without a time limit, and can stop asking
+/// after an error. Then the transaction stays open, and the next producer aborts it.
 fn commit(copier: &FutureProducer, consumer: &BaseConsumer, next: i64) -> bool {
     let mut position = TopicPartitionList::new();
     position
         .add_partition_offset("source", 0, Offset::Offset(next))
         .unwrap();
-    loop {
+    wait::until("the position is sent", || {
         let group = consumer.group_metadata().unwrap();
-        match copier.send_offsets_to_transaction(&position, &group, PATIENCE) {
-            Ok(()) => break end(copier),
-            Err(KafkaError::Transaction(error)) if error.is_retriable() => {}
-            Err(KafkaError::Transaction(error)) if error.txn_requires_abort() => {
+        let (sender, position) = (copier.clone(), position.clone());
+        let send = move || sender.send_offsets_to_transaction(&position, &group, PATIENCE / 4);
+        match wait::at_most(PATIENCE / 2, send) {
+            None => Some(false),
+            Some(Ok(())) => Some(end(copier)),
+            Some(Err(KafkaError::Transaction(error))) if error.is_retriable() => None,
+            Some(Err(KafkaError::Transaction(error))) if error.txn_requires_abort() => {
                 assert_ne!(error.code(), RDKafkaErrorCode::Fenced);
                 copier.abort_transaction(PATIENCE).unwrap();
-                break false;
+                Some(false)
             }
-            Err(error) => panic!("{error}"),
+            Some(Err(error)) => panic!("{error}"),
         }
-    }
+    })
 }
 
 /// Reads, and writes what was read, with the positions in the same transaction.
@@ -187,9 +194,7 @@ async fn records_are_copied_exactly_once_while_brokers_are_killed() {
         ("isolation.level", "read_committed"),
         ("session.timeout.ms", "60000"),
     ];
-    let consumer: BaseConsumer = client::config(cluster.broker(1), &settings)
-        .create()
-        .unwrap();
+    let consumer = Closable::consumer(&client::config(cluster.broker(1), &settings));
     consumer.subscribe(&["source"]).unwrap();
     let mut copied = 0;
     let mut rounds = 0;
@@ -233,6 +238,7 @@ async fn records_are_copied_exactly_once_while_brokers_are_killed() {
             }
         }
         rounds += 1;
+        assert!(rounds <= 2 * RECORDS, "only {copied} records are copied");
     }
     let expected: Vec<_> = sent.into_iter().map(|(_, value)| value).collect();
     wait::until("every record is there once", || {
