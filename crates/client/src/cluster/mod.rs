@@ -26,7 +26,7 @@ use tokio::time::{Instant, sleep_until};
 use self::{
     backoff::Backoff,
     image::{ClusterImage, LeaderHint, Wanted},
-    pool::{Pool, Purpose},
+    pool::{Pool, Purpose, Readiness},
 };
 use crate::{config::ClientConfig, error::Error};
 
@@ -213,7 +213,13 @@ impl Cluster {
         fastrand::shuffle(&mut candidates);
         let bootstrap = self.config.bootstrap_servers.iter();
         candidates.extend(bootstrap.map(|address| (None, address)));
-        candidates.sort_by_key(|(_, address)| self.pool.readiness(address, Purpose::Requests));
+        candidates.sort_by_key(|(id, address)| {
+            match self.pool.readiness(address, Purpose::Requests) {
+                // An untried bootstrap address does not go before a known broker.
+                Readiness::Untried if id.is_none() && !image.brokers.is_empty() => Readiness::Lost,
+                readiness => readiness,
+            }
+        });
         let mut last = None;
         for (id, address) in candidates {
             let opened = if let Some(id) = id {

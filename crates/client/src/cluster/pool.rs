@@ -3,7 +3,13 @@
 //! **Invariant:** if a connection fails, the next attempt comes only after a pause, for all
 //! callers.
 
-use std::{collections::HashMap, sync::Arc};
+use std::{
+    collections::HashMap,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
 
 use odradek_connection::{Address, ConnectError, Connection, ConnectionOptions, Expected};
 use parking_lot::Mutex;
@@ -28,10 +34,12 @@ pub(crate) enum Purpose {
 pub(crate) enum Readiness {
     /// It is open.
     Open,
-    /// It has to be dialled, or is being dialled.
-    Dialled,
-    /// The last dial has failed, and the pause after it is not over.
-    Paused,
+    /// It was never dialled, or its first dial is under way.
+    Untried,
+    /// It was lost, or its last dial has failed. The broker may hang.
+    Lost,
+    /// It is being dialled again, or the pause after a failed dial is not over.
+    Delayed,
 }
 
 /// All connections of one client.
@@ -47,6 +55,8 @@ pub(crate) struct Pool {
 struct Place {
     /// Held over a dial, so that those who come meanwhile share its outcome.
     state: tokio::sync::Mutex<PlaceState>,
+    /// Whether a dial has ended. It can be read during the next dial.
+    was_tried: AtomicBool,
 }
 
 #[derive(Debug, Default)]
@@ -88,7 +98,9 @@ impl Pool {
             expected,
             ..self.options.clone()
         };
-        match Connection::open(address, &options).await {
+        let opened = Connection::open(address, &options).await;
+        place.was_tried.store(true, Ordering::Relaxed);
+        match opened {
             Ok(connection) => {
                 *state = PlaceState {
                     connection: Some(connection.clone()),
@@ -109,14 +121,17 @@ impl Pool {
     /// How soon a connection can be had.
     pub(crate) fn readiness(&self, address: &Address, purpose: Purpose) -> Readiness {
         let place = self.place(address, purpose);
+        if !place.was_tried.load(Ordering::Relaxed) {
+            return Readiness::Untried;
+        }
         let Ok(state) = place.state.try_lock() else {
-            return Readiness::Dialled;
+            return Readiness::Delayed;
         };
         let open = state.connection.as_ref();
         match state.not_before {
             _ if open.is_some_and(|connection| connection.lost().is_none()) => Readiness::Open,
-            Some(not_before) if Instant::now() < not_before => Readiness::Paused,
-            _ => Readiness::Dialled,
+            Some(not_before) if Instant::now() < not_before => Readiness::Delayed,
+            _ => Readiness::Lost,
         }
     }
 

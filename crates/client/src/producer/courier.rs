@@ -4,21 +4,27 @@ use std::{sync::Arc, time::Duration};
 
 use odradek_connection::Connection;
 use odradek_protocol::{
-    Uuid,
+    ErrorCode, Uuid,
     messages::produce::{
         PartitionProduceData, PartitionProduceResponse, ProduceRequest, ProduceResponse,
         TopicProduceData,
     },
 };
-use tokio::sync::mpsc;
+use tokio::{sync::mpsc, time::sleep};
 
 use super::lane::Parcel;
 use crate::{
     TopicPartition,
     by_topic::by_topic,
-    cluster::{Cluster, Target, image::LeaderHint},
+    cluster::{
+        Cluster, Target,
+        image::{LeaderHint, Wanted},
+    },
     error::Error,
 };
+
+/// The shortest time between two questions for leaders while a dial is under way.
+const SLOW_DIAL: Duration = Duration::from_millis(100);
 
 /// Batches that travel in one request: at most one of each partition.
 #[derive(Debug)]
@@ -78,7 +84,11 @@ pub(crate) async fn run(
     returns: mpsc::Sender<Returned>,
 ) {
     while let Some(shipment) = orders.recv().await {
-        let connected = cluster.connect(Target::Broker(shipment.broker)).await;
+        let connected = tokio::select! {
+            biased; // An open connection costs no timer.
+            connected = cluster.connect(Target::Broker(shipment.broker)) => connected,
+            moved = wait_for_move(&cluster, &shipment) => Err(moved),
+        };
         let sent = match connected {
             Ok(connection) => carry(connection, &terms, shipment, &returns).await,
             Err(error) => Err((shipment, error)),
@@ -87,6 +97,34 @@ pub(crate) async fn run(
             let answer = Err(error);
             // The sender may have stopped: then nobody waits for these any more.
             let _ = returns.send(Returned { shipment, answer }).await;
+        }
+    }
+}
+
+/// Asks for leaders until a partition of the shipment has another one, and returns the error that
+/// the old leader would give. A broker that hangs would otherwise keep the shipment for
+/// `socket.connection.setup.timeout.ms`.
+async fn wait_for_move(cluster: &Cluster, shipment: &Shipment) -> Error {
+    let places = || shipment.items.iter().map(|item| &item.place);
+    let wanted = Wanted::Named(places().map(|place| Arc::clone(&place.topic)).collect());
+    loop {
+        let image = cluster.image();
+        let has_moved = |place: &&TopicPartition| {
+            let partition = image.partition(&place.topic, place.partition);
+            partition
+                .and_then(|it| it.leader)
+                .is_some_and(|it| it != shipment.broker)
+        };
+        if let Some(place) = places().find(has_moved) {
+            return Error::Refused {
+                what: place.to_string(),
+                code: ErrorCode::NotLeaderOrFollower,
+                message: None,
+            };
+        }
+        sleep(cluster.config().retry_backoff.max(SLOW_DIAL)).await;
+        if let Err(error) = cluster.refresh(&wanted).await {
+            tracing::debug!(%error, "could not refresh the metadata");
         }
     }
 }
