@@ -357,6 +357,10 @@ impl Observer {
         });
         let restores = self.config.preferred_leaders_interval;
         let mut restores = restores.map(|every| interval_at(Instant::now() + every, every));
+        if let Some(restores) = &mut restores {
+            restores.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        }
+        let mut serving = self.serving();
         let mut looks = interval(LOOK_INTERVAL);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -373,14 +377,28 @@ impl Observer {
                         }
                     }
                 }
-                () = next(&mut restores) => {
-                    if let Err(error) = self.metadata.restore_preferred_leaders().await {
-                        tracing::debug!(%error, "could not restore preferred leaders");
-                    }
-                }
+                () = next(&mut restores) => self.restore_leaders(&mut serving).await,
                 Some(_) = probes.join_next() => {}
             }
             self.fence_lost(None).await;
+        }
+    }
+
+    /// The unfenced brokers, each with the epoch of its registration.
+    fn serving(&self) -> BTreeSet<(BrokerId, u64)> {
+        let image = self.metadata.image();
+        let unfenced = image.brokers.values().filter(|broker| !broker.fenced);
+        unfenced.map(|it| (it.id, it.broker_epoch)).collect()
+    }
+
+    /// Gives partitions back to the brokers that have served since the last check, and updates
+    /// `serving` for the next one. A client may still be pausing between connections to a broker
+    /// that has just returned: librdkafka pauses for up to 10 s (ADR 0018).
+    async fn restore_leaders(&self, serving: &mut BTreeSet<(BrokerId, u64)>) {
+        let before = mem::replace(serving, self.serving());
+        let candidates = before.intersection(serving).map(|(id, _)| *id).collect();
+        if let Err(error) = self.metadata.restore_preferred_leaders(candidates).await {
+            tracing::debug!(%error, "could not restore preferred leaders");
         }
     }
 

@@ -313,9 +313,9 @@ fn decide(
             let (records, outcome) = collected(results);
             Decided::new(records, outcome, reply)
         }
-        Request::RestorePreferredLeaders { reply } => {
+        Request::RestorePreferredLeaders { candidates, reply } => {
             let most = RESTORED_LEADERS_MAX;
-            let records = elect_leaders::restore_preferred_leaders(image, most, rules);
+            let records = elect_leaders::restore_preferred_leaders(image, &candidates, most, rules);
             Decided::new(records, (), reply)
         }
         Request::ReviewPartitions { reply } => {

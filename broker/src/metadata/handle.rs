@@ -407,9 +407,12 @@ impl MetadataHandle {
         Ok(outcome)
     }
 
-    /// Makes preferred replicas leaders again, where they are in sync.
-    pub(crate) async fn restore_preferred_leaders(&self) -> Result<(), ChangeError> {
-        let request = |reply| Request::RestorePreferredLeaders { reply };
+    /// Makes the preferred replicas on these brokers leaders again, where they are in sync.
+    pub(crate) async fn restore_preferred_leaders(
+        &self,
+        candidates: Vec<BrokerId>,
+    ) -> Result<(), ChangeError> {
+        let request = |reply| Request::RestorePreferredLeaders { candidates, reply };
         self.ask(request).await.map(|_| ())
     }
 

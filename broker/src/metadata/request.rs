@@ -90,12 +90,11 @@ pub(super) enum Request {
         reply: Reply<Vec<Result<(), Refusal>>>,
     },
     RestorePreferredLeaders {
+        candidates: Vec<BrokerId>,
         reply: Reply<()>,
     },
     /// The first request to a new controller.
-    ReviewPartitions {
-        reply: Reply<()>,
-    },
+    ReviewPartitions { reply: Reply<()> },
     UpdateFeatures {
         updates: Vec<FeatureUpdate>,
         /// Only check; nothing changes.

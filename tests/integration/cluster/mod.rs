@@ -2,6 +2,7 @@
 //! survives.
 //!
 //! - [`records`]: what was acknowledged stays, whoever is killed.
+//! - [`failover`]: how clients find the next leader, and when the old one leads again.
 //! - [`degraded`]: what clients and operators are told while replicas are missing.
 //! - [`disks`]: replicas that are damaged, deleted or without space.
 //! - [`host_names`]: voters whose name gets another address.
@@ -25,6 +26,7 @@ mod coordination;
 mod degraded;
 mod disks;
 mod encryption;
+mod failover;
 mod followers;
 mod host_names;
 mod listeners;

@@ -288,8 +288,8 @@ const CLUSTER: &[Key] = &[
         "leader.imbalance.check.interval.seconds",
         Kind::Long(1, i64::MAX),
         Some("10"),
-        "How often the active controller looks for such partitions. Kafka's default is `300`, and \
-         Kafka leaves small imbalances alone.",
+        "How often the active controller looks for such partitions. A broker must have served \
+         since the check before. Kafka's default is `300`, and Kafka leaves small imbalances alone.",
     ),
 ];
 

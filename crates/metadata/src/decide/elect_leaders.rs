@@ -1,7 +1,7 @@
 //! ElectLeaders: elects a leader as an operator asks (KIP-183, KIP-460), and makes preferred
 //! replicas leaders again when they are in sync.
 
-use odradek_protocol::ErrorCode;
+use odradek_protocol::{BrokerId, ErrorCode};
 
 use super::{
     Refusal,
@@ -53,10 +53,11 @@ pub fn change_leader(
         .ok_or_else(|| of_partition(present, election))
 }
 
-/// Elects preferred replicas that are in sync and do not lead. At most `partitions_max` at once, so
-/// that not all clients look for new leaders at the same time.
+/// Elects preferred replicas that are on the brokers `candidates`, are in sync and do not lead. At
+/// most `partitions_max` at once, so that not all clients look for new leaders at the same time.
 pub fn restore_preferred_leaders(
     image: &MetadataImage,
+    candidates: &[BrokerId],
     partitions_max: usize,
     rules: ElectionRules,
 ) -> Vec<Record> {
@@ -67,7 +68,10 @@ pub fn restore_preferred_leaders(
     let brokers = Brokers::of(image);
     partitions
         .filter(|(_, _, partition)| {
-            let first = partition.replicas.first();
+            let first = partition
+                .replicas
+                .first()
+                .filter(|id| candidates.contains(id));
             partition.leader.as_ref() != first && first.is_some_and(|id| partition.isr.contains(id))
         })
         .filter_map(|(topic, index, partition)| {
@@ -136,12 +140,16 @@ mod tests {
         cluster.unfence(1);
         let unavailable = Err(ErrorCode::PreferredLeaderNotAvailable);
         assert_eq!(ask(&cluster, Election::Preferred), unavailable);
-        assert_eq!(restore_preferred_leaders(&cluster.image, 9, RULES), []);
+        let restore = |cluster: &Cluster, candidate, most| {
+            restore_preferred_leaders(&cluster.image, &[BrokerId(candidate)], most, RULES)
+        };
+        assert_eq!(restore(&cluster, 1, 9), []);
 
         cluster.join(0, 1);
         let record = ask(&cluster, Election::Preferred).unwrap();
-        assert_eq!(restore_preferred_leaders(&cluster.image, 0, RULES), []);
-        let restored = restore_preferred_leaders(&cluster.image, 9, RULES);
+        assert_eq!(restore(&cluster, 1, 0), []);
+        assert_eq!(restore(&cluster, 2, 9), []);
+        let restored = restore(&cluster, 1, 9);
         assert_eq!(restored, [record]);
         cluster.commit(restored);
         assert_eq!(cluster.state(0), (Some(1), vec![1, 2, 3], vec![]));

@@ -97,7 +97,8 @@ fn take(cluster: &mut Cluster, step: Step) {
             }
         }
         Step::RestorePreferredLeaders => {
-            let records = restore_preferred_leaders(&cluster.image, 2, cluster.rules);
+            let all: Vec<_> = cluster.image.brokers.keys().copied().collect();
+            let records = restore_preferred_leaders(&cluster.image, &all, 2, cluster.rules);
             cluster.commit(records);
         }
         Step::ElectUncleanly(partition) => {

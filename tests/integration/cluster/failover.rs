@@ -1,0 +1,96 @@
+//! How clients find the next leader, and when the old one leads again (ADR 0018).
+//!
+//! The assertions about time are lower limits, so a slow machine cannot break them.
+
+use std::time::{Duration, Instant};
+
+use odradek_client::{
+    Address, ClientConfig, Producer,
+    producer::{config::ProducerConfig, record::ProducerRecord},
+};
+use odradek_protocol::messages::metadata::{
+    MetadataRequest, MetadataRequestTopic, MetadataResponse,
+};
+use odradek_tests::wait;
+use rustix::process::Signal;
+
+use super::{Cluster, NODES, membership::wait_for_words, operating::create};
+use crate::{
+    client::{send_all, values},
+    wire::Wire,
+};
+
+/// The victim is the controller, because then the election takes long enough to ask during it.
+#[tokio::test(flavor = "multi_thread")]
+async fn metadata_waits_for_the_successor_of_a_killed_leader_and_still_lists_that_broker() {
+    const LOST: &str = "the leader does not answer";
+    let mut cluster = Cluster::start();
+    let quorum = cluster.admin().describe_quorum().await.unwrap();
+    let victim = quorum.leader_id.unwrap();
+    let follower = victim % 3 + 1;
+    create(&cluster, "asked", &[victim, follower]).await;
+    send_all(&cluster.producer(), "asked", None, &values("v", 1)).await;
+    let request = MetadataRequest {
+        topics: Some(vec![MetadataRequestTopic {
+            name: Some("asked".to_owned()),
+            ..Default::default()
+        }]),
+        ..Default::default()
+    };
+    let mut wire = Wire::connect(cluster.broker(follower));
+
+    let killed = Instant::now();
+    if cluster.broker(follower).printed().contains(LOST) {
+        return println!("SKIPPED: the machine is so slow that the leader was lost before");
+    }
+    cluster.broker_mut(victim).kill();
+    wait_for_words(cluster.broker(follower), LOST);
+    let answer: MetadataResponse = wire.call(12, &request);
+    let waited = killed.elapsed();
+    let has_successor = answer.topics[0].partitions[0].leader_id != victim;
+    assert!(has_successor || Duration::from_millis(600) <= waited);
+    let is_listed = answer.brokers.iter().any(|it| it.node_id == victim);
+    assert!(is_listed || Duration::from_secs(2) <= waited);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn our_producer_finds_the_successor_while_it_dials_a_leader_that_hangs() {
+    let cluster = Cluster::start();
+    cluster.create_topic("hanging").await;
+    let mut client = ClientConfig::new(Address::parse_list(&cluster.bootstrap()).unwrap());
+    // The second attempt begins before the controller fences the leader.
+    client.request_timeout = Duration::from_secs(1);
+    client.connect_timeout = Duration::from_hours(1);
+    let producer = Producer::new(ProducerConfig::new(client));
+    let send = async || {
+        let sent = producer.send(ProducerRecord::new("hanging", "v")).await;
+        let delivered = tokio::time::timeout(wait::PATIENCE, sent.unwrap().wait()).await;
+        delivered.expect("the record is delivered").unwrap();
+    };
+    send().await;
+    let leader = cluster.leader("hanging").await;
+    cluster.broker(leader).signal(Signal::STOP);
+    send().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restarted_broker_serves_for_a_whole_check_interval_before_it_leads_again() {
+    let key = "leader.imbalance.check.interval.seconds";
+    let mut cluster = Cluster::start_with(&NODES.map(|node| (node, key, "5")));
+    // A new controller would begin a new interval.
+    let quorum = cluster.admin().describe_quorum().await.unwrap();
+    let controller = quorum.leader_id.unwrap();
+    let preferred = controller % 3 + 1;
+    create(&cluster, "returning", &[preferred, controller]).await;
+    send_all(&cluster.producer(), "returning", None, &values("v", 1)).await;
+    cluster.broker_mut(preferred).kill();
+    cluster
+        .wait_for("returning", |it| !it.isr.contains(&preferred))
+        .await;
+    let restarted = Instant::now();
+    cluster.broker_mut(preferred).start_again();
+    cluster
+        .wait_for("returning", |it| it.leader == Some(preferred))
+        .await;
+    assert!(Duration::from_secs(5) <= restarted.elapsed());
+}
