@@ -32,6 +32,9 @@ use crate::{
 /// How long the silences after a fault are watched at least.
 const WATCH: Duration = Duration::from_millis(1500);
 
+/// How long the silences are watched at least, after a broker has got its partitions back.
+const HAND_BACK: Duration = Duration::from_millis(500);
+
 /// How long a stopped process stays stopped: longer than the session timeout.
 const PAUSE: Duration = Duration::from_secs(6);
 
@@ -59,9 +62,9 @@ pub(crate) struct Arguments {
     /// Who writes, side by side, separated by commas.
     #[arg(long, value_delimiter = ',', default_value = "probe,librdkafka,java")]
     writers: Vec<Writer>,
-    /// How many seconds a broker serves before it is killed again. With less than 20, librdkafka
-    /// meets a broker that crashes again and again.
-    #[arg(long, default_value_t = 20)]
+    /// How many seconds a restarted broker only follows, before it gets its partitions back. By
+    /// itself, the controller waits 10 to 20 s.
+    #[arg(long, default_value_t = 10)]
     rest: u64,
     /// The first of nine ports, below 32768.
     #[arg(long, default_value_t = 21092)]
@@ -125,6 +128,8 @@ pub(super) enum Row {
     After(Role, Writer),
     /// From the start of the killed broker until it is ready.
     Return,
+    /// All partitions, from the start of the killed broker until it leads again.
+    Returning(Writer),
 }
 
 /// A cluster in which faults are made while some partitions are written to.
@@ -135,8 +140,6 @@ pub(super) struct Failover {
     writers: Vec<(Writer, Dialogue)>,
     /// The victim of the last fault.
     victim: Option<i32>,
-    /// Since when each earlier victim leads its partitions again.
-    back_since: BTreeMap<i32, Instant>,
 }
 
 /// What `odradek-load topics` tells.
@@ -241,7 +244,6 @@ impl Failover {
             load,
             cluster,
             victim: None,
-            back_since: BTreeMap::new(),
         })
     }
 
@@ -272,8 +274,6 @@ impl Failover {
 
     /// Chooses the next victim in a whole cluster. Leaders take turns.
     fn choose(&mut self, fault: Fault, layout: &Layout) -> anyhow::Result<i32> {
-        let last = self.victim.map(|id| (id, Instant::now()));
-        self.back_since.extend(last);
         let controller = layout.controller.context("there is no controller")?;
         self.victim = match fault {
             Fault::KillController | Fault::PauseController => Some(controller),
@@ -283,14 +283,14 @@ impl Failover {
                     .ids()
                     .into_iter()
                     .filter(|id| *id != controller);
-                others.min_by_key(|id| self.back_since.get(id))
+                others.min_by_key(|id| Some(*id) == self.victim)
             }
         };
         self.victim.context("there is only the controller")
     }
 
-    /// Makes one fault on a whole cluster, measures, and makes the cluster whole again. A broker
-    /// serves for the time `rest` before it is killed again.
+    /// Makes one fault on a whole cluster, measures, and makes the cluster whole again. A restarted
+    /// broker only follows for the time `rest`.
     pub(super) fn strike(
         &mut self,
         fault: Fault,
@@ -298,10 +298,6 @@ impl Failover {
     ) -> anyhow::Result<BTreeMap<Row, f64>> {
         let mut layout = self.heal()?;
         let victim = self.choose(fault, &layout)?;
-        let back_since = self.back_since.get(&victim);
-        if let (Fault::KillLeader | Fault::KillController, Some(since)) = (fault, back_since) {
-            sleep(rest.saturating_sub(since.elapsed()));
-        }
         // Searching thousands of idle partitions would take processor time from the brokers.
         let is_written = |it: &Partition| TOPICS.iter().any(|(topic, ..)| it.topic == *topic);
         layout.partitions.retain(is_written);
@@ -309,10 +305,7 @@ impl Failover {
         self.watch(&layout, victim, Duration::ZERO, None)?;
         let before = self.watch(&layout, victim, WATCH, None)?;
         let mut rows = BTreeMap::new();
-        for ((_, writer), ms) in before {
-            let longest = rows.entry(Row::Before(writer)).or_insert(0.0_f64);
-            *longest = longest.max(ms);
-        }
+        add_longest(&mut rows, Row::Before, before);
         match fault {
             Fault::KillLeader | Fault::KillController => self.cluster.kill(victim)?,
             Fault::Terminate => self.cluster.terminate(victim)?,
@@ -340,6 +333,10 @@ impl Failover {
             self.cluster.spawn(victim)?;
             self.cluster.wait_until_ready(victim)?;
             rows.insert(Row::Return, begin.elapsed().as_secs_f64() * 1000.0);
+            sleep(rest);
+            self.heal()?;
+            let returning = self.watch(&layout, victim, HAND_BACK, None)?;
+            add_longest(&mut rows, Row::Returning, returning);
         }
         Ok(rows)
     }
@@ -454,6 +451,7 @@ impl fmt::Display for Row {
             Self::After(Role::Leader, writer) => ("led by the victim", writer),
             Self::After(Role::Follower, writer) => ("followed by the victim", writer),
             Self::After(Role::Nobody, writer) => ("not on the victim", writer),
+            Self::Returning(writer) => ("while the victim returns", writer),
             Self::Return => return f.write_str("ready after its restart"),
         };
         write!(f, "{what}, {writer}")
@@ -467,6 +465,14 @@ impl fmt::Display for Writer {
             Self::Librdkafka => "librdkafka",
             Self::Java => "Java",
         })
+    }
+}
+
+/// Adds one row for each writer: its longest silence in all roles.
+fn add_longest(rows: &mut BTreeMap<Row, f64>, row: fn(Writer) -> Row, silences: Longest) {
+    for ((_, writer), ms) in silences {
+        let longest = rows.entry(row(writer)).or_insert(0.0);
+        *longest = longest.max(ms);
     }
 }
 
