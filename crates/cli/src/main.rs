@@ -90,7 +90,7 @@ fn said(text: &str) -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// What is no text becomes one that nothing is called, and is told as unknown.
+/// Arguments that are not valid UTF-8 are reported as an unknown tool.
 fn given() -> Vec<String> {
     let arguments = std::env::args_os();
     arguments

@@ -67,7 +67,7 @@ impl Member {
         self.protocols == protocols
     }
 
-    /// Whether it is no sign of death when nothing is heard of it: its request waits here.
+    /// Whether this member may be silent, because its request waits here.
     pub(super) fn is_kept_waiting(&self) -> bool {
         !self.is_new && (self.waiting_join.is_some() || self.waiting_sync.is_some())
     }
