@@ -3,13 +3,7 @@
 //! **Invariant:** if a connection fails, the next attempt comes only after a pause, for all
 //! callers.
 
-use std::{
-    collections::HashMap,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-};
+use std::{collections::HashMap, sync::Arc};
 
 use odradek_connection::{Address, ConnectError, Connection, ConnectionOptions, Expected};
 use parking_lot::Mutex;
@@ -34,11 +28,11 @@ pub(crate) enum Purpose {
 pub(crate) enum Readiness {
     /// It is open.
     Open,
-    /// It was never dialled, or its first dial is under way.
+    /// It was never dialled.
     Untried,
-    /// It was lost, or its last dial has failed. The broker may hang.
+    /// It was lost, or its last dial did not succeed. The broker may hang.
     Lost,
-    /// It is being dialled again, or the pause after a failed dial is not over.
+    /// It is being dialled, or the pause after a failed dial is not over.
     Delayed,
 }
 
@@ -55,13 +49,13 @@ pub(crate) struct Pool {
 struct Place {
     /// Held over a dial, so that those who come meanwhile share its outcome.
     state: tokio::sync::Mutex<PlaceState>,
-    /// Whether a dial has ended. It can be read during the next dial.
-    was_tried: AtomicBool,
 }
 
 #[derive(Debug, Default)]
 struct PlaceState {
     connection: Option<Connection>,
+    /// Whether a dial has ever started.
+    was_dialled: bool,
     /// Dials that failed since the last that did not.
     failures: u32,
     not_before: Option<Instant>,
@@ -98,12 +92,12 @@ impl Pool {
             expected,
             ..self.options.clone()
         };
-        let opened = Connection::open(address, &options).await;
-        place.was_tried.store(true, Ordering::Relaxed);
-        match opened {
+        state.was_dialled = true;
+        match Connection::open(address, &options).await {
             Ok(connection) => {
                 *state = PlaceState {
                     connection: Some(connection.clone()),
+                    was_dialled: true,
                     ..PlaceState::default()
                 };
                 Ok(connection)
@@ -121,9 +115,6 @@ impl Pool {
     /// How soon a connection can be had.
     pub(crate) fn readiness(&self, address: &Address, purpose: Purpose) -> Readiness {
         let place = self.place(address, purpose);
-        if !place.was_tried.load(Ordering::Relaxed) {
-            return Readiness::Untried;
-        }
         let Ok(state) = place.state.try_lock() else {
             return Readiness::Delayed;
         };
@@ -131,7 +122,8 @@ impl Pool {
         match state.not_before {
             _ if open.is_some_and(|connection| connection.lost().is_none()) => Readiness::Open,
             Some(not_before) if Instant::now() < not_before => Readiness::Delayed,
-            _ => Readiness::Lost,
+            _ if state.was_dialled => Readiness::Lost,
+            _ => Readiness::Untried,
         }
     }
 

@@ -23,7 +23,7 @@ use crate::{
     error::Error,
 };
 
-/// The shortest time between two questions for leaders while a dial is under way.
+/// The shortest pause between Metadata requests during a dial.
 const SLOW_DIAL: Duration = Duration::from_millis(100);
 
 /// Batches that travel in one request: at most one of each partition.
@@ -101,23 +101,22 @@ pub(crate) async fn run(
     }
 }
 
-/// Asks for leaders until a partition of the shipment has another one, and returns the error that
-/// the old leader would give. A broker that hangs would otherwise keep the shipment for
+/// Asks for leaders until the broker leads no partition of the shipment, and returns the error that
+/// the broker would give. A broker that hangs would otherwise keep the shipment for
 /// `socket.connection.setup.timeout.ms`.
 async fn wait_for_move(cluster: &Cluster, shipment: &Shipment) -> Error {
     let places = || shipment.items.iter().map(|item| &item.place);
     let wanted = Wanted::Named(places().map(|place| Arc::clone(&place.topic)).collect());
     loop {
         let image = cluster.image();
-        let has_moved = |place: &&TopicPartition| {
+        let has_moved = |place: &TopicPartition| {
             let partition = image.partition(&place.topic, place.partition);
-            partition
-                .and_then(|it| it.leader)
-                .is_some_and(|it| it != shipment.broker)
+            partition.is_some_and(|it| it.leader != Some(shipment.broker))
         };
-        if let Some(place) = places().find(has_moved) {
+        // A partition that stays must not fail: its later batches would overtake this one.
+        if places().all(has_moved) {
             return Error::Refused {
-                what: place.to_string(),
+                what: format!("send to broker {}", shipment.broker),
                 code: ErrorCode::NotLeaderOrFollower,
                 message: None,
             };
