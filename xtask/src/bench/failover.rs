@@ -62,9 +62,9 @@ pub(crate) struct Arguments {
     /// Who writes, side by side, separated by commas.
     #[arg(long, value_delimiter = ',', default_value = "probe,librdkafka,java")]
     writers: Vec<Writer>,
-    /// How many seconds a restarted broker only follows, before it gets its partitions back. By
-    /// itself, the controller waits 10 to 20 s.
-    #[arg(long, default_value_t = 10)]
+    /// How many seconds a restarted broker only follows: at most 10, as long as the controller
+    /// waits by itself. The broker then leads for twice that time before it is killed again.
+    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(..=10))]
     rest: u64,
     /// The first of nine ports, below 32768.
     #[arg(long, default_value_t = 21092)]
@@ -140,6 +140,8 @@ pub(super) struct Failover {
     writers: Vec<(Writer, Dialogue)>,
     /// The victim of the last fault.
     victim: Option<i32>,
+    /// Since when each earlier victim leads its partitions again.
+    back_since: BTreeMap<i32, Instant>,
 }
 
 /// What `odradek-load topics` tells.
@@ -244,6 +246,7 @@ impl Failover {
             load,
             cluster,
             victim: None,
+            back_since: BTreeMap::new(),
         })
     }
 
@@ -274,6 +277,8 @@ impl Failover {
 
     /// Chooses the next victim in a whole cluster. Leaders take turns.
     fn choose(&mut self, fault: Fault, layout: &Layout) -> anyhow::Result<i32> {
+        let last = self.victim.map(|id| (id, Instant::now()));
+        self.back_since.extend(last);
         let controller = layout.controller.context("there is no controller")?;
         self.victim = match fault {
             Fault::KillController | Fault::PauseController => Some(controller),
@@ -283,14 +288,14 @@ impl Failover {
                     .ids()
                     .into_iter()
                     .filter(|id| *id != controller);
-                others.min_by_key(|id| Some(*id) == self.victim)
+                others.min_by_key(|id| self.back_since.get(id))
             }
         };
         self.victim.context("there is only the controller")
     }
 
     /// Makes one fault on a whole cluster, measures, and makes the cluster whole again. A restarted
-    /// broker only follows for the time `rest`.
+    /// broker follows for the time `rest`, and then leads for twice that time before it is killed.
     pub(super) fn strike(
         &mut self,
         fault: Fault,
@@ -298,6 +303,10 @@ impl Failover {
     ) -> anyhow::Result<BTreeMap<Row, f64>> {
         let mut layout = self.heal()?;
         let victim = self.choose(fault, &layout)?;
+        let back_since = self.back_since.get(&victim);
+        if let (Fault::KillLeader | Fault::KillController, Some(since)) = (fault, back_since) {
+            sleep((2 * rest).saturating_sub(since.elapsed()));
+        }
         // Searching thousands of idle partitions would take processor time from the brokers.
         let is_written = |it: &Partition| TOPICS.iter().any(|(topic, ..)| it.topic == *topic);
         layout.partitions.retain(is_written);
