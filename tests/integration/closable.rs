@@ -1,4 +1,4 @@
-//! A client of librdkafka whose end cannot hold up a test.
+//! A librdkafka client that cannot block a test when it closes.
 
 use std::{ops::Deref, time::Duration};
 

@@ -40,9 +40,10 @@ pub(crate) fn restart() {
     });
 }
 
-/// Prints nothing if gdb is not installed.
+/// Needs gdb.
 fn print_stacks() {
-    let mut gdb = Command::new("gdb");
+    let mut gdb = Command::new("timeout");
+    gdb.args(["--kill-after=5", "60", "gdb"]);
     gdb.args(["-batch", "-p", &process::id().to_string()]);
     gdb.args(["-ex", "set print frame-arguments none"]);
     gdb.args(["-ex", "set print frame-info short-location"]);

@@ -20,7 +20,7 @@ use crate::{
     wire::Wire,
 };
 
-/// The victim is the controller, because then the election takes long enough to ask during it.
+/// The victim is the controller: that election is slow enough to send a request during it.
 #[tokio::test(flavor = "multi_thread")]
 async fn metadata_waits_for_the_successor_of_a_killed_leader_and_still_lists_that_broker() {
     const LOST: &str = "the leader does not answer";

@@ -152,7 +152,7 @@ fn some_records(consumer: &BaseConsumer) -> Vec<(i64, Vec<u8>)> {
 /// Ends a transaction that copied what lies below `next`. Returns whether it is committed.
 ///
 /// librdkafka looks for the coordinator of the group without a time limit, and can stop asking
-/// after an error. Then the transaction stays open, and the next producer aborts it.
+/// after an error. Then this returns `false`, and the next producer aborts the transaction.
 fn commit(copier: &FutureProducer, consumer: &BaseConsumer, next: i64) -> bool {
     let mut position = TopicPartitionList::new();
     position
@@ -238,7 +238,7 @@ async fn records_are_copied_exactly_once_while_brokers_are_killed() {
             }
         }
         rounds += 1;
-        assert!(rounds <= 2 * RECORDS, "only {copied} records are copied");
+        assert!(rounds <= 60, "only {copied} records are copied");
     }
     let expected: Vec<_> = sent.into_iter().map(|(_, value)| value).collect();
     wait::until("every record is there once", || {
