@@ -289,7 +289,8 @@ const CLUSTER: &[Key] = &[
         Kind::Long(1, i64::MAX),
         Some("10"),
         "How often the active controller looks for such partitions. A broker must have served \
-         since the check before. Kafka's default is `300`, and Kafka leaves small imbalances alone.",
+         since the previous check. Kafka's default is `300`, and Kafka leaves small imbalances \
+         alone.",
     ),
 ];
 
