@@ -6,7 +6,7 @@
 use std::{
     fmt,
     net::SocketAddr,
-    sync::{Arc, LazyLock, OnceLock},
+    sync::{Arc, LazyLock, OnceLock, atomic::AtomicBool},
 };
 
 use parking_lot::Mutex;
@@ -115,6 +115,8 @@ pub(crate) struct ConnectionInfo {
     pub(crate) transactional_produces: Turns,
     /// Its batches that are under way, or were refused and will come again.
     pub(super) sequence_gaps: SequenceGaps,
+    /// Whether a request waits behind those that are under way. Only the connection writes it.
+    pub(crate) has_waiting_request: AtomicBool,
     /// How long the client has to wait because of a quota.
     pub(crate) mute: Arc<Mute>,
     /// The end of the wait for the last fetch under a quota.
@@ -141,6 +143,7 @@ impl ConnectionInfo {
             life_line: OnceLock::new(),
             transactional_produces: Turns::default(),
             sequence_gaps: SequenceGaps::default(),
+            has_waiting_request: AtomicBool::new(false),
             mute: Arc::default(),
             fetch_paid_at: Mutex::new(None),
         }

@@ -19,13 +19,13 @@ use odradek_protocol::{
         MetadataResponsePartition, MetadataResponseTopic,
     },
 };
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::{
     authorized_operations,
     context::RequestContext,
-    create_topics,
+    create_topics, election_wait,
     reachability::{Reachability, SeenPartition, controller_for_clients},
     throttle::{self, Excess},
     topic_log,
@@ -51,11 +51,11 @@ pub(super) async fn handle(ctx: &RequestContext, request: MetadataRequest) -> Me
     };
     let lost_leaders = &services.replicas.lost_leaders;
     if let Wanted::Some { names, ids } = &wanted {
-        for (leader, until) in lost_leaders.awaited(Instant::now()) {
+        for (leader, lost_at) in lost_leaders.lost() {
             let mut images = services.metadata.watch();
             let elected = images.wait_for(|image| !leads_any(image, leader, names, ids));
             // Without an election the answer names the old leader, and the client asks again.
-            drop(timeout_at(until, elected).await);
+            election_wait::wait(elected, lost_at, &ctx.connection.has_waiting_request).await;
         }
     }
     let view = View {

@@ -51,6 +51,7 @@ mod describe_topic_partitions;
 pub(crate) mod describe_transactions;
 mod effective_config;
 mod elect_leaders;
+mod election_wait;
 mod end_txn;
 mod envelope;
 pub(crate) mod error_code;

@@ -8,7 +8,14 @@
 //! `connections.max.idle.ms`; a connection reads ahead by at most one request of those that must
 //! wait.
 
-use std::{convert::Infallible, future::pending, io, pin::pin, sync::Arc, time::Duration};
+use std::{
+    convert::Infallible,
+    future::pending,
+    io,
+    pin::pin,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use odradek_protocol::frame::FrameError;
 use tokio::{
@@ -163,6 +170,8 @@ impl Connection {
                     bytes => charged(answer, self.network.resources.budget.charge(bytes)),
                 })
             })?;
+            let has_waiting = &self.info.has_waiting_request;
+            has_waiting.store(self.pipeline.has_waiting(), Ordering::Relaxed);
             // A request that has begun to arrive is read to its end, to free its memory.
             let is_amid_frame = self.reader.is_amid_frame();
             self.muted_until = self.info.mute.until().filter(|_| !is_amid_frame);

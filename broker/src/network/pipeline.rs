@@ -102,6 +102,11 @@ impl Pipeline {
         Ok(())
     }
 
+    /// Whether a request waits to start.
+    pub(crate) fn has_waiting(&self) -> bool {
+        self.waiting.is_some()
+    }
+
     /// Whether a request waits for nothing but memory.
     pub(crate) fn waits_for_memory(&self) -> bool {
         self.waiting

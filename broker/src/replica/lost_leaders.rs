@@ -9,9 +9,6 @@ use odradek_protocol::BrokerId;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// How long after the loss an answer may wait. That is enough to elect a controller first.
-const ELECTED_WITHIN: Duration = Duration::from_millis(600);
-
 /// How long a lost leader is listed. librdkafka asks for new leaders once a second.
 const LISTED_FOR: Duration = Duration::from_secs(2);
 
@@ -54,15 +51,14 @@ impl LostLeaders {
         }
     }
 
-    /// The leaders whose successors are probably being elected, each with the time until which an
-    /// answer may wait for that.
-    pub(crate) fn awaited(&self, now: Instant) -> Vec<(BrokerId, Instant)> {
+    /// The leaders that have not answered since their loss, each with the time of the loss.
+    pub(crate) fn lost(&self) -> Vec<(BrokerId, Instant)> {
         let contacts = self.0.lock();
         let lost = contacts.iter().filter_map(|(id, contact)| match contact {
-            Contact::Lost { at, .. } => Some((*id, *at + ELECTED_WITHIN)),
+            Contact::Lost { at, .. } => Some((*id, *at)),
             Contact::Back { .. } => None,
         });
-        lost.filter(|(_, until)| now < *until).collect()
+        lost.collect()
     }
 
     /// The leaders that clients get in their list of brokers, even if they are fenced.
@@ -86,9 +82,8 @@ mod tests {
     fn more_failed_fetches_prolong_neither_the_wait_nor_the_listing() {
         let (lost, now) = (LostLeaders::default(), Instant::now());
         lost.lose(LEADER, now);
-        lost.lose(LEADER, now + ELECTED_WITHIN / 2);
-        assert_eq!(lost.awaited(now), [(LEADER, now + ELECTED_WITHIN)]);
-        assert_eq!(lost.awaited(now + ELECTED_WITHIN), []);
+        lost.lose(LEADER, now + LISTED_FOR / 4);
+        assert_eq!(lost.lost(), [(LEADER, now)]);
         assert_eq!(lost.listed(now + LISTED_FOR / 2), [LEADER]);
         assert_eq!(lost.listed(now + LISTED_FOR), []);
     }
@@ -99,10 +94,10 @@ mod tests {
         lost.lose(LEADER, now);
         for (served, expected) in [(STABLE_AFTER / 2, 0), (STABLE_AFTER, 1)] {
             lost.find(LEADER, now);
-            assert_eq!(lost.awaited(now), []);
+            assert_eq!(lost.lost(), []);
             now += served;
             lost.lose(LEADER, now);
-            assert_eq!(lost.awaited(now).len(), 1);
+            assert_eq!(lost.lost().len(), 1);
             assert_eq!(lost.listed(now).len(), expected);
         }
     }
