@@ -354,8 +354,7 @@ async fn join(
     // The operator takes the word "unfences" as the sign that this process has registered.
     readiness.starting("waiting until the controller unfences this broker");
     node.live(apart.handle());
-    node.may_serve().await;
-    Ok(())
+    node.may_serve().await
 }
 
 fn observed(

@@ -211,8 +211,9 @@ impl Node {
     }
 
     /// Waits until the controller unfences this broker.
-    pub(crate) async fn may_serve(&self) {
-        self.heartbeats.may_serve().await;
+    pub(crate) async fn may_serve(&self) -> Result<(), StartError> {
+        let unfenced = self.heartbeats.may_serve().await;
+        unfenced.map_err(StartError::state("wait for the controller"))
     }
 
     /// Waits until other brokers lead the partitions of this one, or a time limit is over. Clients

@@ -178,7 +178,7 @@ impl SimulatedBroker {
         node.watch_over_others(&Handle::current());
         node.join(&addresses).await?;
         node.live(&Handle::current());
-        node.may_serve().await;
+        node.may_serve().await?;
         let name = config.listeners.open.first();
         let name = name.map_or("", |listener| &listener.name);
         accept(&node.services, &clients, name, ports.clients);

@@ -32,6 +32,11 @@ use crate::{
 /// The maximum number of busy partitions in one heartbeat: about 10 KB.
 const BUSY_PARTITIONS_MAX: usize = 500;
 
+/// The broker was unregistered after its registration, before it was unfenced.
+#[derive(Debug, thiserror::Error)]
+#[error("this broker was unregistered while it started. If it should serve, start it again")]
+pub(crate) struct Unregistered;
+
 /// Sends the heartbeats of this broker.
 #[derive(Debug)]
 pub(crate) struct Heartbeats {
@@ -82,19 +87,18 @@ impl Heartbeats {
     }
 
     /// Waits until this broker is unfenced, and has applied its new roles.
-    pub(crate) async fn may_serve(&self) {
+    pub(crate) async fn may_serve(&self) -> Result<(), Unregistered> {
         let mut images = self.metadata.watch();
-        let is_unfenced = |image: &Arc<MetadataImage>| {
+        let is_decided = |image: &Arc<MetadataImage>| {
             let me = image.brokers.get(&self.me.node_id);
-            me.is_some_and(|me| me.incarnation_id == self.me.incarnation_id && !me.fenced)
+            me.is_none_or(|me| me.incarnation_id == self.me.incarnation_id && !me.fenced)
         };
-        let unfenced = images
-            .wait_for(is_unfenced)
-            .await
-            .map(|image| image.applied_index);
-        if let Ok(index) = unfenced {
-            self.metadata.acted().reached(index).await;
+        let decided = images.wait_for(is_decided).await;
+        if let Ok(image) = decided.map(|image| Arc::clone(&image)) {
+            image.brokers.get(&self.me.node_id).ok_or(Unregistered)?;
+            self.metadata.acted().reached(image.applied_index).await;
         }
+        Ok(())
     }
 
     /// Asks the controller for permission to stop, and waits for it. Other brokers then lead the

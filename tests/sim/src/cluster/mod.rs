@@ -325,6 +325,10 @@ impl Cluster {
             {
                 self.hosts[host].disk().release_locks();
             }
+            // A late request to forget the old broker has hit the new one, which starts again.
+            News::StartFailed(reason) if reason.contains("source: Unregistered") => {
+                self.hosts[host].disk().release_locks();
+            }
             News::StartFailed(reason) => return Err(format!("{name} cannot start: {reason}")),
             News::Stopped => {
                 self.trace.note(now_ms, || format!("{name} stopped"));
