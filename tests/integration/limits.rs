@@ -340,7 +340,8 @@ async fn a_stop_waits_for_nobody_for_long_and_says_meanwhile_that_it_is_not_read
 #[tokio::test(flavor = "multi_thread")]
 async fn producers_without_number_do_not_make_the_broker_grow() {
     const PRODUCERS: i64 = 16_000;
-    let mut broker = Broker::start();
+    // On a slow machine the periodic flush would come during the test, and it needs 2 MB once.
+    let mut broker = Broker::start_with(&[("log.recovery.flush.interval.ms", "3600000")]);
     create_topic(&broker, "producers", 1, &[]).await;
     let mut wire = Wire::connect(&broker);
     let id = topic_id(&mut wire, "producers");
