@@ -40,7 +40,7 @@ pub(crate) fn restart() {
     });
 }
 
-/// Needs gdb.
+/// Prints the stacks of all threads, if gdb is installed.
 fn print_stacks() {
     let mut gdb = Command::new("timeout");
     gdb.args(["--kill-after=5", "60", "gdb"]);
@@ -50,7 +50,7 @@ fn print_stacks() {
     let _ = gdb.args(["-ex", "thread apply all backtrace 16"]).status();
 }
 
-/// `process::exit` does not drop the brokers.
+/// Kills the brokers, because `process::exit` does not drop them.
 fn kill_children() {
     let threads = fs::read_dir("/proc/self/task").into_iter().flatten();
     for thread in threads.flatten() {

@@ -10,10 +10,10 @@ use tokio::time::{Instant, sleep_until};
 /// How long after the loss a response may wait. That is enough to elect a controller first.
 const WAIT_MAX: Duration = Duration::from_millis(600);
 
-/// The same if another request waits behind it. That is enough if the controller is alive.
+/// The limit if another request waits behind it. That is enough if the controller is alive.
 const BLOCKING_MAX: Duration = Duration::from_millis(50);
 
-/// The time between two checks for such a request. The path of every request only sets a flag.
+/// The time between two checks for such a request. A flag is cheaper than a notification.
 const CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Waits for `elected`, but not for too long after `lost_at`. `is_blocking` tells whether another
@@ -30,7 +30,7 @@ pub(super) async fn wait(elected: impl Future, lost_at: Instant, is_blocking: &A
         }
     };
     tokio::select! {
-        biased; // An old loss costs nothing.
+        biased; // After an old loss, `elected` is not even checked.
         () = too_long => {}
         _ = elected => {}
     }

@@ -85,7 +85,7 @@ pub(crate) async fn run(
 ) {
     while let Some(shipment) = orders.recv().await {
         let connected = tokio::select! {
-            biased; // An open connection costs no timer.
+            biased; // With an open connection, `wait_for_move` never starts.
             connected = cluster.connect(Target::Broker(shipment.broker)) => connected,
             moved = wait_for_move(&cluster, &shipment) => Err(moved),
         };

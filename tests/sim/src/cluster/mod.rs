@@ -325,7 +325,7 @@ impl Cluster {
             {
                 self.hosts[host].disk().release_locks();
             }
-            // A late request to forget the old broker has hit the new one, which starts again.
+            // A late UnregisterBroker has removed the new broker, which now starts again.
             News::StartFailed(reason) if reason.contains("source: Unregistered") => {
                 self.hosts[host].disk().release_locks();
             }
