@@ -24,7 +24,7 @@ pub(crate) struct BacklogReport {
 }
 
 impl Backlog {
-    /// A thread went through all logs. `dirty_ratio_max` is from 0 to 1.
+    /// Stores the figures after a thread went through all logs. `dirty_ratio_max` is from 0 to 1.
     pub(super) fn found(&self, dirty_bytes: u64, dirty_ratio_max: f64, now_ms: i64) {
         self.dirty_bytes.store(dirty_bytes, Ordering::Relaxed);
         let percent = (dirty_ratio_max * 100.0).round() as u64;

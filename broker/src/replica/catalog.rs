@@ -1,6 +1,6 @@
 //! The table of all partitions, by topic name and by topic id.
 //!
-//! The table only stores. [`apply`](super::apply) changes it, and requests read it.
+//! The table makes no decisions. [`apply`](super::apply) changes it, and requests read it.
 
 use std::sync::Arc;
 
@@ -60,7 +60,8 @@ pub(crate) struct OfflinePartition {
     pub(super) needs_space: bool,
     /// Whether the disk has lost or changed data of the log.
     pub(super) is_damaged: bool,
-    /// The partition's offsets from the checkpoint files. They must stay in these files.
+    /// The partition's offsets from the checkpoint files. The offsets must stay in these files
+    /// while the log is offline.
     pub(super) stored: StoredOffsets,
 }
 

@@ -2,11 +2,11 @@
 //! for each partition.
 //!
 //! **Invariant:** when the deletion of a partition is complete, the files have no entry for it any
-//! more. Otherwise a new topic of the same name would take over its offsets. Therefore one lock
-//! covers both collecting the offsets and writing them.
+//! more. Otherwise a new topic of the same name would get the offsets of the deleted partition.
+//! Therefore one lock covers both collecting the offsets and writing them.
 //!
 //! **Invariant:** if a partition could not be opened, its entries stay. Without its recovery point,
-//! the next start would take lost data for a torn tail.
+//! the next start would mistake lost data for a torn tail.
 
 use std::{
     collections::BTreeMap,
@@ -28,7 +28,7 @@ use super::{
     partition::stored::StoredOffsets,
 };
 
-/// Reads the files.
+/// Reads all checkpoint files, and collects the offsets of each partition.
 pub(super) fn read(
     log_dir: &LogDir,
 ) -> Result<BTreeMap<TopicPartition, StoredOffsets>, LogDirError> {
@@ -55,16 +55,17 @@ fn offset_in(checkpoint: Checkpoint, stored: &mut StoredOffsets) -> &mut i64 {
 /// function blocks.
 #[derive(Debug, Default)]
 pub(super) struct CheckpointWriter {
-    /// What this process wrote last. Without an entry the content of the file is unknown.
+    /// The offsets that this process last wrote to each file. Without an entry the content of the
+    /// file is unknown.
     written: Mutex<BTreeMap<Checkpoint, Offsets>>,
-    /// Whether the files may have entries of a deleted partition, because they could not be written
-    /// since.
+    /// Whether the files may have entries of a deleted partition, because no write has succeeded
+    /// since the deletion.
     speaks_of_deleted: AtomicBool,
 }
 
 impl CheckpointWriter {
     /// Writes all files after partitions were deleted. If that fails, no log may be created
-    /// ([`speaks_of_deleted`](Self::speaks_of_deleted)) until it succeeds.
+    /// ([`speaks_of_deleted`](Self::speaks_of_deleted)) until a later call succeeds.
     pub(super) fn forget_deleted(
         &self,
         log_dir: &LogDir,
@@ -96,7 +97,7 @@ impl CheckpointWriter {
     }
 
     /// Whether the files may have entries of a deleted partition. A new partition of the same name
-    /// would take over its recovery point and its log start.
+    /// would get the recovery point and the log start of the deleted partition.
     pub(super) fn speaks_of_deleted(&self) -> bool {
         self.speaks_of_deleted.load(Ordering::Acquire)
     }

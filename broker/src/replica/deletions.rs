@@ -4,7 +4,7 @@ use odradek_storage::retention::PendingDeletion;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// Files to be removed later. If the broker stops before, the next start removes them.
+/// Files to be removed later. If the broker stops first, the next start removes them.
 #[derive(Debug, Default)]
 pub(super) struct Deletions {
     pending: Mutex<Vec<PendingDeletion>>,
@@ -12,7 +12,7 @@ pub(super) struct Deletions {
 }
 
 impl Deletions {
-    /// Removes these files once they are due.
+    /// Adds files to the list. Housekeeping removes them when they are due.
     pub(super) fn add(&self, deletion: PendingDeletion) {
         self.pending.lock().push(deletion);
         self.added.notify_one();

@@ -1,7 +1,8 @@
 //! The leaders to which this broker has just lost its connection as a follower.
 //!
-//! Clients lose their connections at the same moment, and ask who leads now. Two things help them
-//! (ADR 0018): the answer waits for the election, and it still lists the failed broker.
+//! Clients lose their connections at the same moment, and ask who leads now. The Metadata response
+//! helps them in two ways (ADR 0018): the response waits for the election, and still lists the
+//! failed broker.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -9,7 +10,7 @@ use odradek_protocol::BrokerId;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// How long a lost leader is listed. librdkafka asks for new leaders once a second.
+/// How long Metadata responses list a lost leader. librdkafka asks for new leaders once a second.
 const LISTED_FOR: Duration = Duration::from_secs(2);
 
 /// A leader that fails again within this time after its return is not listed. librdkafka doubles

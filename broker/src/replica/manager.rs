@@ -37,7 +37,7 @@ use crate::{
     telemetry::metrics::Metrics,
 };
 
-/// How often offline logs are tried again, and the folders of open logs are looked for.
+/// How often the broker tries to open offline logs, and checks that open logs still have a folder.
 const REPAIR_INTERVAL: Duration = Duration::from_secs(10);
 
 /// See the module's documentation.
@@ -62,8 +62,8 @@ pub(crate) enum LoadError {
 }
 
 impl Manager {
-    /// A manager without partitions. `acted` publishes up to which metadata entry the logs are
-    /// changed.
+    /// A manager without partitions. `acted` publishes the last metadata entry that is applied to
+    /// the logs.
     pub(crate) fn new(
         config: Arc<Config>,
         logs: Logs,
@@ -83,8 +83,8 @@ impl Manager {
     }
 
     /// Opens the logs of all partitions that `image` gives to this broker, and renames unknown
-    /// directories. The image must contain the registration of this start. Must end before the
-    /// first request.
+    /// directories. The image must contain the registration of this start. The call must end before
+    /// the broker serves the first request.
     pub(crate) async fn load(
         &self,
         image: &Arc<MetadataImage>,
@@ -117,8 +117,8 @@ impl Manager {
         });
         match recovered.await.ok_or(LoadError::Stopping)? {
             Err(error) if error.is_no_space() => {
-                // The logs are recovered. Only this note is missing, so the next start takes
-                // longer.
+                // The logs are recovered. Only the mark for that is missing, so the next start
+                // recovers them again.
                 let error = ErrorChain(&error);
                 tracing::warn!(%error, "cannot note the recovery: the next start repeats it");
                 Ok(())
@@ -145,7 +145,7 @@ impl Manager {
         );
     }
 
-    /// Closes every log in order, so that the next start need not recover. Later appends are
+    /// Closes every log cleanly, so that the next start need not recover. Later appends are
     /// refused. Call it after [`run`](Self::run) has ended.
     pub(crate) async fn stop(&self) {
         let replicas = &self.replicas;
@@ -236,7 +236,7 @@ impl Manager {
                     let began = Instant::now();
                     self.applier.retry_failed();
                     let _ = self.applier.settle_logs(&StoredByPartition::new()).await;
-                    // A long recovery that fails each time must leave the disk to other work.
+                    // A long recovery may fail each time. The pause leaves the disk to other work.
                     retry_at = Instant::now() + REPAIR_INTERVAL.max(began.elapsed() * 10);
                 }
                 // Never fails: the replicas have the sender.
@@ -281,7 +281,7 @@ fn report(replicas: &Replicas, recovery: Recovery, took: Duration) {
     });
 }
 
-/// What [`tidy`] found.
+/// The offsets in the checkpoint files, and the files of deleted logs.
 struct Tidied {
     stored: StoredByPartition,
     leftovers: PendingDeletion,
@@ -292,14 +292,16 @@ struct Tidied {
 fn tidy(replicas: &Replicas, image: &MetadataImage, me: Incarnation) -> Result<Tidied, LoadError> {
     let dir = &replicas.logs.dir;
     let mut stored = checkpoints::read(dir)?;
-    // The controller elects the last leader if no replica is complete. With an empty log it would
-    // make the others truncate theirs. So its entries stay, and they keep the log offline.
+    // The controller elects the last leader if no replica is complete. If that leader had an empty
+    // log, the other replicas would truncate their logs. So if the last leader has lost its log,
+    // the checkpoint entries of this log stay. These entries keep the partition offline.
     let mut missing = missing_logs(dir)?;
     if !matches!(
         dir.previous_stop(),
         PreviousStop::Clean | PreviousStop::ProcessDied
     ) {
-        // A power loss may take a folder that was never flushed. Nobody could restore it.
+        // A power loss can remove a folder that was never flushed. Nobody can restore such a
+        // folder, so its partition gets a new log.
         missing.retain(|name| stored.get(name).is_some_and(|it| 0 < it.recovery_point));
     }
     missing.retain(|name| {
@@ -317,8 +319,8 @@ fn tidy(replicas: &Replicas, image: &MetadataImage, me: Incarnation) -> Result<T
     let entries = stored.len();
     stored.retain(|partition, _| known.contains(partition) || missing.contains(partition));
     if stored.len() < entries {
-        // The entries of deleted partitions and of strays must go before a log of the same name is
-        // created.
+        // The entries of deleted partitions and of unknown directories must be removed before a log
+        // of the same name is created.
         match replicas.checkpoints.keep_only(dir, &stored) {
             Err(error) if error.is_no_space() => {
                 tracing::warn!(error = %ErrorChain(&error), "no log can be created for now");

@@ -5,7 +5,7 @@
 //! - [`partition`]: one partition: its writer, its role, its offsets.
 //!
 //! The other modules:
-//! - [`manager`]: starts, runs and stops all of this.
+//! - [`manager`]: starts, runs and stops the other modules.
 //! - [`apply`]: creates, deletes and configures partitions as the metadata says.
 //! - [`background`]: flushes, compaction, retention.
 //! - [`replication`]: copies partitions that other brokers lead, and keeps the in-sync sets up to
@@ -15,8 +15,8 @@
 //! - [`deletions`]: files that are removed later. [`backlog`]: how much there is to compact.
 //! - [`lost_leaders`]: the leaders that have just stopped answering.
 //!
-//! Who uses whom: `manager` -> `apply`, `background`, `replication` -> `replicas` -> `catalog`,
-//! `checkpoints` -> `partition`. `cargo xtask tidy` checks this.
+//! Each module may use those to its right: `manager` -> `apply`, `background`, `replication` ->
+//! `replicas` -> `checkpoints` -> `catalog` -> `partition`. `cargo xtask tidy` checks this.
 
 mod apply;
 mod background;

@@ -48,7 +48,8 @@ use crate::{
 #[derive(Debug)]
 pub(crate) struct Replicas {
     pub(super) config: Arc<Config>,
-    /// `config` with the changes of clients. Only [`apply`](super::apply) updates it.
+    /// `config` with the changes that clients made at run time. Only [`apply`](super::apply)
+    /// updates it.
     pub(super) live_config: Arc<LiveConfig>,
     pub(super) logs: Logs,
     pub(super) services: PartitionServices,
@@ -72,7 +73,8 @@ pub(crate) struct StartReport {
 }
 
 impl Drop for Replicas {
-    /// Every partition holds these lists, so a partition that stayed in one would never be freed.
+    /// Empties the shared lists. Each partition has a reference to these lists, so a partition that
+    /// stayed in a list would never be freed.
     fn drop(&mut self) {
         drop(self.services.to_follow.take());
         drop(self.services.isr_due.take());
@@ -254,8 +256,8 @@ impl Replicas {
         if outcomes.iter().all(Result::is_err) {
             return outcomes;
         }
-        // Written even if no log start has moved: an earlier request may have moved it and then
-        // failed to write the file.
+        // The file is written even if no log start has moved: an earlier request may have moved a
+        // log start and then failed to write the file.
         let written = self
             .checkpoints
             .write(Checkpoint::LogStart, &self.logs.dir, &self.catalog);
@@ -271,7 +273,7 @@ impl Replicas {
         outcomes
     }
 
-    /// Writes a checkpoint file. Returns whether it succeeded, and logs an error.
+    /// Writes a checkpoint file. Returns whether the write succeeded. A failure is logged.
     pub(super) async fn checkpoint(self: &Arc<Self>, checkpoint: Checkpoint) -> bool {
         self.write_checkpoints(move |it| {
             it.checkpoints.write(checkpoint, &it.logs.dir, &it.catalog)
@@ -285,7 +287,7 @@ impl Replicas {
             .await;
     }
 
-    /// Returns whether it succeeded.
+    /// Runs `write` on the disk pool. Returns whether `write` succeeded. A failure is logged.
     async fn write_checkpoints(
         self: &Arc<Self>,
         write: impl FnOnce(&Self) -> Result<(), LogDirError> + Send + 'static,
@@ -324,7 +326,8 @@ impl Replicas {
         matches!(slot, Some(Slot::Offline(offline)) if !offline.needs_space)
     }
 
-    /// Whether an open log is damaged while the cluster still counts on the damaged records.
+    /// Whether an open log is damaged and may not be truncated yet, because the controller may
+    /// still elect this replica.
     pub(super) fn must_report_damage(&self, topic: &str, index: i32) -> bool {
         let partition = self.catalog.read().open(topic, index);
         partition.is_some_and(|partition| partition.must_report_damage())

@@ -92,7 +92,7 @@ impl TestBroker {
         Self::try_start(disk, image, config).await.unwrap()
     }
 
-    /// The same on a disk that may fail meanwhile.
+    /// Like [`start`](Self::start), but returns an error if the start fails.
     pub(crate) async fn try_start(
         disk: ProbedDisk,
         image: Arc<MetadataImage>,
@@ -149,7 +149,7 @@ impl TestBroker {
         })
     }
 
-    /// Stops in order, and starts again on the same disk.
+    /// Stops cleanly, and starts again on the same disk.
     pub(crate) async fn restart(self) -> Self {
         self.has_ended_running().await;
         self.manager.stop().await;
@@ -177,8 +177,8 @@ impl TestBroker {
         }
     }
 
-    /// Waits for what [`run`](Self::run) started: it ends some time after its guard is dropped,
-    /// and holds the lock of the directory until then.
+    /// Waits for the task that [`run`](Self::run) started. The task ends some time after its guard
+    /// is dropped, and holds the lock of the directory until then.
     async fn has_ended_running(&self) {
         until(|| Arc::strong_count(&self.manager) == 1).await;
     }
@@ -263,8 +263,8 @@ impl TestBroker {
         }
     }
 
-    /// Makes broker `leader` lead a partition in the next leader epoch, as far as memory goes.
-    /// Brokers 1 and 2 have its replicas, and `isr` are in sync.
+    /// Makes broker `leader` lead a partition in the next leader epoch, in memory only. Brokers 1
+    /// and 2 have its replicas, and `isr` are in sync.
     pub(crate) fn elect(&mut self, topic: &str, index: i32, leader: i32, isr: &[i32]) {
         let mut record = self.partition_record(topic, index);
         record.replicas = vec![1, 2];
@@ -304,7 +304,7 @@ impl TestBroker {
         self.settle_logs().await;
     }
 
-    /// Does on the disk what the metadata asks for.
+    /// Creates, deletes and configures logs as the metadata says.
     pub(crate) async fn settle_logs(&self) {
         let applier = &self.manager.applier;
         let _ = applier.settle_logs(&StoredByPartition::new()).await;
@@ -355,7 +355,7 @@ impl ControllerEndpoint for Alone {
     }
 }
 
-/// Stops what [`TestBroker::run`] started when it is dropped.
+/// A guard. Dropping it stops the task that [`TestBroker::run`] started.
 pub(crate) struct Running {
     _images: watch::Sender<Arc<MetadataImage>>,
     _stop: DropGuard,
@@ -406,7 +406,8 @@ pub(crate) fn enqueue(partition: &Arc<Partition>, records: Bytes) -> AppendReply
     partition.enqueue_append(AppendRequest::new(records), RequiredAcks::All)
 }
 
-/// A disk in memory that counts the syncs of segments, holds them up, and fails writes.
+/// A disk in memory that counts the syncs of segments. Tests can delay syncs, let syncs fail, and
+/// let writes panic.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ProbedDisk {
     pub(crate) memory: MemoryDisk,
@@ -466,7 +467,7 @@ impl ProbedDisk {
         self.probe.failing.store(false, Ordering::SeqCst);
     }
 
-    /// Makes syncs of directories wait, or lets them go on: a flush begins with them.
+    /// Makes syncs of directories wait, or lets them go on. A flush begins with these syncs.
     pub(crate) fn hold_directory_syncs(&self, held: bool) {
         *self.probe.directories_held.lock() = held;
         self.probe.released.notify_all();

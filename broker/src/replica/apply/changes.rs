@@ -7,8 +7,7 @@ use std::sync::Arc;
 use odradek_metadata::{ConfigResource, Delta, MetadataImage, ResourceKind, TopicImage};
 use odradek_protocol::BrokerId;
 
-/// A partition with its topic. The topic comes from the newer image, except when the partition
-/// leaves.
+/// A partition with its topic. [`between`] takes the topic from the newer image.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Place {
     pub(super) topic: Arc<TopicImage>,
@@ -28,11 +27,11 @@ pub(super) struct Changes {
     pub(super) leaving: Vec<Place>,
     /// Partitions of this broker with another leader, other replicas or another in-sync set.
     pub(super) changed: Vec<Place>,
-    /// Older topics whose configuration changed.
+    /// Topics that are in both images, and whose configuration changed.
     pub(super) reconfigured: Vec<Arc<TopicImage>>,
 }
 
-/// What broker `me` has to do when `after` replaces `before`. With `defaults_changed` the
+/// Lists the work of broker `me` when `after` replaces `before`. With `defaults_changed` the
 /// configuration of every topic counts as changed.
 pub(super) fn between(
     before: &MetadataImage,

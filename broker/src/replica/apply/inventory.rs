@@ -152,7 +152,7 @@ pub(crate) enum InventoryError {
     SetAside(#[from] SetAsideError),
 }
 
-/// Which partition a directory belongs to.
+/// Whether a directory belongs to a partition of this broker.
 enum Claim {
     /// The cluster knows no such partition on this broker.
     Stray,
@@ -181,7 +181,7 @@ fn claim(
     match PartitionMetadata::read(&**log_dir.disk(), &path) {
         Ok(Some(metadata)) if metadata.topic_id != topic.id => Claim::Stray,
         Ok(None) => Claim::Unfinished,
-        // A file that cannot be read proves nothing; opening the log will say what is wrong.
+        // A file that cannot be read proves nothing; opening the log will report the error.
         Ok(Some(_)) | Err(_) => Claim::Known,
     }
 }

@@ -75,7 +75,7 @@ impl OpenLogError {
         }
     }
 
-    /// Whether the disk is full: with room the log opens.
+    /// Whether the disk is full. The log can be opened when there is space again.
     pub(super) fn is_no_space(&self) -> bool {
         match self {
             Self::Metadata(error) => error.is_no_space(),
@@ -126,7 +126,8 @@ pub(super) fn open(
     };
     let mut known = PartitionMetadata::read(&**disk, &path)?;
     if known.is_none() && 0 < log.stored.high_watermark.max(log.stored.recovery_point) {
-        // The log had records. An empty one in its place could be elected.
+        // The log had records. If an empty log replaced it, this replica could become the leader
+        // without these records.
         return Err(OpenLogError::Missing);
     }
     if known.is_some_and(|known| known != metadata) {
@@ -136,8 +137,8 @@ pub(super) fn open(
     if known.is_none() && !may_create {
         return Err(OpenLogError::CheckpointsOutdated);
     }
-    // A directory without the file is new, or the broker died while it created it. Then the entries
-    // in the checkpoint files belong to an earlier topic of the same name.
+    // A directory without `partition.metadata` is new, or the broker died during its creation. Then
+    // the entries in the checkpoint files belong to an earlier topic of the same name.
     let stored = if known.is_some() {
         log.stored
     } else {
@@ -165,7 +166,7 @@ pub(super) fn open(
 }
 
 /// Deletes the directory of a partition whose log is not open: renames it, to be removed at
-/// `due_ms`. `None` if there is none.
+/// `due_ms`. Returns `None` if the directory does not exist.
 pub(super) fn delete_unopened(
     logs: &Logs,
     partition: &TopicPartition,

@@ -8,16 +8,16 @@
 //!   configurations. So a topic that is deleted and created again starts with an empty log.
 //!
 //! A log that cannot be opened takes only its own partition offline. A damaged log is copied again
-//! if another replica leads. A log that lacked disk space is opened when there is space. Every
-//! other such log is tried again at intervals.
+//! if another replica leads. A log that lacked disk space is opened when there is space. After any
+//! other failure, the broker tries again at intervals.
 //!
 //! - [`changes`]: the differences between two images, for this broker.
 //! - [`local_log`]: opens, creates and deletes one log directory.
 //! - [`repair`]: opens offline logs again, and notices missing folders.
 //! - [`inventory`]: compares the log directory with the metadata at the start.
 //!
-//! **Invariant:** a partition that is being opened misses no change of its role: it first becomes
-//! visible in the catalog, and then takes its role from the latest image.
+//! **Invariant:** a partition that is being opened misses no change of its role. The partition
+//! first becomes visible in the catalog, and then takes its role from the latest image.
 
 mod changes;
 pub(super) mod inventory;
@@ -89,7 +89,7 @@ struct LogWork {
 }
 
 impl Applier {
-    /// `acted` publishes up to which metadata entry the logs are changed.
+    /// `acted` publishes the last metadata entry that is applied to the logs.
     pub(super) fn new(replicas: Arc<Replicas>, acted: ActedIndex) -> Self {
         Self {
             replicas,
@@ -185,7 +185,7 @@ impl Applier {
     /// Does the disk work that [`take_over`](Self::take_over) has noted. `stored` has the offsets
     /// from the checkpoint files for existing logs. Returns how much recovery read.
     ///
-    /// One call at a time.
+    /// Only one call may run at a time.
     pub(super) async fn settle_logs(self: &Arc<Self>, stored: &StoredByPartition) -> Recovery {
         let (image, work) = {
             let state = &mut *self.state.lock();
@@ -203,9 +203,9 @@ impl Applier {
         recovery
     }
 
-    /// Schedules the deletion and a new copy of a damaged log that cannot be opened, if another
-    /// replica leads. No committed record is lost, because this replica is neither in sync nor
-    /// eligible.
+    /// Schedules the replacement of a damaged log that cannot be opened: the log is deleted, and
+    /// copied again. Another replica must lead. No committed record is lost, because this replica
+    /// is neither in sync nor eligible.
     fn replace_damaged(&self, state: &mut State, place: &Place) {
         let (topic, index) = (&place.topic, place.index);
         let slot = self.replicas.catalog.read().slot(&topic.name, index);
@@ -233,8 +233,9 @@ impl Applier {
         }
     }
 
-    /// Updates led and offline partitions after the brokers have changed. Another broker may now
-    /// join an in-sync set, or take over a partition that is offline here.
+    /// Runs after the brokers have changed. Updates the partitions that this broker leads, and the
+    /// offline partitions. Another broker may now join an in-sync set, or take over a partition
+    /// that is offline here.
     fn tell_leaders(&self, image: &MetadataImage) {
         let online = self.replicas.online().into_iter().filter(|partition| {
             let counts = partition.replica_counts();
@@ -318,9 +319,9 @@ impl Applier {
             min_in_sync: if partition.elr.is_empty() {
                 min_in_sync
             } else {
-                // The controller may elect a replica of the ELR because nothing was committed
-                // without it. The file of this broker may ask for fewer replicas than the
-                // controller's does.
+                // The controller may elect a replica of the ELR only because nothing was committed
+                // without that replica. So nothing may be committed now, even if this broker has a
+                // lower `min.insync.replicas` than the controller.
                 min_in_sync.max(partition.isr.len() + 1)
             },
         })
@@ -337,8 +338,8 @@ impl Applier {
         if ended.is_empty() {
             return;
         }
-        // A log that was opened while its topic was deleted is in the list twice. Its open entry is
-        // handled first, because it can close the log in order.
+        // A log that was opened while its topic was deleted is in the list twice. The entry with
+        // the open log comes first, because only this entry can close the log.
         ended.sort_by_key(|(_, slot)| !matches!(slot, Slot::Online(_)));
         let deleting: Vec<_> = ended
             .into_iter()
@@ -489,7 +490,7 @@ impl LogWork {
         ended.any(|(partition, _)| partition.partition == index && *partition.topic == *topic)
     }
 
-    /// Ends a partition in memory, and notes that its log has to go.
+    /// Ends a partition in memory, and notes that its log must be deleted.
     fn end(&mut self, topic: &str, index: i32, slot: Slot, reason: &AppendError) {
         if let Slot::Online(partition) = &slot {
             partition.end(reason);

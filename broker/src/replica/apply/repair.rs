@@ -49,10 +49,11 @@ impl Applier {
         self.work.notify_one();
     }
 
-    /// Opens the logs that failed for a reason that may pass, such as wrong permissions.
+    /// Opens the logs that failed for a reason that may be temporary, such as wrong permissions.
     pub(in crate::replica) fn retry_failed(&self) {
         if self.replicas.logs.dir.health().offline().is_none() {
-            // The disk may have been full while no append came. Then nothing reports new room.
+            // The disk may have been full without any append that noticed it. Then no event reports
+            // the new space, so logs that lacked space are tried here, too.
             let is_low = self.replicas.space().is_low();
             self.retry(|offline| !(offline.is_damaged || offline.needs_space && is_low));
         }
@@ -73,8 +74,8 @@ impl Applier {
         }
     }
 
-    /// Treats each open log without a folder as damaged. Its open files would still take records,
-    /// but no start would find them.
+    /// Treats each open log without a folder as damaged. The open files of such a log would still
+    /// accept records, but the next start would not find these records.
     pub(in crate::replica) async fn look_for_missing(&self) {
         let missing = self.replicas.blocking(|replicas| {
             let dir = &replicas.logs.dir;

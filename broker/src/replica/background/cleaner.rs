@@ -1,8 +1,8 @@
 //! Schedules the compaction of this broker's logs, and limits its speed.
 //!
-//! Each thread for compaction takes the log with the largest dirty part of those that are due, and
-//! cleans it; when none is due it looks again after `log.cleaner.backoff.ms`. Appends, reads and
-//! flushes go on meanwhile.
+//! Each thread for compaction cleans one log at a time. The thread chooses the due log with the
+//! highest dirty ratio. If no log is due, the thread looks again after `log.cleaner.backoff.ms`.
+//! Appends, reads and flushes go on meanwhile.
 //!
 //! **Invariants:**
 //! - If a log cannot be cleaned, the broker reports it (log, metrics, admin port) and tries again
@@ -70,7 +70,8 @@ async fn keep_cleaning(replicas: Arc<Replicas>, shutdown: CancellationToken) {
     }
 }
 
-/// Cleans the log with the largest dirty part. Returns whether there was one. Blocks.
+/// Cleans the due log with the highest dirty ratio. Returns `false` if no log is due, or if the
+/// compaction was stopped. Blocks.
 fn take_turn(replicas: &Arc<Replicas>, shutdown: &CancellationToken) -> bool {
     let Some(task) = choose(replicas) else {
         return false;
@@ -95,14 +96,14 @@ fn take_turn(replicas: &Arc<Replicas>, shutdown: &CancellationToken) -> bool {
     drop(task);
     match cleaned {
         Ok(cleaned) => succeeded(replicas, &partition, cleaned, began.elapsed()),
-        // The shutdown needs no further work here.
+        // The broker is stopping, or the partition was deleted. Neither is a failure.
         Err(CleanError::Stopped) => return false,
         Err(error) => failed(replicas, &partition, &error),
     }
     true
 }
 
-/// A log to be cleaned, taken by this thread until this is dropped.
+/// A log to be cleaned. No other thread can take the log until the `Task` is dropped.
 struct Task {
     partition: Arc<Partition>,
     config: Arc<LogConfig>,
@@ -115,7 +116,7 @@ impl Drop for Task {
     }
 }
 
-/// Looks at every log, and takes the one with the largest dirty part of those that are due.
+/// Looks at every log, and takes the due log with the highest dirty ratio.
 fn choose(replicas: &Arc<Replicas>) -> Option<Task> {
     let now_ms = replicas.now_ms();
     let mut chosen: Option<Task> = None;
@@ -142,7 +143,8 @@ fn choose(replicas: &Arc<Replicas>) -> Option<Task> {
     chosen
 }
 
-/// How much of one log is dirty; `None` if it is not compacted or another thread has it.
+/// How much of one log is dirty; `None` if the topic has no compaction, another thread has the log,
+/// or the log has failed.
 fn look(replicas: &Arc<Replicas>, partition: Arc<Partition>, now_ms: i64) -> Option<Task> {
     let cleaning = partition.cleaning();
     let config = cleaning.config();
@@ -228,7 +230,8 @@ fn metrics(replicas: &Replicas) -> &Metrics {
     &replicas.services.metrics
 }
 
-/// Keeps a pass below `log.cleaner.io.max.bytes.per.second`, and stops it when there is a reason.
+/// Keeps a compaction below `log.cleaner.io.max.bytes.per.second`. Stops the compaction at a
+/// shutdown, or when the partition is deleted.
 struct Throttle<'a> {
     replicas: &'a Replicas,
     partition: &'a Partition,
@@ -242,7 +245,7 @@ impl Throttle<'_> {
         self.shutdown.is_cancelled() || self.partition.is_deleted()
     }
 
-    /// The least time that the bytes so far may take.
+    /// The time that `self.bytes` take at the highest allowed rate.
     fn due(&self) -> Duration {
         let config = config(self.replicas);
         let rate = config.bytes_per_second_max / config.threads.max(1) as f64;

@@ -2,9 +2,9 @@
 //!
 //! When the disk is nearly full, all of this happens at once: see [`make_room`].
 //!
-//! One timer (`log.retention.check.interval.ms`) goes through the partitions. It uses one thread of
-//! the disk pool at a time, so the others are free for appends. A second timer runs only while
-//! there are files to remove.
+//! One timer (`log.retention.check.interval.ms`) goes through the partitions. The work runs on the
+//! disk pool's thread for upkeep, so the other threads are free for appends. A second timer runs
+//! only while there are files to remove.
 
 use std::{sync::Arc, time::Duration};
 
@@ -58,7 +58,7 @@ async fn make_room(replicas: &Replicas, shutdown: &CancellationToken) {
     check_all(replicas, shutdown).await;
 }
 
-/// Goes through all partitions.
+/// Applies retention to all partitions.
 async fn check_all(replicas: &Replicas, shutdown: &CancellationToken) {
     for partition in replicas.online() {
         if shutdown.is_cancelled() {
@@ -68,7 +68,7 @@ async fn check_all(replicas: &Replicas, shutdown: &CancellationToken) {
     }
 }
 
-/// Resolves when the next files may be removed. Cancellation safe: it does not take them.
+/// Resolves when the next files may be removed. Cancellation safe: the files stay in the list.
 async fn removal_is_due(replicas: &Replicas) {
     let deletions = &replicas.deletions;
     loop {

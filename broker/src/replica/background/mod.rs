@@ -1,9 +1,9 @@
 //! Background work on the partitions: loops over [`Replicas`].
 //!
-//! - [`flusher`]: bounds what a crash leaves to recover.
-//! - [`housekeeping`]: retention, and files whose deletion was put off.
-//! - [`cleaner`]: which log is compacted next, how fast, and what failed.
-//! - [`space_watch`]: looks for room while there is little.
+//! - [`flusher`]: limits how much a start after a crash has to read.
+//! - [`housekeeping`]: applies retention, and removes the files that wait for their deletion.
+//! - [`cleaner`]: chooses the next log to compact, limits the speed, and reports failures.
+//! - [`space_watch`]: checks the free space while the disk is nearly full.
 //! - [`stall_watch`]: notices a disk that does not answer.
 
 pub(super) mod cleaner;

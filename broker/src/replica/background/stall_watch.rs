@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use crate::replica::replicas::Replicas;
 
 /// The number of checks in `replica.lag.time.max.ms`. Two checks in a row must find a stall,
-/// because the first one may only show that this process was paused.
+/// because a pause of this process looks like a stall in the first check.
 const LOOKS: u32 = 4;
 
 /// Checks the disk until `shutdown`.

@@ -19,7 +19,8 @@ use tokio::{sync::oneshot, time::Instant};
 
 use super::{leader::NotEnoughReplicas, space::DiskNearlyFull};
 
-/// The most record bytes in one group. Then other partitions get their turn.
+/// A group takes no more appends when it has this many record bytes. After each group other
+/// partitions get their turn.
 const GROUP_BYTES_MAX: usize = 8 << 20;
 
 /// Why records were not appended, or not acknowledged.
@@ -81,7 +82,7 @@ struct State {
     /// The time of the drain's last progress; `None` if no drain is scheduled or running. A drain
     /// sees every append that is pushed.
     draining: Option<Instant>,
-    /// The drain has something to do even if nothing is pushed.
+    /// Whether the drain has other work than appends: see [`AppendQueue::call`].
     called: bool,
     /// The reason why appends are refused, if they are.
     closed: Option<AppendError>,
@@ -101,7 +102,7 @@ impl AppendQueue {
         state.begin_drain()
     }
 
-    /// Asks for a drain for other work than appends. Returns whether the caller must schedule it.
+    /// Asks for a drain even if no append waits. Returns whether the caller must schedule it.
     pub(super) fn call(&self) -> bool {
         let mut state = self.state.lock();
         state.called = true;

@@ -14,7 +14,7 @@ use std::{
 use odradek_storage::{cleaner::LogCleaner, config::LogConfig};
 use parking_lot::Mutex;
 
-/// After repeated failures the pause grows up to the backoff times 2 to this power.
+/// After repeated failures, the pause doubles at most this many times.
 const DOUBLINGS_MAX: u32 = 6;
 
 /// See the module's documentation.

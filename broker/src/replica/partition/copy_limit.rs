@@ -1,5 +1,6 @@
-//! Replication throttles (KIP-73): one rate for the bytes that this broker sends to replicas that
-//! are far behind, and one for the bytes that its own such replicas receive.
+//! Replication throttles (KIP-73) for replicas that are far behind. One rate limits the bytes that
+//! this broker sends to such replicas. Another rate limits the bytes that such replicas on this
+//! broker receive.
 //!
 //! A topic's configuration lists the throttled replicas. Only a replica that lacks committed
 //! records is delayed, so no commit waits for a throttle.

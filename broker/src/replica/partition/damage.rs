@@ -1,8 +1,8 @@
 //! Damaged records: the disk has changed them, or they never reached the disk.
 //!
-//! If the damaged replica leads and another one is in sync, the other one takes over. A follower
-//! truncates its log where the damage begins, and fetches the records again. If no other replica is
-//! in sync, the log stays as it is, because it may be the only copy.
+//! If the damaged replica leads and another replica is in sync, that replica becomes the leader. A
+//! follower truncates its log where the damage begins, and fetches the records again. If no other
+//! replica is in sync, the log stays as it is, because it may be the only copy.
 //!
 //! **Invariant:** a follower never tells its leader that it has records which may be damaged. The
 //! leader would count them as copied, and could acknowledge them.
@@ -27,8 +27,8 @@ pub(super) struct Damage {
     unsynced_from: Option<i64>,
     /// Whether the replica is known to be neither in sync nor eligible.
     is_dispensable: bool,
-    /// Whether the replica was dispensable at some time since the damage was found. If it is in
-    /// sync again, its leader has counted only the records below the damage.
+    /// Whether `is_dispensable` was true at some time since the damage was found. If the replica is
+    /// in sync again, its leader has counted only the records below the damage.
     may_truncate: bool,
 }
 
@@ -45,12 +45,13 @@ impl Damage {
         self.may_truncate = self.is_dispensable;
     }
 
-    /// Follows the replica's role in the metadata.
+    /// Applies the replica's role from the metadata.
     pub(super) fn assign(&mut self, is_leader: bool, is_electable: bool) {
         self.is_dispensable = !is_electable;
         self.may_truncate |= !is_electable;
         if is_leader {
-            // Recovery has verified these records and written them again. Followers copy them now.
+            // Recovery has verified the unsynced records and written them again. Followers copy
+            // them now.
             self.unsynced_from = None;
             self.may_truncate = false;
         }
@@ -70,7 +71,8 @@ impl Partition {
         self.view.log_end_offset().min(damaged_from)
     }
 
-    /// Whether the log is damaged while the cluster still counts on the damaged records.
+    /// Whether the log is damaged and may not be truncated yet, because the controller may still
+    /// elect this replica.
     pub(crate) fn must_report_damage(&self) -> bool {
         let damage = self.damage.lock();
         damage.start().is_some() && !damage.may_truncate

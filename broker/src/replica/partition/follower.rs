@@ -2,10 +2,10 @@
 //!
 //! Pure: the time is an argument. The offset from which a follower fetches is the end of its log.
 //!
-//! A follower *keeps up* if a fetch within the last `replica.lag.time.max.ms` showed that it had
-//! all records that the leader had then, or all that the leader had at the fetch before. The second
-//! condition is for followers under load: new records arrive all the time, so they never have all
-//! of them.
+//! A follower *keeps up* if it was complete within the last `replica.lag.time.max.ms`. A fetch can
+//! show this in two ways: the follower has all records that the leader has now, or all records that
+//! the leader had at the previous fetch. The second way is for followers under load: new records
+//! arrive all the time, so these followers never have all records.
 
 use std::time::Duration;
 
@@ -21,8 +21,8 @@ pub(crate) struct OtherReplica {
     pub(crate) is_electable: bool,
     /// Whether the partition is moving to this replica. Then it need not be in sync yet.
     pub(crate) is_arriving: bool,
-    /// The epoch of the broker's registration; `None` while the broker is fenced. A fenced broker
-    /// may not join the in-sync set.
+    /// The epoch of the broker's registration; `None` while the broker is fenced or shuts down.
+    /// Such a broker may not join the in-sync set.
     pub(crate) live_epoch: Option<u64>,
 }
 
@@ -42,7 +42,7 @@ pub(crate) struct FollowerLog {
 }
 
 /// After this many repeated fetches of the same records, the leader assumes that the follower
-/// cannot append them. Lost responses do not explain so many.
+/// cannot append them. Lost responses do not explain so many repetitions.
 const REPEATS_OF_STUCK: u32 = 4;
 
 /// See the module's documentation.
@@ -53,7 +53,7 @@ pub(super) struct Follower {
     log: Option<FollowerLog>,
     broker_epoch: Option<u64>,
     last_fetch: Option<LastFetch>,
-    /// When the follower last had all records; `None` if that was not in this leader epoch.
+    /// When the follower last had all records; `None` if it never had them in this leader epoch.
     complete_at: Option<Instant>,
     /// Whether the follower keeps up.
     pub(super) keeps_up: bool,
@@ -126,7 +126,8 @@ impl Follower {
         self.keeps_up = false;
     }
 
-    /// The last fetch got no records, so the follower has a good reason to repeat it.
+    /// Notes that the last fetch got no records because of a throttle. The next fetch then does not
+    /// count as a repetition.
     pub(super) const fn held_back(&mut self) {
         self.repeats = self.repeats.saturating_sub(1);
     }
@@ -147,9 +148,9 @@ impl Follower {
         self.log.map(|log| log.start)
     }
 
-    /// The leader's log, which ended at `log_end` until now, grows. A follower that had all records
-    /// was complete until this moment, even if its last fetch was long ago: there was nothing to
-    /// fetch.
+    /// Notes that the leader's log grows. `log_end` is the end before the append. A follower that
+    /// had all records was complete until this moment, even if its last fetch was long ago: there
+    /// was nothing to fetch.
     pub(super) fn outgrown(&mut self, log_end: i64, now: Instant) {
         if self.log_end() == Some(log_end) {
             self.complete_at = Some(now);
@@ -176,9 +177,10 @@ impl Follower {
         broker_epoch.is_some() && broker_epoch < self.replica.live_epoch.max(self.broker_epoch)
     }
 
-    /// The same follower with new facts from the metadata. If its broker was restarted, records
-    /// that it had may be lost, so its log end is forgotten. If it has left the in-sync set, it may
-    /// be unable to take records. Then no commit waits for it until it has all records again.
+    /// The same follower with new facts from the metadata. If its broker was restarted, the
+    /// follower may have lost records, so the leader forgets its log end. A follower that has left
+    /// the in-sync set may be unable to take records. So no commit waits for this follower until it
+    /// has all records again.
     pub(super) fn described_as(&self, replica: OtherReplica, now: Instant) -> Self {
         if self.broker_epoch.is_some() && self.broker_epoch < replica.live_epoch {
             return Self::new(replica, now);
@@ -196,7 +198,7 @@ impl Follower {
         Self { replica, ..*self }
     }
 
-    /// The broker that last fetched.
+    /// The follower's broker, with the broker epoch of its last fetch.
     pub(super) fn identity(&self) -> FollowerIdentity {
         FollowerIdentity {
             broker: self.replica.broker,

@@ -1,7 +1,7 @@
 //! Changes the log of a follower: appends the leader's records, and truncates records that the
 //! leader does not have.
 //!
-//! Every function here blocks and runs on the disk pool.
+//! Appends and truncations block, so they run on the disk pool.
 //!
 //! **Invariant:** the log changes only while this replica still follows in the leader epoch of the
 //! caller's request.
@@ -66,7 +66,7 @@ pub(super) struct Cut {
 
 impl Partition {
     /// The leader that this replica must copy; `None` while this replica leads, while there is no
-    /// leader, and after its deletion.
+    /// leader, and after this replica was deleted.
     pub(crate) fn following(&self) -> Option<Following> {
         self.standing.following().filter(|_| !self.is_deleted())
     }
@@ -135,10 +135,11 @@ impl Partition {
         let committed = self.high_watermark();
         self.standing
             .followed(epoch, told.high_watermark, Offset(log_end));
-        // This frees the memory of ended transactions. A follower may get no fetch that does it.
+        // This frees the memory of ended transactions. On a leader fetches do that, but a follower
+        // may get no fetches.
         self.last_stable();
         if committed < self.high_watermark() {
-            // Consumers may read here.
+            // Consumers may read from this follower.
             self.watchers.notify();
         }
         appended?;
@@ -186,12 +187,12 @@ impl Partition {
         *self.cut.lock() = Some(Cut { epoch, offset });
     }
 
-    /// Withdraws the announcement of `epoch`.
+    /// Cancels the truncation that was prepared in `epoch`.
     pub(crate) fn cancel_truncation(&self, epoch: LeaderEpoch) {
         self.cut.lock().take_if(|cut| cut.epoch == epoch);
     }
 
-    /// Removes all records at or above `offset`. Before, call
+    /// Removes all records at or above `offset`. First call
     /// [`prepare_truncation`](Self::prepare_truncation) and write the recovery points. Returns the
     /// log end. It is below `offset` if `offset` is in the middle of a batch.
     pub(crate) fn truncate(&self, epoch: LeaderEpoch, offset: i64) -> Result<i64, FollowError> {

@@ -33,11 +33,11 @@ pub(crate) enum RequiredAcks {
     All,
 }
 
-/// The leader's state of the other replicas, in one leader epoch.
+/// The leader's knowledge about the other replicas, in one leader epoch.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Leader {
     followers: Vec<Follower>,
-    /// `min.insync.replicas`, or the number of replicas if that is smaller.
+    /// `min.insync.replicas`, but at most the number of replicas that should be in sync.
     min_in_sync: usize,
     /// The offset at which the leader epoch begins; `None` until it is noted in the log.
     epoch_start: Option<i64>,
@@ -49,15 +49,15 @@ pub(super) struct Leader {
 enum Proposal {
     /// There is no proposal.
     None,
-    /// The proposed followers. The controller has not answered yet. The same proposal is repeated
-    /// until it answers. It names each broker with its epoch, because a broker that restarts
-    /// meanwhile may lose records (KIP-903).
+    /// The proposed followers. The controller has not answered yet. The leader repeats the same
+    /// proposal until the controller answers. The proposal names each broker with its epoch,
+    /// because a broker that restarts meanwhile may lose records (KIP-903).
     Open(Vec<FollowerIdentity>),
     /// The controller has accepted this set, or the partition has changed in another way. The next
     /// metadata image shows which.
     Decided(Vec<FollowerIdentity>),
-    /// The controller has refused the set. It is proposed again at the next regular check, or when
-    /// the partition changes.
+    /// The controller has refused the set. The leader proposes again at the next regular check, or
+    /// when the partition changes.
     Refused,
 }
 
@@ -111,7 +111,7 @@ impl Leader {
     }
 
     /// Applies changes within the same epoch: other replicas, another in-sync set or another
-    /// `min.insync.replicas`. Keeps what is known of the followers' logs.
+    /// `min.insync.replicas`. Keeps the known offsets of the followers' logs.
     pub(super) fn update(&mut self, others: &[OtherReplica], min_in_sync: usize, now: Instant) {
         let known = std::mem::take(&mut self.followers);
         let each = others.iter().map(|replica| {
@@ -145,8 +145,8 @@ impl Leader {
         self.epoch_start.is_some()
     }
 
-    /// Whether the high watermark covers everything that earlier leaders may have committed. Before
-    /// that, it may be lower than a high watermark that consumers have seen (KIP-207).
+    /// Whether the high watermark covers everything that earlier leaders may have committed. Until
+    /// then, this high watermark may be lower than one that consumers have seen (KIP-207).
     pub(super) fn has_caught_up(&self, uncommitted: Range<i64>) -> bool {
         self.epoch_start.unwrap_or(uncommitted.end) <= uncommitted.start
     }
@@ -179,7 +179,8 @@ impl Leader {
     }
 
     /// Forgets the log of the follower on `broker`, which will start again at a lower offset.
-    /// Refuses with `false` if the controller may elect it, now or after the open proposal.
+    /// Returns `false` and changes nothing if the controller may elect this follower, now or after
+    /// the open proposal.
     pub(super) fn send_back(&mut self, broker: BrokerId) -> bool {
         let is_proposed = self.is_proposed(broker);
         let mut followers = self.followers.iter_mut();
@@ -189,14 +190,14 @@ impl Leader {
         follower.map(Follower::forget_log).is_some()
     }
 
-    /// Whether a follower has fetched the same records so often that they may be damaged here. Call
-    /// it after each fetch. It returns true at growing intervals.
+    /// Whether a follower has fetched the same records so often that these records may be damaged
+    /// in the leader's log. Call this after each fetch. The result is true at growing intervals.
     pub(super) fn is_stuck(&self, broker: BrokerId) -> bool {
         let mut followers = self.followers.iter();
         followers.any(|follower| follower.replica.broker == broker && follower.is_stuck())
     }
 
-    /// A throttle has left the last fetch of this broker without records.
+    /// Notes that the last fetch of `broker` got no records because of a throttle.
     pub(super) fn held_back(&mut self, broker: BrokerId) {
         let mut followers = self.followers.iter_mut();
         if let Some(follower) = followers.find(|it| it.replica.broker == broker) {
@@ -215,7 +216,7 @@ impl Leader {
             .map(|it| it.replica.broker)
     }
 
-    /// The log, which ended at `log_end` until now, grows.
+    /// Notes that the leader's log grows. `log_end` is the end before the append.
     pub(super) fn outgrows(&mut self, log_end: i64, now: Instant) {
         for follower in &mut self.followers {
             follower.outgrown(log_end, now);
@@ -235,7 +236,7 @@ impl Leader {
 
     /// Computes the high watermark from the leader's log end and the log ends of its followers.
     ///
-    /// The current one is returned unchanged when it may not move.
+    /// Returns the current high watermark if it may not move.
     pub(super) fn high_watermark(&self, uncommitted: Range<i64>) -> i64 {
         let (current, log_end) = (uncommitted.start, uncommitted.end);
         if self.in_sync() < self.min_in_sync {
@@ -254,8 +255,9 @@ impl Leader {
         followers.any(|it| it.replica.broker == broker && self.counts(it))
     }
 
-    /// Whether the high watermark waits for a follower. It also waits for a follower that keeps up
-    /// and may join. Otherwise that follower could never reach it under load.
+    /// Whether the high watermark waits for a follower. The high watermark also waits for a
+    /// follower that keeps up and may join. Otherwise that follower could never reach the high
+    /// watermark under load.
     fn counts(&self, follower: &Follower) -> bool {
         follower.replica.in_sync
             || self.is_proposed(follower.replica.broker)

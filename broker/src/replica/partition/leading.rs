@@ -41,17 +41,17 @@ impl Partition {
         Ok(progress.is_awaited)
     }
 
-    /// Decides whether a follower must copy this log from its start, because its own log is empty
-    /// and starts later. An empty log has no epoch to compare, and after an unclean election this
-    /// log may have new records below the follower's start. An electable follower is never sent
-    /// back: its log end must not fall.
+    /// Decides whether a follower must copy this log from its start, because the follower's log is
+    /// empty and starts at a higher offset. An empty log has no epoch to compare, and after an
+    /// unclean election this log may have new records below the follower's start. An electable
+    /// follower never starts again, because its log end must not go back.
     pub(crate) fn send_back(&self, follower: FollowerIdentity, log: FollowerLog) -> bool {
         log.start == log.end
             && self.log_start() < log.start
             && self.standing.send_back(follower.broker)
     }
 
-    /// A throttle has left the last fetch of a follower without records.
+    /// Notes that the last fetch of a follower got no records because of a throttle.
     pub(crate) fn held_back(&self, follower: FollowerIdentity) {
         self.standing.held_back(follower.broker);
     }
@@ -109,8 +109,8 @@ impl Partition {
         self.standing.replica_counts()
     }
 
-    /// The replica on one of `brokers` from which a consumer can read on at `offset`, if there is
-    /// one.
+    /// The replica on one of `brokers` from which a consumer can continue to read at `offset`, if
+    /// there is one.
     pub(crate) fn nearest(&self, brokers: &[BrokerId], offset: i64) -> Option<BrokerId> {
         if brokers.is_empty() {
             return None;
@@ -136,8 +136,8 @@ impl Partition {
         self.standing.has_begun()
     }
 
-    /// Whether the high watermark covers everything that earlier leaders may have committed. Before
-    /// that, it may be lower than a high watermark that consumers have seen (KIP-207).
+    /// Whether the high watermark covers everything that earlier leaders may have committed. Until
+    /// then, this high watermark may be lower than one that consumers have seen (KIP-207).
     pub(crate) fn has_caught_up(&self) -> bool {
         self.standing.has_caught_up()
     }

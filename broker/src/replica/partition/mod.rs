@@ -9,20 +9,21 @@
 //! - [`append_queue`]: the appends that wait for the writer.
 //! - [`role`]: whether this replica leads, and in which epoch. Its parts: [`leader`], [`follower`],
 //!   [`high_watermark`].
-//! - [`leading`]: what a leader does for its followers; [`following`]: appends and truncations that
+//! - [`leading`]: the leader's work for its followers; [`following`]: appends and truncations that
 //!   the leader demands; [`copy_limit`]: how fast a replica that is far behind is copied.
-//! - `damage`: records here that may not be what was written.
-//! - `upkeep`: flushes, configuration, retention, the end; [`record_deletion`]: a new log start.
-//! - [`watcher`]: who is told that the partition changed.
-//! - [`unflushed`], [`space`]: what partitions share: bytes not on the disk yet, and room on it.
+//! - `damage`: records that the disk may have changed or lost.
+//! - `upkeep`: flushes, configuration, retention, deletion; [`record_deletion`]: a new log start.
+//! - [`watcher`]: notifies fetches when the partition changes.
+//! - [`unflushed`], [`space`]: the unflushed bytes of all partitions, and the free disk space.
 //! - [`worklist`]: partitions that a loop has to look at.
-//! - [`cleaning`], [`stored`]: what compaction and the checkpoint files know of it.
+//! - [`cleaning`], [`stored`]: the state of compaction, and the offsets in the checkpoint files.
 //!
 //! **Invariants:**
 //! - `log start <= last stable offset <= high watermark <= log end`.
 //! - Requests are appended in the order in which they were enqueued.
-//! - A record is in the log before it is acknowledged and before a consumer sees it. If the topic
-//!   asks for flushes (`flush.messages`, `flush.ms`), it is on the disk before.
+//! - A record is in the log before it is acknowledged and before a consumer sees it. If
+//!   `flush.messages` or `flush.ms` demands a flush at this append, the record is also on the disk
+//!   by then.
 //! - An append belongs to the leader epoch that accepted it. In a later epoch it is neither written
 //!   nor acknowledged.
 
@@ -82,7 +83,7 @@ use unflushed::Unflushed;
 use watcher::{Watcher, WatcherKey, Watchers};
 use worklist::Worklist;
 
-/// The identity of a partition.
+/// The topic and the number of a partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct PartitionIdentity {
     /// The topic's name.
@@ -102,7 +103,7 @@ pub(crate) struct PartitionServices {
     pub(crate) pool: Arc<DiskPool>,
     /// The time of appends.
     pub(crate) clock: Clock,
-    /// Gets the duration of flushes, among others.
+    /// The broker's metrics, for example the duration of flushes.
     pub(crate) metrics: Arc<Metrics>,
     /// Counts unflushed bytes, and wakes the background flusher.
     pub(crate) unflushed: Arc<Unflushed<Partition>>,
@@ -112,9 +113,9 @@ pub(crate) struct PartitionServices {
     pub(crate) copy_limits: Arc<CopyLimits>,
     /// Partitions that got records lately.
     pub(crate) busy: Arc<busy::BusyPartitions>,
-    /// Partitions that have a leader to copy from now on.
+    /// Partitions that need a task to copy their leader.
     pub(crate) to_follow: Arc<Worklist<Partition>>,
-    /// Partitions led here whose in-sync set may have to change.
+    /// Partitions that this broker leads, and whose in-sync set may have to change.
     pub(crate) isr_due: Arc<Worklist<Partition>>,
     /// Partitions whose replica here cannot take records.
     pub(crate) resigning: Arc<Worklist<PartitionIdentity>>,
@@ -153,8 +154,8 @@ pub(crate) struct Partition {
     /// A truncation that is about to happen.
     cut: Mutex<Option<Cut>>,
     damage: Mutex<Damage>,
-    /// Locked over I/O: by the drain, and between drains by the upkeep. Empty once the log is
-    /// closed or deleted.
+    /// The drain holds this lock during its I/O, and the upkeep does so between drains. `None` once
+    /// the log is closed or deleted.
     log: Mutex<Option<Log>>,
 }
 
@@ -257,8 +258,9 @@ impl Partition {
         stable.max(self.log_start())
     }
 
-    /// Call it under the log's lock when the log start has moved or the log was cut. [`Standing`]
-    /// checks each new high watermark. The last stable offset is in order by its computation.
+    /// Call this under the log's lock after the log start has moved or the log was truncated.
+    /// [`Standing`] checks each new high watermark. The last stable offset needs no check: its
+    /// computation keeps it between the log start and the high watermark.
     fn assert_offsets_in_order(&self) {
         let end = self.view.log_end_offset();
         let offsets = [self.log_start(), self.high_watermark(), end];
@@ -286,7 +288,8 @@ impl Partition {
         }
     }
 
-    /// Whether the partition was deleted. Watchers are notified when this happens.
+    /// Whether this replica has ended: it was deleted, moved away, or has lost its folder. Watchers
+    /// are notified when this happens.
     pub(crate) fn is_deleted(&self) -> bool {
         self.deleted.load(Ordering::Acquire)
     }
@@ -302,7 +305,7 @@ impl Partition {
         self.watchers.register(watcher, token)
     }
 
-    /// Ends a registration. Call it once for each.
+    /// Ends a registration. Call this once for each key.
     pub(crate) fn unwatch(&self, key: WatcherKey) {
         self.watchers.unregister(key);
     }
@@ -322,8 +325,8 @@ impl Partition {
             Change::Epoch => {
                 self.queue.refuse_before(assignment.leader_epoch);
                 // A drain notes the beginning of the epoch in the log, even without an append.
-                // Followers may copy this leader only after that, because the log may still change
-                // for the epoch before.
+                // Followers may copy this leader only after that, because until then work of the
+                // earlier epoch may still change the log.
                 if self.queue.call() {
                     self.schedule_drain();
                 }
@@ -377,16 +380,16 @@ impl Partition {
                 }
             }
             Err(refusal) => {
-                // The receiver is alive: it is returned.
+                // Never fails: this function still has the receiver.
                 let _ = reply.send(Err(refusal));
             }
         }
         receiver
     }
 
-    /// Resolves when every in-sync replica has the records; `None` if they have them already. The
-    /// receiver fails when the leader epoch of the append ends first: the next leader may not have
-    /// the records.
+    /// Resolves when every in-sync replica has the records; `None` if the records are committed
+    /// already. The receiver fails when the leader epoch of the append ends first: the next leader
+    /// may not have the records.
     pub(crate) fn committed(&self, records: &InLog) -> Option<oneshot::Receiver<()>> {
         let end = records.appended.last_offset + 1;
         self.standing.committed(records.epoch, end)
@@ -493,8 +496,9 @@ impl Partition {
             let reason = self.queue.closed().unwrap_or(AppendError::Stopping);
             return refuse_all(requests, &reason);
         };
-        // The epoch is checked under the log's lock. So the records are in the log with the epoch
-        // that accepted them, or not at all, when this replica gets its next role.
+        // The epoch is checked under the log's lock. So when the next role of this replica uses the
+        // log, the records are either in the log, with the epoch that accepted them, or are never
+        // written.
         if let Err(error) = enter_epoch(log, &self.standing) {
             let (partition, error) = (&self.identity, ErrorChain(&error));
             tracing::error!(%partition, %error, "cannot note a leader epoch in the log");

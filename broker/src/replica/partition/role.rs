@@ -5,8 +5,8 @@
 //! a disk. The partition's writer checks the role before and after each write to the log.
 //!
 //! **Invariants:**
-//! - The leader epoch never goes back, and within one epoch neither does the high watermark of its
-//!   leader.
+//! - The leader epoch never goes back. Within one epoch, the leader's high watermark never goes
+//!   back.
 //! - An append is acknowledged in the leader epoch that accepted it, or never: after a change of
 //!   leader its records may be truncated.
 //! - A follower's high watermark is the smaller one of the leader's high watermark and its own log
@@ -91,7 +91,7 @@ pub(super) struct Progress {
     pub(super) should_join: bool,
     /// The follower asks for the same records again and again.
     pub(super) is_stuck: bool,
-    /// Commits wait for what the follower lacks.
+    /// Whether commits wait for this follower.
     pub(super) is_awaited: bool,
 }
 
@@ -251,8 +251,8 @@ impl Standing {
         }
     }
 
-    /// Whether the log has noted the leader epoch of this replica. Before that, it may still be
-    /// truncated for an earlier epoch.
+    /// Whether the log has noted the leader epoch of this replica. Until then, work of an earlier
+    /// epoch may still truncate the log.
     pub(super) fn has_begun(&self) -> bool {
         match &self.state.lock().role {
             Role::Leader(leader) => leader.has_begun(),
@@ -339,17 +339,17 @@ impl Standing {
         leader.send_back(follower)
     }
 
-    /// A throttle has left the last fetch of a follower without records.
+    /// Notes that the last fetch of a follower got no records because of a throttle.
     pub(super) fn held_back(&self, follower: BrokerId) {
         if let Role::Leader(leader) = &mut self.state.lock().role {
             leader.held_back(follower);
         }
     }
 
-    /// The in-sync set that the leader proposes, if it differs from the current one, or if a
-    /// proposal has no answer yet. A follower that has lacked records for longer than `lag_max`
-    /// must leave. The caller sends the proposal to the controller, and then calls
-    /// [`isr_answered`](Self::isr_answered).
+    /// The in-sync set that the leader proposes; `None` if the set need not change and no proposal
+    /// waits for an answer, or if the leader waits for the metadata. A follower that has lacked
+    /// records for longer than `lag_max` must leave. The caller sends the proposal to the
+    /// controller, and then calls [`isr_answered`](Self::isr_answered).
     pub(super) fn propose_isr(&self, now: Instant, lag_max: Duration) -> Option<IsrProposal> {
         let state = &mut *self.state.lock();
         let high_watermark = state.high_watermark.get();
@@ -377,7 +377,7 @@ impl Standing {
         if (state.leader_epoch, state.partition_epoch)
             != (proposal.leader_epoch, proposal.partition_epoch)
         {
-            // The metadata came before the answer.
+            // Newer metadata has arrived before the answer, so the answer is outdated.
             return;
         }
         if let Role::Leader(leader) = &mut state.role {
@@ -395,8 +395,8 @@ impl Standing {
         }
     }
 
-    /// The replica on one of `brokers` from which a consumer can read on at `offset`; `None` while
-    /// this one follows.
+    /// The replica on one of `brokers` from which a consumer can continue to read at `offset`;
+    /// `None` while this replica follows.
     pub(super) fn nearest(&self, brokers: &[BrokerId], offset: i64) -> Option<BrokerId> {
         match &self.state.lock().role {
             Role::Leader(leader) => leader.nearest(brokers, offset),

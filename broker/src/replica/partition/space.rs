@@ -11,12 +11,13 @@
 //! broker refuses produce requests when only `storage.min.free.bytes` are left, and uses the rest
 //! for its own work. It accepts them again when an eighth more than that is free.
 //!
-//! The broker rarely asks the file system how much is free. One answer is used for a second and for
-//! some MiB of appends, fewer when the limit is near. If a write finds no space in spite of the
-//! answer (a quota, another process, no inodes), produce requests are refused at once.
+//! The broker rarely asks the file system how much is free. The broker uses one answer for at most
+//! a second and at most 16 MiB of appends. Near the limit, an answer is used for fewer bytes. If a
+//! write finds no space in spite of the answer (a quota, another process, no inodes), produce
+//! requests are refused at once.
 //!
-//! This module frees no space. It wakes [`housekeeping`](crate::replica::background::housekeeping),
-//! which does.
+//! This module frees no space. It wakes [`housekeeping`](crate::replica::background::housekeeping)
+//! for that work.
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
@@ -35,17 +36,18 @@ const RESERVE_DEFAULT_PART: u64 = 10;
 const PRODUCE_FLOOR_PART: u64 = 2;
 /// An append to an internal topic is accepted if the reserve divided by this stays free.
 const INTERNAL_FLOOR_PART: u64 = 4;
-/// Produce requests are accepted again when the reserve plus the reserve divided by this is free.
+/// Produce requests are accepted again when `reserve + reserve / HYSTERESIS_PART` bytes are free.
 const HYSTERESIS_PART: u64 = 8;
 
 /// The most bytes that are appended before the file system is asked again.
 const LOOK_BYTES_MAX: u64 = 16 << 20;
 /// The longest time for which an answer is used while appends come.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
-/// Produce requests are refused for at least this time, so that the state does not change all the
-/// time and fill the log.
+/// Produce requests are refused for at least this time, so that frequent changes of the state do
+/// not fill the broker's log with messages.
 const LOW_MIN: Duration = Duration::from_secs(1);
-/// The same after a write that found no space, although the file system had reported some.
+/// Replaces [`LOW_MIN`] after a write found no space, although the file system had reported free
+/// bytes.
 const LOW_MIN_AFTER_FAILED_WRITE: Duration = Duration::from_secs(5);
 
 /// The free space for one log directory. See the module's documentation.
@@ -62,12 +64,12 @@ pub(crate) struct DiskSpace {
 
 #[derive(Debug)]
 struct State {
-    /// The last answer of the file system, less the appends since.
+    /// The last answer of the file system, minus the bytes that were appended since.
     free_bytes: u64,
     /// The bytes that may be appended before the file system is asked again.
     credit_bytes: u64,
     looked_at: Instant,
-    /// While produce requests are refused: since when, and until when at least.
+    /// The start and the earliest end of the refusal; `None` while produce requests are accepted.
     low: Option<(Instant, Instant)>,
 }
 
@@ -129,8 +131,8 @@ impl DiskSpace {
         {
             let mut state = space.state.lock();
             space.look(&mut state, now);
-            // The last process may have refused produce requests. So a broker that starts between
-            // the two limits refuses them, too.
+            // The last process may have refused produce requests. So a broker refuses them after
+            // its start until the free space is enough to end a refusal.
             if state.low.is_none() && !space.has_room_again(&state) {
                 space.begin_refusing(&mut state, now, LOW_MIN);
             }

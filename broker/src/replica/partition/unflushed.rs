@@ -11,7 +11,8 @@
 //! thread. Running appends are completed, so the bound is exceeded by at most one group of appends
 //! for each disk thread.
 //!
-//! `P` is a partition. This module uses only its identity.
+//! `P` is the type of a partition. This module only stores partitions, and calls none of their
+//! functions.
 
 use std::{
     cmp::Reverse,
@@ -76,8 +77,8 @@ impl<P> Unflushed<P> {
         }
     }
 
-    /// Subtracts `bytes` that were flushed, or that never will be. Returns the parked partitions
-    /// whose appends may continue.
+    /// Subtracts `bytes` that were flushed, or that will never be flushed. Returns the parked
+    /// partitions whose appends may continue.
     #[must_use]
     pub(super) fn subtract(&self, bytes: u64) -> Vec<Arc<P>> {
         self.bytes.fetch_sub(bytes, Ordering::AcqRel);

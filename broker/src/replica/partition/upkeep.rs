@@ -1,8 +1,9 @@
 //! Work on a partition besides appends and reads: background flushes, new configurations,
 //! retention, deletion.
 //!
-//! Every function here blocks and runs on the disk pool. Functions that change the log lock it, so
-//! new appends wait in the queue. A background flush does not lock it.
+//! All work on the log is blocking, and runs on the disk pool. A function that changes the log
+//! takes the log's lock, so new appends wait in the queue. A background flush does not take this
+//! lock.
 
 use std::sync::{Arc, atomic::Ordering};
 
@@ -66,7 +67,7 @@ impl Partition {
         let began = Instant::now();
         let flushed = flush();
         self.services.metrics.log_flushed(began.elapsed());
-        // Also after a failure: then nothing is appended any more.
+        // The bytes are subtracted even after a failure, because then nothing is appended any more.
         self.are_flushed(bytes);
         flushed
     }
@@ -110,7 +111,8 @@ impl Partition {
                 return Ok(None);
             };
             log.expire_producers(now_ms);
-            // This frees the memory of ended transactions. On a follower no fetch does it.
+            // This frees the memory of ended transactions. On a leader fetches do that, but a
+            // follower may get no fetches.
             self.view.first_unstable_offset(self.high_watermark());
             let deletion = log.delete_old_segments(Offset(self.high_watermark()), now_ms)?;
             self.assert_offsets_in_order();
@@ -142,7 +144,7 @@ impl Partition {
     }
 
     /// Closes a log whose folder is missing. Somebody may bring the folder back, so
-    /// [`delete`](Self::delete) leaves it alone from now on.
+    /// [`delete`](Self::delete) does not touch the folder from now on.
     pub(crate) fn abandon(&self) {
         self.refuse_appends(&AppendError::NotLeader);
         let log = self.log.lock().take();
@@ -151,8 +153,8 @@ impl Partition {
         }
     }
 
-    /// Closes the log in order, so that the next start need not scan it. Fails if the content of
-    /// the log is uncertain.
+    /// Closes the log cleanly, so that the next start need not scan it. Fails if the content of the
+    /// log is uncertain.
     pub(crate) fn stop(&self) -> Result<(), LogError> {
         self.refuse_appends(&AppendError::Stopping);
         let log = self.log.lock().take();

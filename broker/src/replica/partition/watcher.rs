@@ -15,8 +15,8 @@ use smallvec::SmallVec;
 pub(crate) trait Watcher: fmt::Debug + Send + Sync {
     /// The log end, high watermark, log start, leader epoch or existence of a partition changed.
     ///
-    /// `token` is the one given at registration. Called on the thread that made the change, so it
-    /// must be short; it may be called once more just after it was unregistered.
+    /// `token` is the value given at registration. The call runs on the thread that made the
+    /// change, so it must be short. One more call may come just after the watcher was unregistered.
     fn partition_changed(&self, token: usize);
 }
 
@@ -24,7 +24,8 @@ pub(crate) trait Watcher: fmt::Debug + Send + Sync {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct WatcherKey(usize);
 
-/// The watchers of one partition. Bounded by the fetches and fetch sessions that exist.
+/// The watchers of one partition. Their number is limited by the number of fetches and fetch
+/// sessions.
 #[derive(Debug, Default)]
 pub(crate) struct Watchers {
     registered: Mutex<Slab<(Arc<dyn Watcher>, usize)>>,
@@ -36,19 +37,20 @@ impl Watchers {
         WatcherKey(self.registered.lock().insert((watcher, token)))
     }
 
-    /// Ends a registration; each is ended exactly once.
+    /// Ends a registration. Call this exactly once for each key.
     pub(crate) fn unregister(&self, key: WatcherKey) {
         let mut registered = self.registered.lock();
         registered.try_remove(key.0);
         if registered.is_empty() {
-            // An idle partition keeps nothing.
+            // An idle partition keeps no memory for watchers.
             *registered = Slab::new();
         }
     }
 
     /// Tells every watcher.
     pub(crate) fn notify(&self) {
-        // Copied out, because a watcher takes locks of its own, under which it may also register.
+        // The list is copied, so that its lock is free during the calls. A watcher takes its own
+        // locks, and may call `register` while it holds them.
         let watchers: SmallVec<[_; 4]> = self
             .registered
             .lock()

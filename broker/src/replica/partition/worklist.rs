@@ -2,7 +2,7 @@
 //!
 //! **Bound:** a partition is in the list at most once, however often it was added.
 //!
-//! `P` is a partition. This module uses only its identity.
+//! `P` is a partition or its identity. The list only stores these values.
 
 use std::{collections::BTreeMap, mem, sync::Arc};
 
@@ -25,7 +25,7 @@ impl<P> Worklist<P> {
     }
 
     /// Adds the partition if `is_current` returns true. The check runs under the lock of the list,
-    /// so a deleted replica cannot replace its successor.
+    /// so a deleted replica cannot replace a newer replica of the same partition in the list.
     pub(in crate::replica) fn add_if(
         &self,
         topic_id: Uuid,

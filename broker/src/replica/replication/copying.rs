@@ -1,12 +1,13 @@
 //! Changes the logs here as a leader's response demands: appends, truncates, or starts an empty log
 //! at another offset.
 //!
-//! Appends of different partitions run in parallel on the disk pool. For all truncations together,
-//! the recovery points are written once before.
+//! Appends of different partitions run in parallel on the disk pool. The recovery points are
+//! written once, before all truncations of a response.
 //!
 //! **Invariant:** the lower recovery point is in the checkpoint file before a log is truncated.
 //! Otherwise a crash in between would look like the loss of synced records. A lower log start is
-//! written before, too. Otherwise a recovery would delete new records below the old start.
+//! also written before the truncation. Otherwise a recovery would delete new records below the old
+//! start.
 
 use std::sync::Arc;
 
@@ -72,7 +73,8 @@ pub(super) async fn take_over(
                 continue;
             };
             let demand = demand(&followed.partition, data);
-            // Checked after the demand, which may depend on damage that was just found.
+            // This check must come after `demand`, whose result may depend on damage that was just
+            // found.
             if followed.partition.must_report_damage() {
                 replicas.services.resign(followed.partition.identity());
                 copied.push((
@@ -179,7 +181,7 @@ async fn outcome(followed: &Followed, done: Doing) -> Copied {
         Ok(Ok(log_end)) => Copied::Done {
             has_changed: (followed.partition.log_start(), log_end) != followed.told,
         },
-        // The broker is stopping.
+        // The broker is stopping, the epoch is over, or the partition is closed.
         Err(_) | Ok(Err(FollowError::EpochOver | FollowError::Closed)) => Copied::Outdated,
         Ok(Err(error)) => failed(followed, &ErrorChain(&error)),
     }
@@ -220,7 +222,7 @@ fn demand(partition: &Partition, data: PartitionData) -> Demand {
         return Demand::CutAt(parting(partition, &data.diverging_epoch));
     }
     if end < view.log_end_offset() {
-        // The leader has the same log up to here, and better records from here on.
+        // Both logs agree below `end`. The records of this log from `end` on may be damaged.
         return Demand::CutAt(end);
     }
     let records = match data.records {
@@ -241,9 +243,9 @@ fn demand(partition: &Partition, data: PartitionData) -> Demand {
 }
 
 /// The highest offset at which this log can still agree with the leader's. The leader has returned
-/// the end of the last epoch that it knows, up to the last epoch here (KIP-101). If this log has no
-/// records of that epoch, the logs agree at most up to the end of the epoch before. The next
-/// response then gives an earlier end.
+/// an epoch and its end offset: the leader's highest epoch that is not above the last epoch of this
+/// log (KIP-101). If this log has no records of that epoch, the logs agree at most up to the end of
+/// the previous epoch. The next response then gives an earlier end.
 fn parting(partition: &Partition, leaders: &EpochEndOffset) -> i64 {
     let view = partition.view();
     let epoch = LeaderEpoch::from_wire(leaders.epoch);

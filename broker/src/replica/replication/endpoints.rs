@@ -1,7 +1,7 @@
 //! The two requests that replication sends to other brokers, as traits.
 //!
-//! **Invariant:** each request gets a response or an error in limited time. It is never repeated
-//! behind these traits.
+//! **Invariant:** each request gets a response or an error in limited time. An implementation of
+//! these traits never repeats a request.
 
 use std::{fmt, pin::Pin, sync::Arc};
 
@@ -30,7 +30,8 @@ pub(crate) enum Lane {
 
 impl Lane {
     /// The lane for a follower. A replica that lacks committed records is not in sync, so no commit
-    /// waits for it. A replica of which nothing is known yet may be in sync.
+    /// waits for it. Before the first response the lag is unknown, and the replica may be in sync.
+    /// So it gets the steady lane.
     pub(super) fn of(partition: &Partition) -> Self {
         if partition.replica_lag() == 0 {
             Self::Steady
@@ -40,7 +41,7 @@ impl Lane {
     }
 }
 
-/// The leaders of other partitions.
+/// The leaders of the partitions that this broker follows.
 pub(crate) trait LeaderEndpoint: fmt::Debug + Send + Sync {
     /// Fetches from a leader, which knows this broker as a member of its cluster. The request names
     /// topics by id, so its version is at least 13. The records are in memory.
@@ -61,7 +62,7 @@ pub(crate) trait ControllerEndpoint: fmt::Debug + Send + Sync {
     ) -> Asking<'_, AlterPartitionResponse>;
 }
 
-/// Both endpoints.
+/// The ways from replication to the leaders and to the controller.
 #[derive(Debug, Clone)]
 pub(crate) struct Endpoints {
     pub(crate) leaders: Arc<dyn LeaderEndpoint>,

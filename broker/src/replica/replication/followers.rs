@@ -1,7 +1,7 @@
 //! Assigns each followed partition to a task that copies it from its leader.
 //!
-//! There is one task for each leader and [`Lane`], as long as it has partitions to copy. A
-//! partition comes here when a leader epoch begins, and when it must change to the other lane.
+//! There is one task for each leader and [`Lane`], as long as the task has partitions to copy. A
+//! partition is assigned when a leader epoch begins, and when it must change to the other lane.
 //!
 //! **Invariant:** each followed partition is with a task, in the inbox of a task, or in the list of
 //! this module.

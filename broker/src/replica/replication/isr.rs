@@ -1,5 +1,5 @@
-//! Proposes in-sync sets to the controller: without followers that are too slow, and with those
-//! that have caught up.
+//! Proposes in-sync sets to the controller. A proposal removes followers that are too slow, and
+//! adds followers that have caught up.
 //!
 //! `partition/leader.rs` computes the proposal under the partition's lock, and this module sends
 //! it. One request is in flight at a time. The next one contains all proposals that were made
@@ -46,7 +46,8 @@ pub(super) async fn run(
     }
 }
 
-/// May be dropped at any time. The next leader epoch repeats proposals without an answer.
+/// May be dropped at any time. If a proposal has no answer then, the leader of the next epoch makes
+/// its own proposal.
 async fn carry(replicas: &Arc<Replicas>, controller: &dyn ControllerEndpoint) {
     let isr_due = &replicas.services.isr_due;
     let lag_max = replicas.config.replication.lag_time_max;

@@ -1,9 +1,10 @@
 //! One task that copies partitions from one leader: it fetches, applies the response, and fetches
 //! again.
 //!
-//! A fetch waits at the leader until there are new records. If another partition comes to the task
-//! meanwhile, it must not wait: a commit may need this replica. So the task sends an empty fetch on
-//! the other connection, and the leader answers the waiting fetch at once (see `fetch/session.rs`).
+//! A fetch waits at the leader until there are new records. If the task gets another partition
+//! meanwhile, that partition must not wait: a commit may need this replica. So the task sends an
+//! empty fetch on the other connection, and the leader answers the waiting fetch at once (see
+//! `fetch/session.rs`).
 
 use std::{collections::VecDeque, pin::pin, sync::Arc, time::Duration};
 
@@ -26,15 +27,15 @@ use crate::{
     },
 };
 
-/// How long the response may take after the task has sent such an empty fetch. A slower leader is
-/// dead or unreachable; the new partition may show that the leader was restarted.
+/// How long the response may take after the task has sent the empty fetch that ends the wait. On
+/// the catch-up lane, every fetch has this limit. A slower leader counts as dead or unreachable.
 const WAIT_ENDS_WITHIN: Duration = Duration::from_secs(5);
 
 /// How many idle partitions join the session with one request. After a failover there can be
 /// thousands, and the commits of busy partitions wait for the same request.
 const IDLE_PER_REQUEST: usize = 128;
 
-/// The parts that a lane uses.
+/// The state of the task for one leader and one lane.
 struct LaneTask<'a> {
     replicas: &'a Arc<Replicas>,
     leaders: &'a dyn LeaderEndpoint,
@@ -214,7 +215,8 @@ impl LaneTask<'_> {
     /// Delays the next fetch of a partition that is far behind, for the leader's throttle
     /// (`held_back`) or for this broker's throttle.
     ///
-    /// A replica that lacks no more than it has just got is not delayed: commits soon wait for it.
+    /// A replica is not delayed if its lag is at most the number of records that it has just
+    /// received. Commits will soon wait for such a replica.
     fn keep_to_limits(&mut self, key: Key, has_changed: bool, held_back: Duration, now: Instant) {
         let Some(followed) = self.session.get(key) else {
             return;

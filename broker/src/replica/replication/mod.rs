@@ -12,11 +12,11 @@
 //!
 //! **Invariants:**
 //! - Every change of a follower's log names the leader epoch of its request. The partition refuses
-//!   the change when this epoch is over. So no task must be stopped when roles change.
+//!   the change when this epoch is over. So tasks need not be stopped when roles change.
 //! - At most one request at a time is in flight for a partition in one leader epoch.
-//! - A broker that follows no partition has only the three tasks here that wait for work.
-//! - Fetched records in memory are limited to `replica.fetch.response.max.bytes` for each lane and
-//!   leader, and one batch.
+//! - If the broker follows no partition, replication has only three loops, which wait for work.
+//! - Fetched records in memory are limited to `replica.fetch.response.max.bytes` plus one batch,
+//!   for each lane and leader.
 
 mod copying;
 pub(super) mod endpoints;
@@ -68,7 +68,8 @@ async fn follow_until_disk_fails(
         () = followers::run(replicas, &endpoints.leaders, shutdown) => return,
         () = failure => {}
     }
-    // The last in-sync replica cannot resign, so it tries again until another one has caught up.
+    // The last in-sync replica cannot resign, so it tries again until another replica has caught
+    // up.
     let resign = async {
         loop {
             for partition in replicas.online() {

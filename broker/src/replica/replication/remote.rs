@@ -60,7 +60,7 @@ impl Endpoints {
     }
 }
 
-/// Closes the connection if it is dropped before the response has come.
+/// A guard. It closes the connection if the fetch is cancelled or fails.
 struct Unanswered(Option<Connection>);
 
 impl Drop for Unanswered {

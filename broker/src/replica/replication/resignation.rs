@@ -26,7 +26,7 @@ use super::{
 };
 use crate::replica::replicas::Replicas;
 
-/// Sends these requests to the controller until `shutdown`.
+/// Sends the resignations to the controller until `shutdown`.
 pub(super) async fn run(
     replicas: &Replicas,
     controller: &dyn ControllerEndpoint,
@@ -46,7 +46,8 @@ pub(super) async fn run(
     }
 }
 
-/// Sends one request for all waiting partitions. Partitions without an answer are sent again.
+/// Sends one request for all waiting partitions. If the controller does not accept a resignation,
+/// the partition returns to the list.
 async fn carry_all(
     replicas: &Replicas,
     controller: &dyn ControllerEndpoint,
@@ -58,7 +59,8 @@ async fn carry_all(
     resigning.retain(|identity| {
         let topic = image.topic_by_id(identity.topic_id);
         let partition = topic.and_then(|topic| topic.partition(identity.index));
-        // A damaged leader does not yield to a replica that is only eligible: it may be down.
+        // A damaged leader does not hand over to a replica that is only eligible, because that
+        // replica may be down.
         let has_substitute = partition.is_some_and(|it| it.isr.iter().any(|id| *id != me));
         let has_lost = replicas.has_lost(&identity.topic, identity.index)
             || has_substitute && replicas.must_report_damage(&identity.topic, identity.index);

@@ -28,8 +28,8 @@ use crate::replica::partition::{Partition, role::Following};
 /// at different times, and this causes errors.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 
-/// After an election, some brokers may be late to learn of it. This explains up to this many errors
-/// in a row.
+/// After an election, some brokers may be late to learn of it. That delay explains at most this
+/// number of errors in a row.
 const FAILURES_OF_ELECTION: u32 = 6;
 
 /// Topic id and partition index.
@@ -106,7 +106,7 @@ impl FetchSession {
         self.followed.is_empty()
     }
 
-    /// The time of the next attempt for a partition with an error.
+    /// The time when the first pause ends. Partitions pause after errors and for throttles.
     pub(super) fn next_retry(&self) -> Option<Instant> {
         self.paused.values().min().copied()
     }
