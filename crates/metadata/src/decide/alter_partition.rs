@@ -2,7 +2,8 @@
 //!
 //! Beyond Kafka, any replica may take itself out of the in-sync set, the leader included: it
 //! resigns when its disk cannot take records. If it says that it is recovering, it has lost what it
-//! had, and is not eligible any more (ELR).
+//! had, and is not eligible any more (ELR). A replica outside the in-sync set may say so, too. This
+//! report always ends the leader epoch, because the leader still counts the replica's old fetches.
 
 use odradek_protocol::{
     BrokerId, ErrorCode,
@@ -43,15 +44,14 @@ pub fn alter_partition(
         let topic_id = topic.topic_id;
         let partitions = topic.partitions.iter().map(|wanted| {
             let partition_index = wanted.partition_index;
-            let state = match alter(&image, topic_id, sender, wanted, rules) {
-                Ok(state) => state,
-                Err(error_code) => {
-                    return PartitionResponse {
-                        partition_index,
-                        error_code,
-                        ..Default::default()
-                    };
-                }
+            let refusal = |error_code| PartitionResponse {
+                partition_index,
+                error_code,
+                ..Default::default()
+            };
+            let (state, code) = match alter(&image, topic_id, sender, wanted, rules) {
+                Ok(decided) => decided,
+                Err(code) => return refusal(code),
             };
             // The sender knew the current epoch, so a different one means that the partition has
             // changed.
@@ -62,7 +62,10 @@ pub fn alter_partition(
                     .expect("the partition is in the image");
                 records.push(record);
             }
-            answer(partition_index, &state)
+            match code {
+                ErrorCode::None => answer(partition_index, &state),
+                code => refusal(code),
+            }
         });
         response.topics.push(TopicResponse {
             topic_id,
@@ -72,14 +75,15 @@ pub fn alter_partition(
     (response, records)
 }
 
-/// The new state of one partition. It may equal the old one.
+/// The new state of one partition, and the error code of the answer. The state may equal the old
+/// one. After `Err` the partition stays as it is.
 fn alter(
     image: &MetadataImage,
     topic_id: Uuid,
     sender: BrokerId,
     wanted: &PartitionRequest,
     rules: ElectionRules,
-) -> Result<PartitionImage, ErrorCode> {
+) -> Result<(PartitionImage, ErrorCode), ErrorCode> {
     let topic = image
         .topic_by_id(topic_id)
         .ok_or(ErrorCode::UnknownTopicId)?;
@@ -106,7 +110,12 @@ fn alter(
         .iter()
         .all(|(id, epoch)| is_eligible(image, *id, *epoch))
     {
-        return Err(ErrorCode::IneligibleReplica);
+        // After this refusal the leader commits records without the replica. An earlier copy of the
+        // request may still arrive when the replica is eligible again. A new partition epoch makes
+        // that copy invalid.
+        let mut next = partition.clone();
+        next.partition_epoch = partition.partition_epoch.next();
+        return Ok((next, ErrorCode::IneligibleReplica));
     }
     let event = resignation.unwrap_or(Event::InSync {
         isr: &isr,
@@ -114,7 +123,12 @@ fn alter(
     });
     let rules = rules.of_topic(image, &topic.name);
     let next = next_state(partition, event, &Brokers::of(image), rules);
-    Ok(next.unwrap_or_else(|| partition.clone()))
+    let mut next = next.unwrap_or_else(|| partition.clone());
+    if matches!(event, Event::Lost { .. }) {
+        next.leader_epoch = partition.leader_epoch.next();
+        next.partition_epoch = partition.partition_epoch.next();
+    }
+    Ok((next, ErrorCode::None))
 }
 
 /// What follows if the wanted in-sync set is the present one without `sender`. Somebody else must
@@ -133,9 +147,8 @@ fn resignation<'a>(
         return None;
     }
     if recovery_state == RECOVERING {
-        let mut complete = present.iter().chain(elr);
-        let is_other_left = complete.clone().any(|id| *id != sender);
-        return (is_other_left && complete.any(|id| *id == sender)).then_some(Event::Lost {
+        let is_other_left = present.iter().chain(elr).any(|id| *id != sender);
+        return (is_other_left && partition.replicas.contains(&sender)).then_some(Event::Lost {
             broker: sender,
             everything: false,
         });

@@ -141,6 +141,38 @@ fn a_replica_that_has_lost_its_log_is_not_eligible_any_more() {
 }
 
 #[test]
+fn a_lost_log_ends_the_leader_epoch_even_outside_the_in_sync_set() {
+    let mut cluster = Cluster::new(4, &[&[1, 2, 3]]);
+    for (sender, code, epoch) in [
+        (3, ErrorCode::None, 1),
+        (3, ErrorCode::None, 2),
+        (4, ErrorCode::InvalidRequest, 2),
+    ] {
+        let request = PartitionRequest {
+            leader_recovery_state: RECOVERING,
+            ..wanted(&cluster, &[1, 2])
+        };
+        let answer = ask(&mut cluster, sender, vec![request]).pop().unwrap();
+        assert_eq!(answer.error_code, code);
+        assert_eq!(cluster.state(0), (Some(1), vec![1, 2], vec![]));
+        assert_eq!(cluster.partition(0).leader_epoch.0, epoch);
+    }
+}
+
+#[test]
+fn a_late_copy_of_a_refused_proposal_is_refused_too() {
+    let mut cluster = shrunk();
+    let proposal = wanted(&cluster, &[1, 2]);
+    cluster.fence(2);
+    let answer = ask(&mut cluster, 1, vec![proposal.clone()]).pop().unwrap();
+    assert_eq!(answer.error_code, ErrorCode::IneligibleReplica);
+    cluster.unfence(2);
+    let answer = ask(&mut cluster, 1, vec![proposal]).pop().unwrap();
+    assert_eq!(answer.error_code, ErrorCode::InvalidUpdateVersion);
+    assert_eq!(cluster.state(0).1, [1]);
+}
+
+#[test]
 fn what_is_so_already_changes_nothing() {
     let mut cluster = shrunk();
     let epoch = cluster.partition(0).partition_epoch;

@@ -10,6 +10,7 @@
 //!   until such a replica is active.
 //! - The leader epoch grows with each change of the leader, also when the partition loses its
 //!   leader, and when a replica is removed. The partition epoch grows with each change.
+//!   [`alter_partition`](super::alter_partition) raises the epochs in two more cases.
 //! - A drained broker leads a partition only if no other replica in sync can.
 //! - A move to other brokers ends when all new replicas are in sync, and at least
 //!   `min.insync.replicas` of them.
