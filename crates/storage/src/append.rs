@@ -216,6 +216,17 @@ fn check_leader(records: &Bytes, leader_epoch: LeaderEpoch) -> Result<CheckedBat
             break;
         }
         batch.verify_crc().map_err(AppendError::MalformedBatch)?;
+        // The checksum does not cover the base offset. If two batches overlap, either may be wrong,
+        // so neither is appended.
+        let base_offset = batch.header().base_offset;
+        if let Some(log_end_offset) = checked.last().map(|last| last.header().next_offset())
+            && base_offset < log_end_offset
+        {
+            return Err(AppendError::OutOfOrderOffsets {
+                base_offset,
+                log_end_offset,
+            });
+        }
         checked.push(batch);
     }
     if checked.is_empty() {

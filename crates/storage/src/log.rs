@@ -203,6 +203,11 @@ impl Log {
         })
     }
 
+    /// Whether a truncation has failed half way. Then this log refuses all changes.
+    pub const fn is_broken(&self) -> bool {
+        self.broken
+    }
+
     /// An error if nothing may be written any more.
     pub(crate) fn check_writable(&self) -> Result<(), LogError> {
         if self.broken {

@@ -197,35 +197,20 @@ impl LogView {
         }
     }
 
-    /// Reads the segment that holds `offset`, from there to its end, as one read could: where is
-    /// the first damage? Blocks.
+    /// Where the damage begins that a read from `offset` to the end of its segment would meet.
+    /// Blocks.
+    ///
+    /// No checksum covers the base offset and the leader epoch of a batch. They count as damaged if
+    /// the batch overlaps the next one, or if its epoch is newer than the log's.
     pub fn find_damage(&self, offset: i64) -> Result<Option<i64>, IoError> {
         let segments = self.state.segments();
         let index = segments.index_of(offset);
         let Some(segment) = index.and_then(|index| segments.get(index)) else {
             return Ok(None);
         };
-        let verify = |first: BatchAt| {
-            let (from, to) = (first.position, segment.size());
-            let mut walk = BatchWalk::verified_from(segment.log(), from..to, from)?;
-            let mut sound_end = first.header.base_offset;
-            loop {
-                match walk.next_batch() {
-                    Ok(Some(batch)) => sound_end = batch.header.next_offset(),
-                    Ok(None) => return Ok(None),
-                    Err(ReadError::Corrupt { .. }) => return Ok(Some(sound_end)),
-                    Err(error) => return Err(error),
-                }
-            }
-        };
-        let found = match segment.find_batch(offset) {
-            Ok(None) => Ok(None),
-            Ok(Some(batch)) => verify(batch),
-            Err(ReadError::Corrupt { .. }) => end_of_headers(segment).map(Some),
-            Err(error) => Err(error),
-        };
-        match found {
-            // Somebody else's mistake: the file has changed meanwhile.
+        let epoch_max = || self.latest_epoch().map_or(i32::MAX, |epoch| epoch.0);
+        match first_damage(segment, offset, epoch_max) {
+            // The file has changed meanwhile.
             Err(ReadError::Corrupt { .. }) => Ok(None),
             Err(ReadError::Io(error)) => Err(error),
             Ok(found) => Ok(found),
@@ -285,14 +270,47 @@ impl LogView {
     }
 }
 
-/// The offset behind the last batch of a segment that can be reached from header to header.
-fn end_of_headers(segment: &Segment) -> Result<i64, ReadError> {
-    let mut walk = BatchWalk::headers(segment.log(), 0..segment.size())?;
-    let mut end = segment.base_offset();
-    while let Ok(Some(batch)) = walk.next_batch() {
-        end = batch.header.next_offset();
+/// See [`LogView::find_damage`]. The walk begins before `offset`, at a batch that the index
+/// confirms, because a search does not find a batch with a wrong base offset.
+fn first_damage(
+    segment: &Segment,
+    offset: i64,
+    epoch_max: impl FnOnce() -> i32,
+) -> Result<Option<i64>, ReadError> {
+    let size = segment.size();
+    // Read after the size, so that it covers every batch of the walk.
+    let epoch_max = epoch_max();
+    let verify_from = match segment.find_batch(offset) {
+        Ok(Some(batch)) => batch.position,
+        Ok(None) | Err(ReadError::Corrupt { .. }) => size,
+        Err(error) => return Err(error),
+    };
+    let mut headers = segment.walk_to(offset)?;
+    let from = headers.position();
+    let start = match from {
+        0 => segment.base_offset(),
+        _ => headers
+            .next_batch()?
+            .map_or(offset, |it| it.header.base_offset),
+    };
+    let mut walk = BatchWalk::verified_from(segment.log(), from..size, verify_from)?;
+    // From the end of the batch before the last one, to the end of the last one.
+    let mut last = start..start;
+    loop {
+        let header = match walk.next_batch() {
+            Ok(Some(batch)) => batch.header,
+            Ok(None) => return Ok(None),
+            Err(ReadError::Corrupt { .. }) => return Ok(Some(last.end)),
+            Err(error) => return Err(error),
+        };
+        if header.base_offset < last.end {
+            return Ok(Some(last.start));
+        }
+        if epoch_max < header.partition_leader_epoch {
+            return Ok(Some(last.end));
+        }
+        last = last.end..header.next_offset();
     }
-    Ok(end)
 }
 
 fn wanted(segment: &Segment, request: &ReadRequest, log_end_offset: i64) -> Wanted {
