@@ -143,11 +143,8 @@ impl fmt::Display for Rebalance {
             " after {joining} ms of joining and {assigning} ms of assigning"
         )?;
         if let (Some(leader), Some(protocol)) = (&self.leader, &self.protocol) {
-            let members = self.members;
-            write!(
-                f,
-                ", {members} members, leader {leader}, protocol {protocol}"
-            )?;
+            let members = members_in_words(self.members);
+            write!(f, ", {members}, leader {leader}, protocol {protocol}")?;
         }
         let (reason, changes) = (self.reason.escape_debug(), &self.changes);
         write!(f, ": {reason} (since the last generation: {changes})")
@@ -170,6 +167,12 @@ impl fmt::Display for Changes {
         write!(f, "{count} {what}")?;
         some.try_for_each(|(count, what)| write!(f, ", {count} {what}"))
     }
+}
+
+/// "1 member", "2 members".
+pub(super) fn members_in_words(count: usize) -> String {
+    let plural = if count == 1 { "" } else { "s" };
+    format!("{count} member{plural}")
 }
 
 /// The newest rebalances of all groups.

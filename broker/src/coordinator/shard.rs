@@ -9,7 +9,7 @@
 //! - The lock is never held across an `.await`.
 //! - Whoever waits for an answer gets one: from its group, or by the shard's end.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use hashbrown::HashMap;
 use odradek_protocol::{
@@ -60,8 +60,9 @@ pub(crate) struct Shared {
 #[derive(Debug)]
 pub(crate) struct ShardState {
     phase: Phase,
-    /// The groups by their names.
-    pub(crate) groups: HashMap<Arc<str>, Entry>,
+    /// The groups by their names. Their order decides the order of records in the log, and a
+    /// simulation must be able to repeat it.
+    pub(crate) groups: BTreeMap<Arc<str>, Entry>,
     /// The groups that have positions in open transactions, by producer id.
     staged: HashMap<i64, Vec<Arc<str>>>,
     waiting: Waiting,
@@ -103,7 +104,7 @@ impl Shard {
             shared: Arc::clone(shared),
             state: Mutex::new(ShardState {
                 phase: Phase::Loading,
-                groups: HashMap::new(),
+                groups: BTreeMap::new(),
                 staged: HashMap::new(),
                 waiting: Waiting::default(),
                 settings: Arc::clone(&shared.settings),

@@ -133,7 +133,7 @@ impl Sessions {
     fn remove_unused(&mut self, now_ms: i64) -> Option<Arc<Session>> {
         let sessions = self.by_id.values();
         let of_clients = sessions.filter(|session| session.follower.is_none());
-        let oldest = of_clients.min_by_key(|session| session.used_ms.load(Ordering::Relaxed))?;
+        let oldest = of_clients.min_by_key(|it| (it.used_ms.load(Ordering::Relaxed), it.id))?;
         let id = oldest.is_unused(now_ms).then_some(oldest.id)?;
         self.remove(id)
     }

@@ -50,7 +50,7 @@ use bytes::Bytes;
 use odradek_protocol::group_records::GroupValue;
 use tokio::time::Instant;
 
-use super::history::{Change, Changes, Rebalance, What};
+use super::history::{Change, Changes, Rebalance, What, members_in_words};
 use alarm::Alarm;
 use member::Member;
 use roster::Roster;

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use super::{
     Effect, Effects, Group, GroupError, GroupState, JoinRefusal, MemberId, Now, Timer, What,
-    alarm::Ring, change, ring,
+    alarm::Ring, change, members_in_words, ring,
 };
 
 /// Who somebody claims to be.
@@ -116,8 +116,7 @@ impl Group {
             .collect();
         let count = left.iter().filter(|left| left.is_ok()).count();
         if 0 < count {
-            let members = if count == 1 { "member" } else { "members" };
-            self.after_departure(format!("{count} {members} left"), now, effects);
+            self.after_departure(format!("{} left", members_in_words(count)), now, effects);
         }
         left
     }

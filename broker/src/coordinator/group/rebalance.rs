@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::{
     Effect, Effects, Group, GroupError, GroupState, MemberId, Now, Storing, Subscriptions, Timer,
-    What, alarm::Ring, ring, stored::record_of,
+    What, alarm::Ring, members_in_words, ring, stored::record_of,
 };
 use crate::coordinator::history::{Outcome, Rebalance};
 
@@ -222,7 +222,7 @@ impl Group {
             let why = "did not ask for its assignment within the rebalance timeout";
             self.remove(id, What::Died, why, effects);
         }
-        let reason = format!("{} members did not sync in time", silent.len());
+        let reason = format!("{} did not sync in time", members_in_words(silent.len()));
         self.prepare_rebalance(reason, now, effects);
     }
 
