@@ -46,6 +46,10 @@ pub(super) async fn handle(ctx: &RequestContext, envelope: EnvelopeRequest) -> E
     };
     match answer {
         Ok(Some(response)) => {
+            // The broker in the middle does not decode the response, so it counts no errors.
+            for error in &response.frame.errors {
+                ctx.services.metrics.error(request.api_key(), *error);
+            }
             let response = Bytes::from(response.frame.bytes);
             EnvelopeResponse {
                 // The broker in the middle puts the length in front again.

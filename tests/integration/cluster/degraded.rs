@@ -5,6 +5,7 @@ use std::fs;
 use odradek_protocol::{
     ErrorCode,
     messages::{
+        delete_topics::{DeleteTopicsRequest, DeleteTopicsResponse},
         fetch::FetchResponse,
         list_offsets::{LATEST_TIMESTAMP, ListOffsetsPartition},
         produce::ProduceResponse,
@@ -194,4 +195,24 @@ async fn a_leader_whose_sync_fails_keeps_only_partitions_without_another_replica
     cluster.wait_for("unsynced", |it| it.isr.len() == 3).await;
     let offset = wait::until("records are accepted again", || produce(cluster.broker(1)));
     assert_eq!(offset, 2, "both batches verify, so the log keeps them");
+}
+
+#[test]
+fn errors_of_forwarded_requests_are_counted_once() {
+    let cluster = Cluster::start();
+    let unknown = DeleteTopicsRequest {
+        topic_names: vec!["nowhere".to_owned()],
+        timeout_ms: 30_000,
+        ..Default::default()
+    };
+    for node in NODES {
+        let _: DeleteTopicsResponse = Wire::connect(cluster.broker(node)).call(1, &unknown);
+    }
+    let name = r#"kafka_network_requestmetrics_errors_total{request="DeleteTopics",error="3"} "#;
+    let counted = NODES.map(|node| {
+        let (_, metrics) = http::get(cluster.broker(node).admin_port(), "/metrics").unwrap();
+        let count = metrics.lines().find_map(|line| line.strip_prefix(name));
+        count.map_or(0, |count| count.parse::<usize>().unwrap())
+    });
+    assert_eq!(counted.iter().sum::<usize>(), NODES.len(), "{counted:?}");
 }
