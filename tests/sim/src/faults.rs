@@ -13,6 +13,8 @@ pub(crate) enum Event {
     CleanStop,
     /// A start cut off the end of a log.
     Truncation,
+    /// A follower cut off the end of its log, because its leader has other records.
+    FollowerTruncation,
     /// The disk was full, and a request failed.
     FullDisk,
     /// An operation of the disk failed.
@@ -88,6 +90,7 @@ impl Event {
         Self::PowerLoss,
         Self::CleanStop,
         Self::Truncation,
+        Self::FollowerTruncation,
         Self::Pause,
         Self::LostDisk,
         Self::Partition,
@@ -122,6 +125,7 @@ impl fmt::Display for Event {
             Self::PowerLoss => "power losses",
             Self::CleanStop => "clean stops",
             Self::Truncation => "starts that cut off the end of a log",
+            Self::FollowerTruncation => "followers that cut off the end of a log",
             Self::FullDisk => "requests refused by a full disk",
             Self::FailedOperation => "failed disk operations",
             Self::TopicDeletion => "deleted topics",

@@ -1,8 +1,9 @@
 //! What is looked at after each millisecond, and when the cluster is whole.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use odradek_broker::simulation::MetadataImage;
+use uuid::Uuid;
 
 use crate::{
     clients::World,
@@ -24,6 +25,8 @@ pub(crate) struct Checks {
     logs: CommittedLogs,
     images: MetadataImages,
     majority: QuorumMajority,
+    /// The log end of each replica at the last look, by topic id and partition.
+    log_ends: BTreeMap<(Start, Uuid, i32), i64>,
 }
 
 impl Checks {
@@ -49,6 +52,14 @@ impl Checks {
                 ));
             }
             let partitions = broker.partitions();
+            for it in &partitions {
+                let key = (start, it.topic_id, it.partition);
+                let before = self.log_ends.insert(key, it.log_end);
+                // An empty log may be a new one.
+                if it.log_start < it.log_end && Some(it.log_end) < before {
+                    world.count(Event::FollowerTruncation);
+                }
+            }
             offset_order::check(&partitions)?;
             self.leaders.check(start, &partitions)?;
             self.high_watermarks.check(&partitions)?;
