@@ -435,6 +435,30 @@ mod tests {
     use odradek_protocol::records::{BatchBuilder, RecordError};
 
     use super::*;
+    use crate::replica::test_support::{TestBroker, enqueue, records, until};
+
+    #[tokio::test]
+    async fn a_producer_that_waits_for_a_commit_is_sent_to_the_next_leader_at_once() {
+        let mut broker = TestBroker::new().await;
+        broker.create("t", 1, &[]).await;
+        broker.elect("t", 0, 1, &[1, 2]);
+        let partition = broker.partition("t", 0);
+        let enqueued = Enqueued {
+            reply: enqueue(&partition, records(&["a"])),
+            partition: Arc::clone(&partition),
+            bytes: 0,
+        };
+        let metrics = Metrics::new(&mut prometheus_client::registry::Registry::default(), []);
+        let deadline = Instant::now() + Duration::from_secs(20);
+        let depose = async {
+            until(|| metrics.messages_in.get() == 1).await;
+            broker.elect("t", 0, 2, &[2]);
+        };
+        let acks = Ok(RequiredAcks::All);
+        let (answer, ()) = tokio::join!(enqueued.finish(&metrics, acks, deadline), depose);
+        let code = respond(0, answer).error_code;
+        assert_eq!(code, ErrorCode::NotLeaderOrFollower);
+    }
 
     #[test]
     fn only_three_kinds_of_acknowledgement_exist() {

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use hashbrown::HashMap;
+use odradek_protocol::LeaderEpoch;
 use uuid::Uuid;
 
 use super::partition::{Partition, stored::StoredOffsets};
@@ -60,6 +61,9 @@ pub(crate) struct OfflinePartition {
     pub(super) needs_space: bool,
     /// Whether the disk has lost or changed data of the log.
     pub(super) is_damaged: bool,
+    /// The last leader epoch in which the log was open; `None` if it was not open since the start.
+    /// The leader of that epoch still counts the fetches of this replica.
+    pub(super) open_in: Option<LeaderEpoch>,
     /// The partition's offsets from the checkpoint files. The offsets must stay in these files
     /// while the log is offline.
     pub(super) stored: StoredOffsets,

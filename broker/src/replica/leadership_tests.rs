@@ -4,12 +4,13 @@
 
 use std::{
     collections::BTreeMap,
+    io::ErrorKind,
     sync::{Arc, mpsc},
     time::Duration,
 };
 
 use bytes::Bytes;
-use odradek_metadata::records::RegisterBrokerRecord;
+use odradek_metadata::records::{RegisterBrokerRecord, RemoveTopicRecord};
 use odradek_protocol::{LeaderEpoch, records::BatchBuilder};
 use odradek_storage::{
     append::AppendRequest,
@@ -291,12 +292,15 @@ async fn what_was_fetched_in_an_ended_epoch_changes_nothing() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leadership_changes_while_the_creation_of_ten_thousand_logs_holds_every_disk_thread() {
-    let (mut broker, partition) = broker(&[]).await;
-    broker.disk.hold_directory_syncs(true);
+    let config = format!("num.recovery.threads.per.data.dir={DISK_THREADS}");
+    let mut broker = TestBroker::with_config(&config).await;
+    broker.create("t", 1, &[]).await;
+    let partition = broker.partition("t", 0);
+    broker.disk.hold_directories(true);
     broker.create_in_memory("many", 10_000, &[]);
     let applier = Arc::clone(&broker.manager.applier);
     let creating = tokio::spawn(async move { applier.settle_logs(&BTreeMap::default()).await });
-    until(|| broker.pool.queued() != 0 || 4 <= broker.disk.waiting_syncs()).await;
+    until(|| broker.disk.waiting_syncs() == DISK_THREADS).await;
 
     broker.elect("t", 0, OTHER, &[OTHER]);
     assert!(!partition.is_leader());
@@ -305,10 +309,73 @@ async fn leadership_changes_while_the_creation_of_ten_thousand_logs_holds_every_
     assert_eq!(partition.leader_epoch(), LeaderEpoch(2));
     assert!(!creating.is_finished());
 
-    broker.disk.hold_directory_syncs(false);
+    broker.disk.hold_directories(false);
     creating.await.unwrap();
     enqueue(&partition, records(&["a"])).await.unwrap().unwrap();
     assert_eq!(epoch_at(&partition, 0), 2);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_leader_appends_while_the_deletion_of_many_logs_waits_for_the_disk() {
+    let (mut broker, partition) = broker(&[]).await;
+    enqueue(&partition, records(&["a"])).await.unwrap().unwrap();
+    partition.flush_in_background().unwrap();
+    broker.create("many", 100, &[]).await;
+    broker.disk.hold_directories(true);
+    let topic_id = broker.image.topic("many").unwrap().id;
+    broker.take_over(vec![RemoveTopicRecord { topic_id }.into()]);
+    let applier = Arc::clone(&broker.manager.applier);
+    let deleting = tokio::spawn(async move { applier.settle_logs(&BTreeMap::default()).await });
+    until(|| 2 <= broker.disk.waiting_syncs()).await;
+
+    broker.elect("t", 0, ME, &[ME]);
+    let appended = timeout(
+        Duration::from_secs(20),
+        enqueue(&partition, records(&["b"])),
+    )
+    .await;
+    broker.disk.hold_directories(false);
+    appended.expect("a free disk thread").unwrap().unwrap();
+    deleting.await.unwrap();
+}
+
+#[tokio::test]
+async fn a_replica_that_comes_twice_before_its_log_is_created_is_opened_once() {
+    let mut broker = TestBroker::new().await;
+    broker.create_in_memory("t", 1, &[]);
+    let mut record = broker.partition_record("t", 0);
+    record.replicas = vec![OTHER];
+    record.isr = vec![OTHER];
+    record.directories = Vec::new();
+    record.leader = OTHER;
+    record.leader_epoch += 1;
+    record.partition_epoch += 1;
+    broker.take_over(vec![record.into()]);
+    broker.elect("t", 0, OTHER, &[OTHER]);
+    broker.settle_logs().await;
+    let twice = broker.disk.segment_opens();
+    broker.create("once", 1, &[]).await;
+    assert_eq!(twice, broker.disk.segment_opens() - twice);
+}
+
+#[tokio::test]
+async fn a_replica_whose_truncation_fails_gets_a_new_log_without_a_restart() {
+    let (mut broker, partition) = broker(&[]).await;
+    enqueue(&partition, records(&["a"])).await.unwrap().unwrap();
+    broker.elect("t", 0, OTHER, &[OTHER]);
+    let epoch = partition.leader_epoch();
+    partition.prepare_truncation(epoch, 5);
+    broker.disk.memory.fail(0, ErrorKind::StorageFull);
+    partition.start_over(epoch, 5).unwrap_err();
+    broker.look_for_unusable().await;
+    broker.settle_logs().await;
+    // The leader of this epoch may still count the old log.
+    assert_eq!(broker.replicas().offline_of("t"), [0]);
+
+    broker.elect("t", 0, OTHER, &[OTHER]);
+    broker.settle_logs().await;
+    let partition = broker.replicas().replica("t", 0).unwrap();
+    assert_eq!(partition.start_over(epoch.next(), 5).unwrap(), 5);
 }
 
 #[tokio::test]

@@ -37,7 +37,7 @@ use crate::{
     telemetry::metrics::Metrics,
 };
 
-/// How often the broker tries to open offline logs, and checks that open logs still have a folder.
+/// How often the broker tries to open offline logs, and checks that open logs are still usable.
 const REPAIR_INTERVAL: Duration = Duration::from_secs(10);
 
 /// See the module's documentation.
@@ -51,10 +51,10 @@ pub(crate) struct Manager {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LoadError {
     /// A checkpoint file cannot be read or written.
-    #[error("use the log directory's checkpoints")]
+    #[error("cannot read or write the checkpoint files of the log directory")]
     Checkpoints(#[from] LogDirError),
     /// The log directory cannot be compared with the metadata.
-    #[error("tidy the log directory")]
+    #[error("cannot compare the log directory with the metadata")]
     Inventory(#[from] InventoryError),
     /// The disk pool stopped meanwhile.
     #[error("the broker is stopping")]
@@ -101,6 +101,9 @@ impl Manager {
         let began = Instant::now();
         self.applier.take_over(image);
         let recovery = self.applier.settle_logs(&stored).await;
+        // The first call leaves the replacement of damaged logs to this one. Their folders must be
+        // gone before the directory is marked as recovered.
+        let _ = self.applier.settle_logs(&StoredByPartition::new()).await;
         report(&self.replicas, recovery, began.elapsed());
         if self.replicas.has_offline() {
             self.applier.postpone_recovery();
@@ -139,7 +142,7 @@ impl Manager {
         tokio::join!(
             self.follow(images, &shutdown),
             self.settle_logs(&shutdown),
-            self.watch_folders(&shutdown),
+            self.watch_logs(&shutdown),
             background::run(&self.replicas, &shutdown),
             replication::run(&self.replicas, &endpoints, &latest, &shutdown),
         );
@@ -210,13 +213,13 @@ impl Manager {
         }
     }
 
-    /// Notices partition folders that somebody has deleted.
-    async fn watch_folders(&self, shutdown: &CancellationToken) {
+    /// Notices open logs that have become unusable.
+    async fn watch_logs(&self, shutdown: &CancellationToken) {
         loop {
             tokio::select! {
                 biased; // Shutdown first.
                 () = shutdown.cancelled() => return,
-                () = sleep(REPAIR_INTERVAL) => self.applier.look_for_missing().await,
+                () = sleep(REPAIR_INTERVAL) => self.applier.look_for_unusable().await,
             }
         }
     }
@@ -323,7 +326,8 @@ fn tidy(replicas: &Replicas, image: &MetadataImage, me: Incarnation) -> Result<T
         // of the same name is created.
         match replicas.checkpoints.keep_only(dir, &stored) {
             Err(error) if error.is_no_space() => {
-                tracing::warn!(error = %ErrorChain(&error), "no log can be created for now");
+                let error = ErrorChain(&error);
+                tracing::warn!(%error, "no log is created until the checkpoint files are written");
             }
             kept => kept?,
         }

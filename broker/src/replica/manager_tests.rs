@@ -360,6 +360,38 @@ async fn a_log_that_the_disk_has_damaged_is_copied_anew_once_another_replica_lea
 }
 
 #[tokio::test]
+async fn a_damaged_log_is_replaced_before_the_start_counts_as_recovered() {
+    let mut broker = TestBroker::new().await;
+    broker.create("t", 1, &[]).await;
+    append(&broker, "t", 0, "x").await;
+    broker.elect("t", 0, 2, &[2]);
+    let broker = broker.restart().await;
+    let segment = Path::new("/data/t-0/00000000000000000000.log");
+    broker.disk.memory.corrupt(segment, 65, 0xff).unwrap();
+    let broker = broker.crash().await;
+    let replica = broker.replicas().replica("t", 0).unwrap();
+    assert_eq!(replica.view().log_end_offset(), 0);
+}
+
+#[tokio::test]
+async fn checkpoint_files_keep_the_entries_of_logs_that_are_not_open_yet() {
+    let mut broker = TestBroker::new().await;
+    broker.create("t", 1, &[]).await;
+    append(&broker, "t", 0, "x").await;
+    let (replicas, dir) = (broker.replicas(), broker.replicas().log_dir());
+    // The start has failed to remove old entries, because the disk was full.
+    let name = TopicPartition::new("closed", 0);
+    let offsets = [(name.clone(), 7)].into_iter().collect();
+    dir.write_checkpoint(Checkpoint::HighWatermark, &offsets)
+        .unwrap();
+    let stored = checkpoints::read(dir).unwrap();
+    broker.disk.memory.fail(0, ErrorKind::StorageFull);
+    replicas.checkpoints.keep_only(dir, &stored).unwrap_err();
+    let _ = broker.manager.applier.settle_logs(&stored).await;
+    assert_eq!(checkpoints::read(dir).unwrap()[&name].high_watermark, 7);
+}
+
+#[tokio::test]
 async fn a_log_that_could_not_be_read_is_opened_later_but_never_replaced_by_an_empty_one() {
     use odradek_disk::{Disk, remove_dir_all};
 
@@ -399,7 +431,7 @@ async fn a_folder_that_is_deleted_under_a_running_broker_is_replaced_once_anothe
     broker.create("t", 2, &[]).await;
     append(&broker, "t", 0, "x").await;
     odradek_disk::remove_dir_all(&broker.disk.memory, Path::new("/data/t-0")).unwrap();
-    broker.manager.applier.look_for_missing().await;
+    broker.look_for_unusable().await;
     broker.settle_logs().await;
     assert!(broker.replicas().has_lost("t", 0));
     assert_eq!(broker.replicas().services.resigning.take().len(), 1);
@@ -420,7 +452,7 @@ async fn a_folder_that_was_moved_away_and_back_keeps_its_records() {
     append(&broker, "t", 0, "x").await;
     let [home, away] = ["/data/t-0", "/data/away"].map(Path::new);
     broker.disk.memory.rename(home, away).unwrap();
-    broker.manager.applier.look_for_missing().await;
+    broker.look_for_unusable().await;
     broker.disk.memory.rename(away, home).unwrap();
     broker.settle_logs().await;
     assert_eq!(broker.replicas().offline_of("t"), [0]);

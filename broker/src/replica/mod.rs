@@ -32,6 +32,8 @@ mod log_dirs;
 mod lost_leaders;
 mod manager;
 mod partition;
+#[cfg(test)]
+mod probed_disk;
 mod replicas;
 mod replication;
 #[cfg(test)]

@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use odradek_protocol::TopicPartition;
+use odradek_protocol::{LeaderEpoch, TopicPartition};
 use odradek_storage::{
     checkpoint::Checkpoint,
     log_dir::{LogDir, LogDirError},
@@ -331,6 +331,18 @@ impl Replicas {
     pub(super) fn must_report_damage(&self, topic: &str, index: i32) -> bool {
         let partition = self.catalog.read().open(topic, index);
         partition.is_some_and(|partition| partition.must_report_damage())
+    }
+
+    /// The last leader epoch whose leader may count records that this replica has lost. Only
+    /// meaningful if [`has_lost`](Self::has_lost) or
+    /// [`must_report_damage`](Self::must_report_damage).
+    pub(super) fn lost_in(&self, topic: &str, index: i32) -> Option<LeaderEpoch> {
+        let slot = self.catalog.read().slot(topic, index);
+        match slot? {
+            Slot::Online(partition) => partition.damage_found_in(),
+            Slot::Offline(offline) => offline.open_in,
+            Slot::NotHere => None,
+        }
     }
 
     pub(super) fn has_offline(&self) -> bool {

@@ -76,7 +76,7 @@ async fn a_wiped_and_an_offline_replica_are_rebuilt_while_their_broker_serves() 
     let load = Load::start(cluster.producer(), "alone");
     load.wait_for_more(20);
     let epoch = leader_epoch(&cluster, "alone").await;
-    wait_for_words(cluster.broker(1), "copied anew from the leader");
+    wait_for_words(cluster.broker(1), "copied again from the leader");
     for (topic, log) in logs {
         cluster.wait_for(topic, |it| it.leader == Some(1)).await;
         wait_until_repaired(&cluster, topic, &log).await;

@@ -20,7 +20,7 @@ use odradek_protocol::{
     messages::{
         alter_partition::{
             AlterPartitionRequest, AlterPartitionResponse, PartitionRequest, PartitionResponse,
-            TopicResponse,
+            RECOVERING, TopicResponse,
         },
         fetch::{FetchRequest, FetchResponse},
     },
@@ -239,6 +239,13 @@ impl Cluster {
         &self.brokers[&broker].disk
     }
 
+    /// Deletes the folder of partition 0 on a broker, and lets the broker notice that.
+    pub(super) async fn delete_folder(&self, broker: i32, topic: &str) {
+        let folder = std::path::PathBuf::from(format!("/data/{topic}-0"));
+        odradek_disk::remove_dir_all(&self.disk(broker).memory, &folder).unwrap();
+        self.brokers[&broker].look_for_unusable().await;
+    }
+
     /// The partitions of a broker.
     pub(super) fn replicas(&self, broker: i32) -> &Arc<Replicas> {
         self.brokers[&broker].replicas()
@@ -342,6 +349,8 @@ impl Network {
             record.isr.clone_from(&asked.new_isr);
             if !record.isr.contains(&record.leader) {
                 record.leader = record.isr[0];
+                record.leader_epoch += 1;
+            } else if asked.leader_recovery_state == RECOVERING {
                 record.leader_epoch += 1;
             }
             record.partition_epoch += 1;

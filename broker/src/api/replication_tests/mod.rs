@@ -163,13 +163,16 @@ async fn a_disk_that_hangs_leads_nothing_until_it_answers_again() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_whose_disk_has_changed_a_record_yields_and_copies_it_from_another_replica() {
-    let (in_value, magic) = (65, 16);
-    check_repair_of_byte(in_value).await;
-    check_repair_of_byte(magic).await;
+    let (in_value, magic, base_offset, leader_epoch) = (65, 16, 7, 13);
+    for byte in [in_value, magic, base_offset, leader_epoch] {
+        check_repair_of_byte(byte, 0xff).await;
+    }
+    // Offset 2 becomes 0, so a search for offset 2 does not find this batch.
+    check_repair_of_byte(base_offset, 0x02).await;
 }
 
-/// Changes this byte of a batch on the leader's disk.
-async fn check_repair_of_byte(byte: u64) {
+/// Flips the bits of `mask` in this byte of a batch on the leader's disk.
+async fn check_repair_of_byte(byte: u64, mask: u8) {
     let cluster = Cluster::start("replica.lag.time.max.ms=1000").await;
     cluster.create("t", &ALL, &[]).await;
     let leader = cluster.replica(1, "t");
@@ -179,20 +182,51 @@ async fn check_repair_of_byte(byte: u64) {
     produce_soon(&leader, "b").await;
     let sound = leader.view().size_bytes();
     produce_soon(&leader, "c").await;
+    produce_soon(&leader, "d").await;
     until(|| in_sync(&cluster) == [1, 2]).await;
     let segment = Path::new("/data/t-0/00000000000000000000.log");
     cluster
         .disk(1)
         .memory
-        .corrupt(segment, sound + byte, 0xff)
+        .corrupt(segment, sound + byte, mask)
         .unwrap();
 
-    // Broker 3 gets both batches at once, and refuses them both.
+    // Broker 3 refuses the damaged batch again and again.
     cluster.network.isolate(3, false);
     until(|| cluster.replica(2, "t").is_leader()).await;
     until(|| in_sync(&cluster).len() == 3).await;
     cluster.agree("t", &ALL).await;
-    assert_eq!(produce_soon(&cluster.replica(2, "t"), "d").await, 3);
+    assert_eq!(produce_soon(&cluster.replica(2, "t"), "e").await, 4);
+}
+
+/// The leader's fetch session has the old log end of the follower, and no new record replaces it.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_that_has_lost_its_log_does_not_join_with_its_old_fetch() {
+    for is_in_sync in [true, false] {
+        let cluster = Cluster::start("replica.lag.time.max.ms=3600000").await;
+        cluster.create("t", &ALL, &[("flush.messages", "1")]).await;
+        let leader = cluster.replica(1, "t");
+        produce_soon(&leader, "a").await;
+        cluster.agree("t", &ALL).await;
+        // The new log cannot finish its first append.
+        cluster.disk(3).hold_syncs(true);
+        if !is_in_sync {
+            // The leader is about to propose the follower, but does not reach the controller.
+            cluster.network.isolate(1, true);
+            cluster.change("t", |partition| partition.isr = vec![1, 2]);
+        }
+        cluster.delete_folder(3, "t").await;
+        until(|| cluster.open(3, "t").is_some()).await;
+        assert_eq!(cluster.partition("t").leader_epoch.0, 1);
+        cluster.network.isolate(1, false);
+        until(|| cluster.disk(3).waiting_syncs() == 1).await;
+        produce_soon(&leader, "b").await;
+        assert_eq!(in_sync(&cluster), [1, 2]);
+
+        cluster.disk(3).hold_syncs(false);
+        until(|| in_sync(&cluster).len() == 3).await;
+        cluster.agree("t", &ALL).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -203,7 +237,8 @@ async fn a_damaged_follower_drops_nothing_while_it_could_be_elected() {
     produce_soon(&leader, "a").await;
     let before = cluster.partition("t").partition_epoch;
     follower.doubt_from(0);
-    produce_soon(&leader, "b").await;
+    // The report of the damage ends the leader epoch, so this record may not be acknowledged.
+    enqueue(&leader, records(&["b"])).await.unwrap().unwrap();
     cluster.agree("t", &[1, 2]).await;
     assert_eq!(follower.sound_end(), 2);
     let after = cluster.partition("t").partition_epoch;

@@ -13,7 +13,8 @@
 //!
 //! - [`changes`]: the differences between two images, for this broker.
 //! - [`local_log`]: opens, creates and deletes one log directory.
-//! - [`repair`]: opens offline logs again, and notices missing folders.
+//! - [`repair`]: opens offline logs again, and takes unusable logs offline.
+//! - [`turns`]: leaves room on the disk pool for appends.
 //! - [`inventory`]: compares the log directory with the metadata at the start.
 //!
 //! **Invariant:** a partition that is being opened misses no change of its role. The partition
@@ -23,6 +24,7 @@ mod changes;
 pub(super) mod inventory;
 mod local_log;
 mod repair;
+mod turns;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -35,7 +37,7 @@ use odradek_storage::{
     config::LogConfig, log_dir::PreviousStop, recovery::Recovery, retention::PendingDeletion,
 };
 use parking_lot::Mutex;
-use tokio::sync::{Notify, Semaphore, oneshot};
+use tokio::sync::Notify;
 use uuid::Uuid;
 
 use super::{
@@ -53,6 +55,7 @@ use super::{
 use crate::{error_chain::ErrorChain, metadata::publisher::ActedIndex};
 use changes::{Changes, Place};
 use local_log::{DeleteLogError, LogToOpen, OpenLogError};
+use turns::Turns;
 
 /// The offsets in the checkpoint files, by partition.
 pub(super) type StoredByPartition = BTreeMap<TopicPartition, StoredOffsets>;
@@ -192,7 +195,8 @@ impl Applier {
             (Arc::clone(&state.image), std::mem::take(&mut state.logs))
         };
         let replicas = &self.replicas;
-        if replicas.checkpoints.speaks_of_deleted() && work.ended.is_empty() {
+        // The logs in `stored` are not in the catalog yet, so the files would lose their entries.
+        if replicas.checkpoints.speaks_of_deleted() && work.ended.is_empty() && stored.is_empty() {
             replicas.forget_deleted().await;
         }
         self.delete(work.ended).await;
@@ -205,26 +209,29 @@ impl Applier {
 
     /// Schedules the replacement of a damaged log that cannot be opened: the log is deleted, and
     /// copied again. Another replica must lead. No committed record is lost, because this replica
-    /// is neither in sync nor eligible.
+    /// is neither in sync nor eligible, and the leader knows no fetch of the damaged log.
     fn replace_damaged(&self, state: &mut State, place: &Place) {
         let (topic, index) = (&place.topic, place.index);
         let slot = self.replicas.catalog.read().slot(&topic.name, index);
-        let is_damaged = matches!(&slot, Some(Slot::Offline(offline)) if offline.is_damaged);
+        let Some(Slot::Offline(offline)) = slot else {
+            return;
+        };
         let partition = state.image.topic_by_id(topic.id);
         let partition = partition.and_then(|topic| topic.partition(index));
         let me = self.replicas.config.node_id;
         let is_dispensable = partition.is_some_and(|partition| {
             let complete = partition.isr.iter().chain(&partition.elr);
             let is_needed = partition.is_recovering || complete.into_iter().any(|id| *id == me);
-            partition.leader.is_some_and(|leader| leader != me) && !is_needed
+            let is_counted = Some(partition.leader_epoch) <= offline.open_in;
+            partition.leader.is_some_and(|leader| leader != me) && !is_needed && !is_counted
         });
-        if !is_damaged || !is_dispensable || !state.replaced.insert((topic.id, index)) {
+        if !offline.is_damaged || !is_dispensable || !state.replaced.insert((topic.id, index)) {
             return;
         }
         let mut catalog = self.replicas.catalog.write();
         if let Ok(slot) = catalog.replace(topic.id, index, Slot::NotHere) {
             let partition = format_args!("{}-{index}", topic.name);
-            tracing::warn!(%partition, "the log is damaged and copied anew from the leader");
+            tracing::warn!(%partition, "the log is damaged, and is copied again from the leader");
             state
                 .logs
                 .end(&topic.name, index, slot, &AppendError::NotLeader);
@@ -341,10 +348,20 @@ impl Applier {
         // A log that was opened while its topic was deleted is in the list twice. The entry with
         // the open log comes first, because only this entry can close the log.
         ended.sort_by_key(|(_, slot)| !matches!(slot, Slot::Online(_)));
-        let deleting: Vec<_> = ended
-            .into_iter()
-            .map(|(partition, slot)| self.start_deleting(partition, slot))
-            .collect();
+        let (turns, mut deleting) = (self.turns(), Vec::new());
+        for (partition, slot) in ended {
+            let replicas = Arc::clone(&self.replicas);
+            let delete = move || {
+                // A directory that could not be renamed is renamed when its name is used again, or
+                // at the next start.
+                delete_log(&replicas, &partition, slot).unwrap_or_else(|error| {
+                    let error = ErrorChain(&error);
+                    tracing::error!(%partition, %error, "cannot delete a log");
+                    None
+                })
+            };
+            deleting.push(turns.submit(delete).await);
+        }
         for deletion in deleting {
             if let Ok(Some(deletion)) = deletion.await {
                 self.replicas.deletions.add(deletion);
@@ -353,45 +370,34 @@ impl Applier {
         self.replicas.forget_deleted().await;
     }
 
-    fn start_deleting(
-        &self,
-        partition: TopicPartition,
-        slot: Slot,
-    ) -> oneshot::Receiver<Option<PendingDeletion>> {
-        let replicas = Arc::clone(&self.replicas);
-        self.replicas.services.pool.submit(move || {
-            let deleted = delete_log(&replicas, &partition, slot);
-            // A directory that could not be renamed is renamed when its name is used again, or at
-            // the next start.
-            deleted
-                .inspect_err(|error| {
-                    let error = ErrorChain(error);
-                    tracing::error!(%partition, %error, "cannot delete a log");
-                })
-                .ok()
-                .flatten()
-        })
+    /// The disk pool for `num.recovery.threads.per.data.dir` jobs at a time.
+    fn turns(&self) -> Turns<'_> {
+        let threads = self.replicas.live_config.now().storage.recovery_threads;
+        Turns::new(&self.replicas.services.pool, threads)
     }
 
-    /// Opens logs in parallel, at most `num.recovery.threads.per.data.dir` at a time. Returns how
-    /// much recovery read in all logs together.
-    async fn open(self: &Arc<Self>, places: Vec<Place>, stored: &StoredByPartition) -> Recovery {
-        let storage = &self.replicas.live_config.now().storage;
-        let threads = Arc::new(Semaphore::new(storage.recovery_threads));
-        let mut opening = Vec::with_capacity(places.len());
+    /// Opens logs in parallel. Returns how much recovery read in all logs together.
+    async fn open(
+        self: &Arc<Self>,
+        mut places: Vec<Place>,
+        stored: &StoredByPartition,
+    ) -> Recovery {
+        let (turns, mut opening) = (self.turns(), Vec::with_capacity(places.len()));
+        // A partition that came, left and came again is in the list twice.
+        let mut seen = BTreeSet::new();
+        places.retain(|place| seen.insert((place.topic.id, place.index)));
         for place in places {
             // The partition was deleted or moved away meanwhile. Its files are deleted next.
             let Some(to_open) = self.log_to_open(&place, stored) else {
                 continue;
             };
-            let permit = Arc::clone(&threads).acquire_owned().await;
             let applier = Arc::clone(self);
-            opening.push(self.replicas.services.pool.submit(move || {
+            let open = move || {
                 let (slot, recovery) = open_log(&applier.replicas, &to_open);
                 applier.put_into_catalog(&place, slot);
-                drop(permit);
                 recovery
-            }));
+            };
+            opening.push(turns.submit(open).await);
         }
         let mut total = Recovery::default();
         for opened in opening {
@@ -464,15 +470,14 @@ impl Applier {
 
     /// Gives open logs the configuration of their topics.
     async fn configure(&self, image: &MetadataImage, topics: &[Arc<TopicImage>]) {
-        let mut updating = Vec::new();
+        let (turns, mut updating) = (self.turns(), Vec::new());
         for topic in topics {
             let config = self.log_config(image, topic);
             for index in 0..topic.partitions.len() as i32 {
                 let partition = self.replicas.catalog.read().open(&topic.name, index);
                 if let Some(partition) = partition {
                     let config = config.clone();
-                    let pool = &self.replicas.services.pool;
-                    updating.push(pool.submit(move || partition.update_config(config)));
+                    updating.push(turns.submit(move || partition.update_config(config)).await);
                 }
             }
         }
@@ -540,6 +545,8 @@ fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recovery) {
             if replicas.logs.dir.previous_stop() == PreviousStop::SyncFailed {
                 partition.doubt_from(to_open.stored.recovery_point);
             }
+            // Only now, so that no fetch includes the doubtful records.
+            partition.announce_role();
             (Slot::Online(partition), recovery)
         }
         Err(error) => {
@@ -560,6 +567,7 @@ fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recovery) {
                 reason,
                 needs_space: error.is_no_space(),
                 is_damaged: error.is_damage(),
+                open_in: None,
                 stored: to_open.stored,
             };
             (Slot::Offline(Arc::new(partition)), Recovery::default())

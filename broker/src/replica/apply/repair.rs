@@ -1,4 +1,4 @@
-//! Opens offline logs again, and notices logs whose folder was deleted while the broker runs.
+//! Opens offline logs again, and takes open logs offline if they have become unusable.
 
 use std::sync::Arc;
 
@@ -59,7 +59,6 @@ impl Applier {
         }
     }
 
-    /// Call it at most once between two calls of `settle_logs`, or a log is opened twice.
     fn retry(&self, is_due: impl Fn(&OfflinePartition) -> bool) {
         let state = &mut *self.state.lock();
         let mut offline = self.replicas.offline();
@@ -74,22 +73,25 @@ impl Applier {
         }
     }
 
-    /// Treats each open log without a folder as damaged. The open files of such a log would still
-    /// accept records, but the next start would not find these records.
-    pub(in crate::replica) async fn look_for_missing(&self) {
-        let missing = self.replicas.blocking(|replicas| {
+    /// Treats two kinds of open logs as damaged. A log without a folder would still accept records,
+    /// but the next start would not find these records. A log whose truncation has failed would
+    /// accept no records until the next start.
+    pub(in crate::replica) async fn look_for_unusable(&self) {
+        let unusable = self.replicas.blocking(|replicas| {
             let dir = &replicas.logs.dir;
+            let is_healthy = dir.health().offline().is_none();
             let mut partitions = replicas.online();
             partitions.retain(|it| {
                 let path = dir.partition_path(&TopicPartition::new(&**it.topic(), it.index()));
-                matches!(odradek_disk::exists(&**dir.disk(), &path), Ok(false))
+                is_healthy && it.is_broken()
+                    || matches!(odradek_disk::exists(&**dir.disk(), &path), Ok(false))
             });
             for partition in partitions.iter().filter(|it| !it.is_deleted()) {
                 partition.abandon();
             }
             partitions
         });
-        for partition in missing.await.unwrap_or_default() {
+        for partition in unusable.await.unwrap_or_default() {
             self.take_offline(&partition);
         }
     }
@@ -102,12 +104,17 @@ impl Applier {
         let Some(topic) = topic.cloned() else {
             return;
         };
-        let reason = OpenLogError::Missing.to_string();
+        let reason = if partition.is_broken() {
+            "a truncation of the log has failed".to_owned()
+        } else {
+            OpenLogError::Missing.to_string()
+        };
         tracing::error!(partition = %partition.identity(), reason, "partition is offline");
         let slot = Slot::Offline(Arc::new(OfflinePartition {
             reason,
             needs_space: false,
             is_damaged: true,
+            open_in: Some(partition.leader_epoch()),
             stored: partition.offsets_to_store(),
         }));
         let before = self.replicas.catalog.write().replace(topic.id, index, slot);

@@ -85,14 +85,14 @@ async fn the_recovery_point_reaches_the_end_although_a_batch_came_just_as_a_sync
     append(&broker, 0).await;
     // The flush has seen one batch and syncs the directory first. The next batch is in time for
     // the sync of the segment: all bytes are synced then, and it was never counted.
-    broker.disk.hold_directory_syncs(true);
+    broker.disk.hold_directories(true);
     let flushing = tokio::spawn({
         let (replicas, partition) = (Arc::clone(broker.replicas()), Arc::clone(&partition));
         async move { flush(&replicas, partition).await }
     });
     until(|| broker.disk.waiting_syncs() == 1).await;
     append(&broker, 0).await;
-    broker.disk.hold_directory_syncs(false);
+    broker.disk.hold_directories(false);
     flushing.await.unwrap();
     let view = partition.view();
     assert_eq!((view.recovery_point(), view.unflushed_bytes()), (1, 0));

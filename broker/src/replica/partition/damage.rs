@@ -10,9 +10,14 @@
 //! **Invariant:** a replica drops damaged records only after it has left the in-sync set and the
 //! eligible replicas (ELR). Until then the controller may elect it, and the other replicas would
 //! drop these records too.
+//!
+//! **Invariant:** a replica drops damaged records only after the end of the leader epoch in which
+//! it found them. The leader of that epoch still counts the replica's old fetches, and would take
+//! the replica into the in-sync set again.
 
 use std::sync::Arc;
 
+use odradek_protocol::LeaderEpoch;
 use rustix::io::Errno;
 
 use super::Partition;
@@ -25,11 +30,13 @@ pub(super) struct Damage {
     changed_from: Option<i64>,
     /// The recovery point at the time of a failed sync.
     unsynced_from: Option<i64>,
-    /// Whether the replica is known to be neither in sync nor eligible.
-    is_dispensable: bool,
-    /// Whether `is_dispensable` was true at some time since the damage was found. If the replica is
-    /// in sync again, its leader has counted only the records below the damage.
+    /// The last leader epoch in which a fetch may have included damaged records.
+    found_in: Option<LeaderEpoch>,
+    /// Whether the replica was neither in sync nor eligible at some time after `found_in`. If the
+    /// replica is in sync again, its leader has counted only the records below the damage.
     may_truncate: bool,
+    /// Whether a truncation has failed half way, so that the log takes no records any more.
+    pub(super) is_broken: bool,
 }
 
 impl Damage {
@@ -40,15 +47,17 @@ impl Damage {
             .min()
     }
 
-    fn found_at(&mut self, offset: i64) {
+    fn found_at(&mut self, offset: i64, epoch: LeaderEpoch) {
+        if self.start().is_none_or(|start| offset < start) {
+            self.found_in = Some(epoch);
+            self.may_truncate = false;
+        }
         self.changed_from = Some(self.changed_from.map_or(offset, |from| from.min(offset)));
-        self.may_truncate = self.is_dispensable;
     }
 
     /// Applies the replica's role from the metadata.
-    pub(super) fn assign(&mut self, is_leader: bool, is_electable: bool) {
-        self.is_dispensable = !is_electable;
-        self.may_truncate |= !is_electable;
+    pub(super) fn assign(&mut self, epoch: LeaderEpoch, is_leader: bool, is_electable: bool) {
+        self.may_truncate |= !is_electable && self.found_in < Some(epoch);
         if is_leader {
             // Recovery has verified the unsynced records and written them again. Followers copy
             // them now.
@@ -76,6 +85,16 @@ impl Partition {
     pub(crate) fn must_report_damage(&self) -> bool {
         let damage = self.damage.lock();
         damage.start().is_some() && !damage.may_truncate
+    }
+
+    /// The last leader epoch in which a fetch may have included damaged records.
+    pub(crate) fn damage_found_in(&self) -> Option<LeaderEpoch> {
+        self.damage.lock().found_in
+    }
+
+    /// Whether a truncation has failed half way, so that the log takes no records any more.
+    pub(crate) fn is_broken(&self) -> bool {
+        self.damage.lock().is_broken
     }
 
     /// A sync has failed before this start, so records from `recovery_point` on may be damaged.
@@ -106,13 +125,15 @@ impl Partition {
                 return tracing::warn!(%partition, offset, %error, "cannot examine the log");
             }
             Err(error) => {
-                tracing::error!(%partition, offset, error = %ErrorChain(&error), "examine the log");
+                let error = ErrorChain(&error);
+                tracing::error!(%partition, offset, %error, "unreadable records count as damaged");
                 offset
             }
         };
-        self.damage
-            .lock()
-            .found_at(damaged_from.max(self.log_start()));
+        let mut damage = self.damage.lock();
+        // Read under the lock, so that no fetch of a later epoch has included the damaged records.
+        damage.found_at(damaged_from.max(self.log_start()), self.leader_epoch());
+        drop(damage);
         let others = self.replica_counts().map_or(0, |counts| counts.in_sync - 1);
         if others == 0 {
             tracing::error!(
@@ -138,15 +159,19 @@ mod tests {
     #[test]
     fn a_replica_that_can_be_elected_keeps_its_damaged_records() {
         let mut damage = Damage::default();
-        damage.assign(false, false);
-        damage.assign(false, true);
-        damage.found_at(7);
+        let [first, second, third] = [0, 1, 2].map(LeaderEpoch);
+        damage.assign(first, false, false);
+        damage.found_at(7, first);
+        damage.assign(first, false, false);
+        assert!(!damage.may_truncate, "the leader counts its old fetch");
+        damage.assign(second, false, true);
         assert!(!damage.may_truncate);
-        damage.assign(false, false);
+        damage.assign(second, false, false);
+        damage.found_at(7, second);
         assert!(damage.may_truncate);
-        damage.assign(false, true);
+        damage.assign(second, false, true);
         assert!(damage.may_truncate, "it joined without these records");
-        damage.assign(true, true);
+        damage.assign(third, true, true);
         assert!(!damage.may_truncate, "a leader commits all that it has");
     }
 }

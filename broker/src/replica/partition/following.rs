@@ -47,7 +47,7 @@ pub(crate) enum FollowError {
     #[error(transparent)]
     Append(#[from] LogAppendError),
     /// The log cannot be changed.
-    #[error("change the log")]
+    #[error("cannot change the log")]
     Log(#[source] Arc<LogError>),
 }
 
@@ -199,7 +199,7 @@ impl Partition {
         self.change_log(epoch, |log, now_ms| {
             // First lower the high watermark, so that consumers do not get the records that are
             // removed now.
-            self.standing.cut_at(offset);
+            self.standing.cut_at(offset.max(self.log_start()));
             log.truncate_to(Offset(offset), now_ms)?;
             let log_end = self.view.log_end_offset();
             self.standing.cut_at(log_end);
@@ -231,6 +231,13 @@ impl Partition {
             self.check_follows(epoch)
                 .and_then(|()| Ok(change(log, self.services.clock.now_ms())?))
                 .inspect(|()| self.assert_offsets_in_order())
+                .inspect_err(|_| {
+                    if log.is_broken() {
+                        // The log may be shorter than before.
+                        self.standing.cut_at(self.view.log_end_offset());
+                        self.damage.lock().is_broken = true;
+                    }
+                })
         };
         // A later epoch may have prepared a truncation of its own.
         self.cut.lock().take_if(|cut| cut.epoch == epoch);

@@ -15,7 +15,7 @@
 //! - `upkeep`: flushes, configuration, retention, deletion; [`record_deletion`]: a new log start.
 //! - [`watcher`]: notifies fetches when the partition changes.
 //! - [`unflushed`], [`space`]: the unflushed bytes of all partitions, and the free disk space.
-//! - [`worklist`]: partitions that a loop has to look at.
+//! - [`worklist`]: partitions that a loop has to look at; `busy`: those that got records lately.
 //! - [`cleaning`], [`stored`]: the state of compaction, and the offsets in the checkpoint files.
 //!
 //! **Invariants:**
@@ -160,7 +160,8 @@ pub(crate) struct Partition {
 }
 
 impl Partition {
-    /// A partition with this log. `stored` has its offsets from the checkpoint files.
+    /// A partition with this log. `stored` has its offsets from the checkpoint files. Replication
+    /// begins with [`announce_role`](Self::announce_role).
     pub(super) fn new(
         identity: PartitionIdentity,
         services: PartitionServices,
@@ -200,7 +201,6 @@ impl Partition {
             log: Mutex::new(Some(log)),
         });
         partition.assert_offsets_in_order();
-        partition.announce_role();
         Ok(partition)
     }
 
@@ -264,7 +264,7 @@ impl Partition {
     fn assert_offsets_in_order(&self) {
         let end = self.view.log_end_offset();
         let offsets = [self.log_start(), self.high_watermark(), end];
-        debug_assert!(offsets.is_sorted(), "offsets out of order: {offsets:?}");
+        assert!(offsets.is_sorted(), "offsets out of order: {offsets:?}");
     }
 
     /// The read side of the log. It does not know the high watermark: the reader must stop there.
@@ -315,9 +315,9 @@ impl Partition {
     pub(super) fn assign(self: &Arc<Self>, assignment: &Assignment) {
         let change = self.standing.assign(assignment, Instant::now());
         if change != Change::Nothing {
-            self.damage
-                .lock()
-                .assign(self.is_leader(), assignment.is_electable);
+            let (epoch, is_electable) = (assignment.leader_epoch, assignment.is_electable);
+            let mut damage = self.damage.lock();
+            damage.assign(epoch, self.is_leader(), is_electable);
         }
         match change {
             Change::Nothing => return,
@@ -454,7 +454,7 @@ impl Partition {
     }
 
     /// Notifies the loops for replication, if the new role gives them work.
-    fn announce_role(self: &Arc<Self>) {
+    pub(super) fn announce_role(self: &Arc<Self>) {
         self.follow();
         if self
             .replica_counts()

@@ -10,7 +10,7 @@
 //! - An append is acknowledged in the leader epoch that accepted it, or never: after a change of
 //!   leader its records may be truncated.
 //! - A follower's high watermark is the smaller one of the leader's high watermark and its own log
-//!   end.
+//!   end. It falls only with a truncation, also if a new leader reports a lower one.
 //!
 //! Lock order: first the log, then this value.
 

@@ -1,7 +1,7 @@
 //! Notifies fetch sessions and waiting fetches when a partition changes.
 //!
-//! **Invariant:** a watcher is called after the change is visible to readers, and while no lock of
-//! the partition is held.
+//! **Invariant:** a watcher is called after the change is visible to readers. The caller may hold
+//! the log's lock, so a watcher must not block or change the log.
 //!
 //! The call does not say what has changed: the watcher reads the partition itself.
 

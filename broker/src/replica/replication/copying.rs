@@ -197,7 +197,7 @@ fn failed(followed: &Followed, reason: &dyn std::fmt::Display) -> Copied {
     if followed.is_failing_long() {
         tracing::warn!(%partition, %leader, %reason, "the partition cannot be copied");
     } else {
-        tracing::debug!(%partition, %leader, %reason, "copy a partition");
+        tracing::debug!(%partition, %leader, %reason, "cannot copy a partition");
     }
     Copied::Failed
 }

@@ -89,11 +89,11 @@ async fn send(replicas: &Replicas, controller: &dyn ControllerEndpoint, proposed
     let codes = match answer {
         Ok(response) if response.error_code == ErrorCode::None => codes(&response),
         Ok(response) => {
-            tracing::debug!(error = %response.error_code, "propose in-sync replicas");
+            tracing::debug!(error = %response.error_code, "cannot propose in-sync replicas");
             BTreeMap::new()
         }
         Err(error) => {
-            tracing::debug!(%error, "propose in-sync replicas");
+            tracing::debug!(%error, "cannot propose in-sync replicas");
             BTreeMap::new()
         }
     };
@@ -178,7 +178,8 @@ fn answer_of(code: ErrorCode) -> Option<IsrAnswer> {
 fn settle(replicas: &Replicas, partition: &Partition, proposal: &IsrProposal, answer: IsrAnswer) {
     partition.isr_answered(proposal, answer);
     if answer != IsrAnswer::Accepted {
-        tracing::debug!(partition = %partition.identity(), ?answer, "in-sync replicas stay");
+        let partition = partition.identity();
+        tracing::debug!(%partition, ?answer, "the controller did not accept the in-sync set");
         return;
     }
     let metrics = &replicas.services.metrics;

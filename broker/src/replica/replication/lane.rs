@@ -177,7 +177,7 @@ impl LaneTask<'_> {
         };
         // The limit includes the empty fetch: after a power loss both connections are silent.
         let late = timeout(WAIT_ENDS_WITHIN, hurried).await;
-        late.unwrap_or_else(|_| Err(Unreachable("the leader has gone silent".to_owned())))
+        late.unwrap_or_else(|_| Err(Unreachable("the leader did not answer in time".to_owned())))
     }
 
     /// Applies a response.

@@ -3,7 +3,8 @@
 //!
 //! Another replica then leads, and no commit waits for the resigned replica. The replica joins
 //! again when it has caught up. A replica whose log is damaged or cannot be opened has lost records
-//! ([`RECOVERING`]), so it is not eligible either.
+//! ([`RECOVERING`]), so it is not eligible either. It reports the loss also from outside the
+//! in-sync set, so that the controller begins a new leader epoch (see `partition/damage.rs`).
 //!
 //! **Invariant:** the last replica that is known to have every record never resigns.
 
@@ -11,7 +12,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use odradek_metadata::{MetadataImage, PartitionImage};
 use odradek_protocol::{
-    BrokerId, ErrorCode,
+    BrokerId, ErrorCode, LeaderEpoch,
     messages::alter_partition::{
         AlterPartitionRequest, BrokerState, PartitionRequest, RECOVERED, RECOVERING, TopicRequest,
     },
@@ -64,7 +65,10 @@ async fn carry_all(
         let has_substitute = partition.is_some_and(|it| it.isr.iter().any(|id| *id != me));
         let has_lost = replicas.has_lost(&identity.topic, identity.index)
             || has_substitute && replicas.must_report_damage(&identity.topic, identity.index);
-        let wanted = partition.and_then(|it| without(image, identity.index, it, me, has_lost));
+        let lost_in = replicas.lost_in(&identity.topic, identity.index);
+        let wanted = partition
+            .filter(|it| must_resign(it, me, has_lost, lost_in))
+            .map(|it| without(image, identity.index, it, me, has_lost));
         let is_needed = wanted.is_some();
         topics.entry(identity.topic_id).or_default().extend(wanted);
         is_needed
@@ -106,25 +110,29 @@ async fn carry_all(
     }
 }
 
-/// Builds the request for an in-sync set without `me`. Returns `None` if `me` has left already, or
-/// is the last replica with all records.
+/// Whether the controller must hear of `me`. It need not if `me` has left already and no leader
+/// counts lost records, or if `me` is the last replica with all records.
+fn must_resign(
+    partition: &PartitionImage,
+    me: BrokerId,
+    has_lost: bool,
+    lost_in: Option<LeaderEpoch>,
+) -> bool {
+    let elr = if has_lost { &partition.elr[..] } else { &[] };
+    let complete = || partition.isr.iter().chain(elr);
+    let is_counted = has_lost && Some(partition.leader_epoch) <= lost_in;
+    complete().any(|id| *id != me) && (is_counted || complete().any(|id| *id == me))
+}
+
+/// Builds the request for an in-sync set without `me`.
 fn without(
     image: &MetadataImage,
     partition_index: i32,
     partition: &PartitionImage,
     me: BrokerId,
     has_lost: bool,
-) -> Option<PartitionRequest> {
-    let PartitionImage { isr, elr, .. } = partition;
-    let complete: Vec<_> = if has_lost {
-        isr.iter().chain(elr).collect()
-    } else {
-        isr.iter().collect()
-    };
-    if complete.len() < 2 || !complete.contains(&&me) {
-        return None;
-    }
-    let others = isr.iter().copied().filter(|id| *id != me);
+) -> PartitionRequest {
+    let others = partition.isr.iter().copied().filter(|id| *id != me);
     let others: Vec<_> = others.collect();
     let epoch = |id: &BrokerId| {
         image
@@ -136,12 +144,12 @@ fn without(
         broker_id: id.0,
         broker_epoch: epoch(id),
     });
-    Some(PartitionRequest {
+    PartitionRequest {
         partition_index,
         leader_epoch: partition.leader_epoch.0,
         new_isr_with_epochs: new_isr_with_epochs.collect(),
         new_isr: BrokerId::list_to_wire(&others),
         leader_recovery_state: if has_lost { RECOVERING } else { RECOVERED },
         partition_epoch: partition.partition_epoch.0,
-    })
+    }
 }

@@ -1,0 +1,217 @@
+//! A disk in memory that tests can watch, delay and break.
+
+use std::{
+    io::{self, IoSlice},
+    ops::Range,
+    os::fd::BorrowedFd,
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicUsize, Ordering},
+    },
+};
+
+use odradek_storage::disk::{
+    DirEntry, Disk, DiskFile, FileLock, FileStat, OpenMode, PageCacheIdentity, Space,
+    memory::MemoryDisk,
+};
+use parking_lot::{Condvar, Mutex};
+
+/// A disk in memory that counts the syncs of segments. Tests can delay syncs, let syncs fail, and
+/// let writes panic.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ProbedDisk {
+    pub(crate) memory: MemoryDisk,
+    probe: Arc<Probe>,
+}
+
+#[derive(Debug, Default)]
+struct Probe {
+    segment_opens: AtomicUsize,
+    segment_syncs: AtomicUsize,
+    space_looks: AtomicUsize,
+    /// Creations and syncs of directories wait while this is set.
+    directories_held: Mutex<bool>,
+    /// Syncs of segments wait while this is set.
+    held: Mutex<bool>,
+    released: Condvar,
+    waiting: AtomicUsize,
+    /// Writes to segments panic while this is set.
+    panicking: AtomicBool,
+    /// Syncs of segments fail while this is set.
+    failing: AtomicBool,
+}
+
+impl Probe {
+    fn wait_for_directories(&self) {
+        let mut held = self.directories_held.lock();
+        self.waiting.fetch_add(1, Ordering::SeqCst);
+        while *held {
+            self.released.wait(&mut held);
+        }
+        self.waiting.fetch_sub(1, Ordering::SeqCst);
+    }
+}
+
+impl ProbedDisk {
+    /// Wraps the given disk.
+    pub(crate) fn over(memory: MemoryDisk) -> Self {
+        let probe = Arc::default();
+        Self { memory, probe }
+    }
+
+    /// How often a segment's file was opened.
+    pub(crate) fn segment_opens(&self) -> usize {
+        self.probe.segment_opens.load(Ordering::SeqCst)
+    }
+
+    /// How often a segment's file was synced.
+    pub(crate) fn segment_syncs(&self) -> usize {
+        self.probe.segment_syncs.load(Ordering::SeqCst)
+    }
+
+    /// How often the file system was asked how full it is.
+    pub(crate) fn space_looks(&self) -> usize {
+        self.probe.space_looks.load(Ordering::SeqCst)
+    }
+
+    /// How many operations wait because the test holds them.
+    pub(crate) fn waiting_syncs(&self) -> usize {
+        self.probe.waiting.load(Ordering::SeqCst)
+    }
+
+    /// Makes writes to segments panic, as a bug in the log engine would.
+    pub(crate) fn panic_on_write(&self, panicking: bool) {
+        self.probe.panicking.store(panicking, Ordering::SeqCst);
+    }
+
+    /// Makes syncs of segments fail.
+    pub(crate) fn fail_syncs(&self) {
+        self.probe.failing.store(true, Ordering::SeqCst);
+    }
+
+    /// Lets syncs of segments work again.
+    pub(crate) fn let_syncs_recover(&self) {
+        self.probe.failing.store(false, Ordering::SeqCst);
+    }
+
+    /// Makes creations and syncs of directories wait, or lets them go on. A flush begins with these
+    /// syncs.
+    pub(crate) fn hold_directories(&self, held: bool) {
+        *self.probe.directories_held.lock() = held;
+        self.probe.released.notify_all();
+    }
+
+    /// Makes syncs of segments wait, or lets them go on.
+    pub(crate) fn hold_syncs(&self, held: bool) {
+        *self.probe.held.lock() = held;
+        self.probe.released.notify_all();
+    }
+}
+
+#[derive(Debug)]
+struct ProbedFile {
+    file: Arc<dyn DiskFile>,
+    probe: Arc<Probe>,
+    is_segment: bool,
+}
+
+impl DiskFile for ProbedFile {
+    fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
+        self.file.read_at(buffer, position)
+    }
+
+    fn write_all_at(&self, parts: &mut [IoSlice<'_>], position: u64) -> io::Result<()> {
+        let panicking = self.is_segment && self.probe.panicking.load(Ordering::SeqCst);
+        assert!(!panicking, "as the test wants");
+        self.file.write_all_at(parts, position)
+    }
+
+    fn len(&self) -> io::Result<u64> {
+        self.file.len()
+    }
+
+    fn set_len(&self, len: u64) -> io::Result<()> {
+        self.file.set_len(len)
+    }
+
+    fn sync_data(&self) -> io::Result<()> {
+        if self.is_segment {
+            let mut held = self.probe.held.lock();
+            self.probe.waiting.fetch_add(1, Ordering::SeqCst);
+            while *held {
+                self.probe.released.wait(&mut held);
+            }
+            self.probe.waiting.fetch_sub(1, Ordering::SeqCst);
+            self.probe.segment_syncs.fetch_add(1, Ordering::SeqCst);
+            if self.probe.failing.load(Ordering::SeqCst) {
+                return Err(io::ErrorKind::Other.into());
+            }
+        }
+        self.file.sync_data()
+    }
+
+    fn preallocate(&self, bytes: Range<u64>) -> io::Result<()> {
+        self.file.preallocate(bytes)
+    }
+
+    fn fd(&self) -> Option<BorrowedFd<'_>> {
+        self.file.fd()
+    }
+}
+
+impl Disk for ProbedDisk {
+    fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
+        let is_segment = path.extension().is_some_and(|extension| extension == "log");
+        let opens = &self.probe.segment_opens;
+        opens.fetch_add(is_segment.into(), Ordering::SeqCst);
+        Ok(Arc::new(ProbedFile {
+            file: self.memory.open(path, mode)?,
+            probe: Arc::clone(&self.probe),
+            is_segment,
+        }))
+    }
+
+    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        self.memory.rename(from, to)
+    }
+
+    fn remove_file(&self, path: &Path) -> io::Result<()> {
+        self.memory.remove_file(path)
+    }
+
+    fn create_dir(&self, path: &Path) -> io::Result<()> {
+        self.probe.wait_for_directories();
+        self.memory.create_dir(path)
+    }
+
+    fn remove_dir(&self, path: &Path) -> io::Result<()> {
+        self.memory.remove_dir(path)
+    }
+
+    fn sync_dir(&self, path: &Path) -> io::Result<()> {
+        self.probe.wait_for_directories();
+        self.memory.sync_dir(path)
+    }
+
+    fn list(&self, path: &Path) -> io::Result<Vec<DirEntry>> {
+        self.memory.list(path)
+    }
+
+    fn stat(&self, path: &Path) -> io::Result<FileStat> {
+        self.memory.stat(path)
+    }
+
+    fn lock(&self, path: &Path) -> io::Result<Option<Box<dyn FileLock>>> {
+        self.memory.lock(path)
+    }
+
+    fn page_cache_identity(&self, dir: &Path) -> io::Result<PageCacheIdentity> {
+        self.memory.page_cache_identity(dir)
+    }
+
+    fn space(&self, dir: &Path) -> io::Result<Space> {
+        self.probe.space_looks.fetch_add(1, Ordering::SeqCst);
+        self.memory.space(dir)
+    }
+}
