@@ -144,6 +144,8 @@ impl SpareBuffer {
 struct Outgoing {
     frame: Vec<u8>,
     waiter: Option<Waiter>,
+    /// Told when the frame is in the socket.
+    written: Option<oneshot::Sender<()>>,
 }
 
 /// An answer that is still to come. Dropping it lets the answer pass unseen.
@@ -385,7 +387,12 @@ impl Connection {
             correlation_id,
             answer,
         };
-        self.enqueue(frame, Some(waiter)).await?;
+        self.enqueue(Outgoing {
+            frame,
+            waiter: Some(waiter),
+            written: None,
+        })
+        .await?;
         Ok(PendingAnswer {
             connection: self.clone(),
             answer: receiver,
@@ -396,11 +403,19 @@ impl Connection {
         })
     }
 
-    /// Sends a request that the broker does not answer: a produce with acks=0.
+    /// Sends a request that the broker does not answer: a produce with acks=0. Returns when the
+    /// request is in the socket, so that a close afterwards does not drop it.
     pub async fn send_unanswered<R: Request>(&self, request: &R) -> Result<(), CallError> {
         let version = self.version_of::<R>()?;
         let frame = self.encode(request, version, self.next_correlation_id())?;
-        self.enqueue(frame, None).await
+        let (written, is_written) = oneshot::channel();
+        self.enqueue(Outgoing {
+            frame,
+            waiter: None,
+            written: Some(written),
+        })
+        .await?;
+        is_written.await.map_err(|_| self.lost_error())
     }
 
     fn next_correlation_id(&self) -> i32 {
@@ -431,8 +446,7 @@ impl Connection {
         Ok(frame.bytes)
     }
 
-    async fn enqueue(&self, frame: Vec<u8>, waiter: Option<Waiter>) -> Result<(), CallError> {
-        let outgoing = Outgoing { frame, waiter };
+    async fn enqueue(&self, outgoing: Outgoing) -> Result<(), CallError> {
         let sent = self.shared.outgoing.send(outgoing).await;
         sent.map_err(|_| self.lost_error())
     }
@@ -500,20 +514,24 @@ async fn write(
     closed: CancellationToken,
 ) {
     let writing = async {
-        while let Some(Outgoing { frame, waiter }) = queue.recv().await {
+        while let Some(outgoing) = queue.recv().await {
             if let Some(until) = in_flight.throttled_until()
                 && Instant::now() < until
             {
                 sleep_until(until).await;
             }
             // Before the write: the answer may come as soon as the last byte has left.
-            if let Some(waiter) = waiter {
+            if let Some(waiter) = outgoing.waiter {
                 in_flight.push(waiter);
             }
-            stream.write_all(&frame).await?;
+            stream.write_all(&outgoing.frame).await?;
             // With encryption some of it may wait for more.
             stream.flush().await?;
-            spare.put(frame);
+            spare.put(outgoing.frame);
+            if let Some(written) = outgoing.written {
+                // The sender may have stopped waiting.
+                let _ = written.send(());
+            }
         }
         Ok::<_, std::io::Error>(())
     };

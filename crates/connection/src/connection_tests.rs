@@ -142,6 +142,30 @@ async fn several_requests_are_under_way_and_each_gets_its_own_answer() {
 }
 
 #[tokio::test]
+async fn a_request_without_an_answer_arrives_although_the_connection_is_closed_at_once() {
+    // The writer chooses by chance between a close and a waiting request.
+    for _ in 0..20 {
+        let (tell, told) = oneshot::channel();
+        let connection = open(|mut peer| async move {
+            let header = peer.request().await;
+            peer.answer(&header, &serves(&[ApiKey::Produce])).await;
+            for _ in 0..10 {
+                peer.request().await;
+            }
+            tell.send(()).unwrap();
+        })
+        .await
+        .unwrap();
+        for _ in 0..10 {
+            let request = ProduceRequest::default();
+            connection.send_unanswered(&request).await.unwrap();
+        }
+        connection.close();
+        told.await.expect("all requests have arrived");
+    }
+}
+
+#[tokio::test]
 async fn an_older_broker_is_asked_again_in_the_version_it_knows() {
     let connection = open(|mut peer| async move {
         let header = peer.request().await;
