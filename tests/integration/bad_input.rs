@@ -1,7 +1,7 @@
 //! What a stranger can send before anybody knows who it is: the right error or a closed connection,
 //! never a panic, a hang or a broker that grows.
 
-use std::{io::Write, time::Duration};
+use std::{io::Write, net::Shutdown, time::Duration};
 
 use bytes::Bytes;
 use odradek_protocol::{
@@ -19,6 +19,7 @@ use odradek_tests::{broker::Broker, wait};
 
 use crate::{
     client::{create_topic, producer, send_all, topic_id, values, watermarks},
+    fetch_raw,
     produce_raw::{self, produce},
     wire::Wire,
 };
@@ -479,6 +480,27 @@ async fn an_unacknowledged_produce_that_fails_closes_its_connection() {
     wire.send(13, &request);
     assert!(wire.is_closed());
     assert_serves(&broker);
+}
+
+/// The syncs keep the broker busy, so the close arrives while requests are still in the socket.
+#[tokio::test(flavor = "multi_thread")]
+async fn all_unacknowledged_produces_before_a_close_are_appended() {
+    const REQUESTS: i64 = 2000;
+    let broker = Broker::start();
+    create_topic(&broker, "hasty", 1, &[("flush.messages", "1")]).await;
+    let mut wire = Wire::connect(&broker);
+    let id = topic_id(&mut wire, "hasty");
+    let mut request = produce_raw::request(id, 0, produce_raw::batch_of(1, 100));
+    request.acks = 0;
+    for _ in 0..REQUESTS {
+        wire.send(13, &request);
+    }
+    wire.stream.shutdown(Shutdown::Write).unwrap();
+    assert!(wire.is_closed());
+    let mut reader = Wire::connect(&broker);
+    wait::until("all records are appended", || {
+        (fetch_raw::fetch(&mut reader, id, 0, 0).high_watermark == REQUESTS).then_some(())
+    });
 }
 
 #[test]

@@ -129,6 +129,10 @@ impl Connection {
                 alarm.as_mut().reset(deadline);
             }
             let has_room = self.has_room();
+            // A peer may have sent records with acks=0 before it closed its side. So the close of a
+            // muted or busy connection counts only after everything before it was read.
+            let is_watched =
+                self.muted_until.is_none() && (has_room || self.pipeline.may_be_abandoned());
             tokio::select! {
                 biased; // Stop first, then make room by answering before taking more in.
                 () = &mut stopping => return self.drain(Closed::Stopping).await,
@@ -136,9 +140,8 @@ impl Connection {
                 () = budget.no_longer_overdrawn(), if self.pipeline.waits_for_memory() => {}
                 () = lost(self.place.as_ref()) => return Err(Closed::NotLoggedIn),
                 () = unmuted(self.muted_until) => self.last_active = Instant::now(),
-                // A muted peer may have sent records with acks=0 before it closed its side.
                 read = self.reader.fill(&self.transport, resources, has_room),
-                    if self.muted_until.is_none() => match read? {
+                    if is_watched => match read? {
                     0 => return self.drain(Closed::ByPeer).await,
                     _ => self.last_active = Instant::now(),
                 },
