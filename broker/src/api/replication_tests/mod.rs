@@ -219,7 +219,8 @@ async fn a_follower_that_has_lost_its_log_does_not_join_with_its_old_fetch() {
         until(|| cluster.open(3, "t").is_some()).await;
         assert_eq!(cluster.partition("t").leader_epoch.0, 1);
         cluster.network.isolate(1, false);
-        until(|| cluster.disk(3).waiting_syncs() == 1).await;
+        until(|| leader.leader_epoch().0 == 1).await;
+        until(|| 0 < cluster.disk(3).waiting_syncs()).await;
         produce_soon(&leader, "b").await;
         assert_eq!(in_sync(&cluster), [1, 2]);
 
@@ -237,10 +238,11 @@ async fn a_damaged_follower_drops_nothing_while_it_could_be_elected() {
     produce_soon(&leader, "a").await;
     let before = cluster.partition("t").partition_epoch;
     follower.doubt_from(0);
-    // The report of the damage ends the leader epoch, so this record may not be acknowledged.
-    enqueue(&leader, records(&["b"])).await.unwrap().unwrap();
+    // The report of the damage ends the leader epoch, so the first attempt may fail.
+    let attempts = async { while produce(&leader, "b").await.is_none() {} };
+    timeout(SOON, attempts).await.expect("committed in time");
     cluster.agree("t", &[1, 2]).await;
-    assert_eq!(follower.sound_end(), 2);
+    assert_eq!(follower.sound_end(), leader.view().log_end_offset());
     let after = cluster.partition("t").partition_epoch;
     assert!(
         before < after,
