@@ -39,6 +39,18 @@ async fn broker(configs: &[(&str, &str)]) -> (TestBroker, Arc<Partition>) {
     (broker, partition)
 }
 
+/// Gives the only replica of partition 0 to the other broker, in memory only.
+fn move_away(broker: &mut TestBroker) {
+    let mut record = broker.partition_record("t", 0);
+    record.replicas = vec![OTHER];
+    record.isr = vec![OTHER];
+    record.directories = Vec::new();
+    record.leader = OTHER;
+    record.leader_epoch += 1;
+    record.partition_epoch += 1;
+    broker.take_over(vec![record.into()]);
+}
+
 /// A batch as a leader has it: with its offset and epoch.
 fn fetched(base_offset: i64, epoch: i32, value: &str) -> Bytes {
     let batch = BatchBuilder::new().record(1_000_000, None, Some(value.as_bytes()));
@@ -343,14 +355,7 @@ async fn a_new_leader_appends_while_the_deletion_of_many_logs_waits_for_the_disk
 async fn a_replica_that_comes_twice_before_its_log_is_created_is_opened_once() {
     let mut broker = TestBroker::new().await;
     broker.create_in_memory("t", 1, &[]);
-    let mut record = broker.partition_record("t", 0);
-    record.replicas = vec![OTHER];
-    record.isr = vec![OTHER];
-    record.directories = Vec::new();
-    record.leader = OTHER;
-    record.leader_epoch += 1;
-    record.partition_epoch += 1;
-    broker.take_over(vec![record.into()]);
+    move_away(&mut broker);
     broker.elect("t", 0, OTHER, &[OTHER]);
     broker.settle_logs().await;
     let twice = broker.disk.segment_opens();
@@ -382,14 +387,7 @@ async fn a_replica_whose_truncation_fails_gets_a_new_log_without_a_restart() {
 async fn a_replica_that_is_reassigned_goes_and_comes_back_empty() {
     let (mut broker, partition) = broker(&[]).await;
     enqueue(&partition, records(&["a"])).await.unwrap().unwrap();
-    let mut record = broker.partition_record("t", 0);
-    record.replicas = vec![OTHER];
-    record.isr = vec![OTHER];
-    record.directories = Vec::new();
-    record.leader = OTHER;
-    record.leader_epoch += 1;
-    record.partition_epoch += 1;
-    broker.take_over(vec![record.into()]);
+    move_away(&mut broker);
     let refused = enqueue(&partition, records(&["b"])).await.unwrap();
     assert!(
         matches!(refused, Err(AppendError::NotLeader)),

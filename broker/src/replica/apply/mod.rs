@@ -545,7 +545,7 @@ fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recovery) {
             if replicas.logs.dir.previous_stop() == PreviousStop::SyncFailed {
                 partition.doubt_from(to_open.stored.recovery_point);
             }
-            // Only now, so that no fetch includes the doubtful records.
+            // Replication begins after `doubt_from`, so that no fetch includes doubtful records.
             partition.announce_role();
             (Slot::Online(partition), recovery)
         }

@@ -110,8 +110,8 @@ async fn carry_all(
     }
 }
 
-/// Whether the controller must hear of `me`. It need not if `me` has left already and no leader
-/// counts lost records, or if `me` is the last replica with all records.
+/// Whether `me` must send a resignation: it is still in sync or eligible, or the leader may count
+/// records that it has lost. The last replica with all records never resigns.
 fn must_resign(
     partition: &PartitionImage,
     me: BrokerId,
