@@ -4,7 +4,8 @@
 //! In the order bytes flow:
 //! - [`append`], `group`: what may enter a log, and as what; one write for a group of requests
 //! - [`log`]: one partition's writer, with `truncate` and [`retention`]
-//! - `context`, `pending_deletion`: what a log is opened with, and files that were taken out of it
+//! - `context`, `open_options`: what a log is opened with
+//! - `pending_deletion`, `swap`: files that were taken out of a log, or replaced by compaction
 //! - `segments`, `segment`, `segment_writer`, `preallocation`, `index`: the files it consists of
 //! - `aborted`: the transactions whose records consumers skip
 //! - `state`: what writer, readers and flusher share
@@ -42,6 +43,7 @@ pub mod timestamps;
 mod aborted;
 mod context;
 mod group;
+mod open_options;
 mod pending_deletion;
 mod preallocation;
 mod replay;
@@ -50,6 +52,7 @@ mod segment;
 mod segment_writer;
 mod segments;
 mod state;
+mod swap;
 mod truncate;
 
 /// The file system that every function here takes.

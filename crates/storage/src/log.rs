@@ -12,7 +12,6 @@ use std::sync::{Arc, atomic::Ordering};
 
 use odradek_protocol::LeaderEpoch;
 
-pub use crate::context::{LogContext, OpenOptions};
 use crate::{
     cleaner::LogCleaner,
     config::LogConfig,
@@ -27,6 +26,7 @@ use crate::{
     segment_writer::SegmentWriter,
     state::LogState,
 };
+pub use crate::{context::LogContext, open_options::OpenOptions};
 
 /// The writer of one partition's log. Every call may block; reads go through [`LogView`].
 #[derive(Debug)]

@@ -29,11 +29,12 @@ use self::{
     swaps::finish_swaps,
 };
 use crate::{
-    context::{LogContext, OpenOptions},
+    context::LogContext,
     disk::Disk,
     error::{IoError, OpenError, ReadError},
     leader_epoch::LeaderEpochCache,
     log_dir::PreviousStop,
+    open_options::OpenOptions,
     positions::BatchStart,
     replay::{FoundEpoch, remove_snapshot, replay_producers},
     scan::BatchWalk,

@@ -31,6 +31,7 @@ use crate::{
     producer_state::{EndedTransaction, ProducerState},
     segment::Segment,
     segments::Segments,
+    swap::Swap,
 };
 
 /// The most snapshots that wait for the background flush. A missing one only means that a rebuild
@@ -86,15 +87,6 @@ pub(crate) struct FlushState {
     pub(crate) unfinished_swap: Option<Swap>,
     /// The indexes of aborted transactions that are on the disk.
     pub(crate) transaction_indexes: TransactionIndexFiles,
-}
-
-/// A cleaned segment that counts in the place of those it was made from.
-#[derive(Debug)]
-pub(crate) struct Swap {
-    pub(crate) old: Vec<Arc<Segment>>,
-    pub(crate) new: Arc<Segment>,
-    /// Where the new segment ends.
-    pub(crate) end_offset: i64,
 }
 
 /// No compaction runs while this lives.

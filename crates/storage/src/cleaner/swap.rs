@@ -20,7 +20,8 @@ use crate::{
     error::{IoError, LogError},
     replay::{list_snapshots, remove_snapshot},
     segment::{CLEANED_SUFFIX, SWAP_SUFFIX, Segment},
-    state::{FlushState, LogState, Swap},
+    state::{FlushState, LogState},
+    swap::Swap,
 };
 
 /// Puts `new`, whose files are complete and synced under their `.cleaned` names, into the place of

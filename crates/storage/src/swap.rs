@@ -1,0 +1,14 @@
+//! A result of compaction whose files may not have their final names yet.
+
+use std::sync::Arc;
+
+use crate::segment::Segment;
+
+/// A cleaned segment that counts in the place of those it was made from.
+#[derive(Debug)]
+pub(crate) struct Swap {
+    pub(crate) old: Vec<Arc<Segment>>,
+    pub(crate) new: Arc<Segment>,
+    /// Where the new segment ends.
+    pub(crate) end_offset: i64,
+}
