@@ -31,6 +31,8 @@ mod leadership_tests;
 mod log_dirs;
 mod lost_leaders;
 mod manager;
+#[cfg(test)]
+mod offline_tests;
 mod partition;
 #[cfg(test)]
 mod probed_disk;

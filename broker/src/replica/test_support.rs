@@ -406,3 +406,9 @@ pub(crate) fn idempotent_records(producer_id: i64, sequence: i32, value: &str) -
 pub(crate) fn enqueue(partition: &Arc<Partition>, records: Bytes) -> AppendReply {
     partition.enqueue_append(AppendRequest::new(records), RequiredAcks::All)
 }
+
+/// Appends one record, and returns its offset.
+pub(crate) async fn append(broker: &TestBroker, topic: &str, index: i32, value: &str) -> i64 {
+    let reply = enqueue(&broker.partition(topic, index), records(&[value]));
+    reply.await.unwrap().unwrap().appended.base_offset
+}

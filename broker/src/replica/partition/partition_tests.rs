@@ -7,6 +7,7 @@ use std::{
 };
 
 use odradek_storage::{
+    error::AppendError as LogAppendError,
     producer_state::SequenceError,
     read::{Located, ReadRequest},
 };

@@ -1,0 +1,203 @@
+//! Writes the appends of a leader to its log. One thread at a time writes.
+//!
+//! The first append schedules a *drain* on the disk pool. The drain takes all appends from the
+//! queue, writes them to the log with one write and at most one flush, publishes the new log end
+//! and high watermark, answers the requests, and notifies the watchers. Appends that arrive
+//! meanwhile form the next group, so many appends share one flush (group commit).
+
+use std::{
+    panic::{AssertUnwindSafe, catch_unwind},
+    sync::{Arc, atomic::Ordering},
+};
+
+use odradek_protocol::LeaderEpoch;
+use odradek_storage::{
+    append::{AppendContext, AppendOrigin, AppendRequest},
+    error::{AppendError as LogAppendError, LogError},
+    log::Log,
+};
+use tokio::time::Instant;
+
+use super::{
+    Partition,
+    append_queue::{AppendError, AppendResult, InLog, PendingAppend, refuse_all},
+    role::Standing,
+};
+use crate::error_chain::ErrorChain;
+
+impl Partition {
+    /// Lets a thread of the disk pool empty the queue.
+    pub(super) fn schedule_drain(self: &Arc<Self>) {
+        let partition = Arc::clone(self);
+        self.services.pool.spawn(move || partition.drain());
+    }
+
+    /// Notes a new leader epoch in the log if there is one. Then appends group after group until
+    /// the queue is empty or another partition needs the thread.
+    fn drain(self: Arc<Self>) {
+        loop {
+            let step = || {
+                if self.queue.take_call() {
+                    self.begin_epoch();
+                }
+                let parked = self.services.unflushed.park(&self);
+                if !parked {
+                    self.append(self.queue.take_group());
+                }
+                parked
+            };
+            let parked = catch_unwind(AssertUnwindSafe(step));
+            if let Ok(true) = parked {
+                return;
+            }
+            if parked.is_err() {
+                // This is a bug. The log may be half changed, so nothing more is appended or
+                // committed. The requests of the group fail, because their reply channels are
+                // closed.
+                tracing::error!(
+                    partition = %self.identity,
+                    "an append panicked (a bug): the partition is offline"
+                );
+                self.standing.freeze();
+                return self.refuse_appends(&LogAppendError::Offline.into());
+            }
+            if self.queue.is_done() {
+                return;
+            }
+            if 0 < self.services.pool.queued() {
+                return self.schedule_drain();
+            }
+        }
+    }
+
+    /// Waits until the log has finished work of an earlier epoch, notes the beginning of this
+    /// epoch, and notifies the loops for replication.
+    fn begin_epoch(self: &Arc<Self>) {
+        if let Some(log) = self.log.lock().as_mut()
+            && let Err(error) = enter_epoch(log, &self.standing)
+        {
+            // The next append tries again, and reports the error to its client.
+            let (partition, error) = (&self.identity, ErrorChain(&error));
+            tracing::error!(%partition, %error, "cannot note a leader epoch in the log");
+            self.services.resign(partition);
+        }
+        self.announce_role();
+        self.watchers.notify();
+    }
+
+    /// Appends one group: writes, flushes if the topic asks for it, publishes, answers, and
+    /// notifies the watchers.
+    fn append(self: &Arc<Self>, group: Vec<PendingAppend>) {
+        let Some(epoch) = group.first().map(|append| append.epoch) else {
+            return;
+        };
+        let (requests, replies): (Vec<_>, Vec<_>) = group
+            .into_iter()
+            .map(|append| (append.request, append.reply))
+            .unzip();
+        let results = self.write(epoch, &requests);
+        // Frees the memory of the request frames before the clients get their answers.
+        drop(requests);
+        for (reply, result) in replies.into_iter().zip(results) {
+            // The client may be gone. Its records stay in the log.
+            let _ = reply.send(result);
+        }
+        self.watchers.notify();
+    }
+
+    /// The part of [`append`](Self::append) that locks the log. All requests were accepted in
+    /// `epoch`.
+    fn write(
+        self: &Arc<Self>,
+        epoch: LeaderEpoch,
+        requests: &[AppendRequest],
+    ) -> Vec<AppendResult> {
+        let mut log = self.log.lock();
+        let Some(log) = log.as_mut() else {
+            let reason = self.queue.closed().unwrap_or(AppendError::Stopping);
+            return refuse_all(requests, &reason);
+        };
+        // The epoch is checked under the log's lock. So when the next role of this replica uses the
+        // log, the records are either in the log, with the epoch that accepted them, or are never
+        // written.
+        if let Err(error) = enter_epoch(log, &self.standing) {
+            let (partition, error) = (&self.identity, ErrorChain(&error));
+            tracing::error!(%partition, %error, "cannot note a leader epoch in the log");
+            self.services.resign(partition);
+            return refuse_all(requests, &LogAppendError::Offline.into());
+        }
+        if self.standing.leads_in() != Some(epoch) {
+            return refuse_all(requests, &AppendError::NotLeader);
+        }
+        let bytes = requests.iter().map(|request| request.records.len() as u64);
+        if let Err(full) = self.services.space.admit(self.append_for, bytes.sum()) {
+            self.services.resign(&self.identity);
+            return refuse_all(requests, &full.into());
+        }
+        self.write_in(epoch, log, requests)
+    }
+
+    /// Writes the records that may be written, and moves the high watermark.
+    fn write_in(
+        self: &Arc<Self>,
+        epoch: LeaderEpoch,
+        log: &mut Log,
+        requests: &[AppendRequest],
+    ) -> Vec<AppendResult> {
+        let now_ms = self.services.clock.now_ms();
+        let context = AppendContext {
+            origin: AppendOrigin::Client,
+            leader_epoch: epoch,
+            now_ms,
+        };
+        let outcome = log.append_group(requests, context);
+        self.note_appended(requests, &outcome.results);
+        if outcome.flush_required && !self.flush_before_answering(log, now_ms) {
+            return refuse_all(requests, &LogAppendError::Offline.into());
+        }
+        let log_end = self.view.log_end_offset();
+        let is_over = !self.standing.appended(epoch, log_end, Instant::now());
+        self.note_flush_ms(log);
+        let answers = outcome.results.into_iter().map(|result| match result {
+            Ok(_) if is_over => Err(AppendError::NotLeader),
+            Ok(appended) => Ok(InLog { appended, epoch }),
+            Err(error) => Err(error.into()),
+        });
+        answers.collect()
+    }
+
+    /// Flushes the new records. After a failure the content of the disk is unknown: the directory
+    /// goes offline, and nothing more is committed.
+    pub(super) fn flush_before_answering(&self, log: &mut Log, now_ms: i64) -> bool {
+        let Err(error) = self.counted_flush(|| log.flush(now_ms)) else {
+            return true;
+        };
+        let (partition, error) = (&self.identity, ErrorChain(&error));
+        tracing::error!(%partition, %error, "cannot flush before an acknowledgement");
+        self.standing.freeze();
+        false
+    }
+
+    /// Tells the background flusher the deadline that `flush.ms` sets.
+    pub(super) fn note_flush_ms(self: &Arc<Self>, log: &Log) {
+        let flush_ms = log.config().flush_ms;
+        if flush_ms < i64::MAX
+            && self.view.has_unflushed()
+            && !self.flush_is_due.swap(true, Ordering::AcqRel)
+        {
+            self.services.unflushed.flush_after(self, flush_ms);
+        }
+    }
+}
+
+/// Notes in the log the offset at which the leader epoch of this replica begins.
+pub(super) fn enter_epoch(log: &mut Log, standing: &Standing) -> Result<(), LogError> {
+    let Some(epoch) = standing.leads_in() else {
+        return Ok(());
+    };
+    if log.view().latest_epoch() != Some(epoch) {
+        log.start_leader_epoch(epoch)?;
+    }
+    standing.epoch_begins_at(epoch, log.view().log_end_offset());
+    Ok(())
+}
