@@ -57,6 +57,9 @@ struct Arguments {
     /// Ends after so many minutes, however many seeds are left.
     #[arg(long)]
     minutes: Option<u64>,
+    /// Passes although some kind of event never happened, which is likely with fewer than 50 seeds.
+    #[arg(long)]
+    allow_missing_events: bool,
 }
 
 /// A known fault, to check the checks.
@@ -68,7 +71,7 @@ pub(crate) enum Plant {
     LeaderRestore,
 }
 
-/// Events without which a run of many seeds means little.
+/// A run fails if one of these events never happened.
 const MUST_HAPPEN: [&str; 14] = [
     "process killed",
     "power lost",
@@ -85,9 +88,6 @@ const MUST_HAPPEN: [&str; 14] = [
     "leadership asked away",
     "linearizable read",
 ];
-
-/// So many seeds are many.
-const MANY_SEEDS: u64 = 50;
 
 thread_local! {
     /// tokio catches the panic of a task, but the seed must fail.
@@ -126,7 +126,9 @@ fn main() -> anyhow::Result<()> {
             let problem = problem_of(seed, &outcome, arguments.twice, arguments.plant);
             if let Some(problem) = problem {
                 println!("seed {seed}: {problem}");
-                println!("  again: cargo xtask sim-quorum --seeds 1 --seed {seed}");
+                println!(
+                    "  again: cargo xtask sim-quorum --seeds 1 --seed {seed} --allow-missing-events"
+                );
                 broken.lock().push(seed);
             }
             for (event, count) in outcome.counts {
@@ -163,12 +165,12 @@ fn main() -> anyhow::Result<()> {
             broken.len()
         );
     }
-    let never = MUST_HAPPEN
-        .iter()
-        .find(|event| !counts.contains_key(*event));
+    let mut missing = MUST_HAPPEN.to_vec();
+    missing.retain(|event| !counts.contains_key(event));
     ensure!(
-        done < MANY_SEEDS || never.is_none(),
-        "{never:?} never happened: the run means little"
+        missing.is_empty() || arguments.allow_missing_events,
+        "the run proves too little, because these events never happened: {missing:?}; run more \
+         seeds, or add --allow-missing-events"
     );
     Ok(())
 }

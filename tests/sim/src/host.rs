@@ -57,6 +57,8 @@ pub(crate) struct Host {
     /// Files cannot grow, whatever process comes.
     is_full: bool,
     hang: Arc<Hang>,
+    /// Whether the disk was full or hung since the process started.
+    had_bad_disk: bool,
     /// So many events of the disk were told.
     told_events: usize,
     life: Life,
@@ -150,6 +152,7 @@ impl Host {
             disk: MemoryDisk::new(),
             is_full: false,
             hang: Arc::default(),
+            had_bad_disk: false,
             told_events: 0,
             life: Life::Down {
                 until_ms: 0,
@@ -180,6 +183,11 @@ impl Host {
     pub(crate) fn make_room(&mut self) {
         self.is_full = false;
         self.disk.set_total_bytes(u64::MAX);
+    }
+
+    /// Whether the disk was full or hung since the process started.
+    pub(crate) const fn had_bad_disk(&self) -> bool {
+        self.had_bad_disk
     }
 
     /// The broker, if it serves.
@@ -236,6 +244,7 @@ impl Host {
     /// Lets a millisecond pass.
     pub(crate) fn tick(&mut self, now_ms: u64) -> News {
         self.hang.now_ms.store(now_ms, Ordering::Relaxed);
+        self.had_bad_disk |= self.is_full || !self.hang.for_now().is_zero();
         let process = match &mut self.life {
             Life::Up(process) => process,
             Life::Down { until_ms, .. } => {
@@ -293,6 +302,7 @@ impl Host {
             .build()
             .expect("a runtime without sockets needs nothing");
         self.starts += 1;
+        self.had_bad_disk = false;
         let (clients, from_clients) = mpsc::channel(BACKLOG);
         let (controllers, from_controllers) = mpsc::channel(BACKLOG);
         let ports = Ports {

@@ -14,7 +14,8 @@
 //! - [`faults`]: what goes wrong, and how often it did.
 //! - [`history`]: what clients were promised.
 //! - [`invariants`]: what must hold, one file for each.
-//! - [`trace`]: everything that happened, to compare two runs of one seed; [`clock`], [`panics`].
+//! - [`trace`]: everything that happened, to compare two runs of one seed.
+//! - [`logged`], [`clock`], [`panics`]: the log lines and the panics of brokers.
 
 mod clients;
 mod clock;
@@ -24,6 +25,7 @@ mod history;
 mod host;
 mod invariants;
 mod link;
+mod logged;
 mod network;
 mod outcome;
 mod panics;
@@ -45,18 +47,11 @@ use anyhow::{bail, ensure};
 use clap::Parser;
 use parking_lot::Mutex;
 
-use clock::VirtualTime;
 use cluster::Cluster;
 use faults::Event;
 use outcome::Outcome;
 use simulation::Simulation;
 use trace::Trace;
-
-/// From so many seeds on, each event must have happened.
-const MANY_SEEDS: u64 = 50;
-
-/// From so many seeds on, the removal of one of five brokers must have been accepted.
-const FEW_SEEDS: u64 = 5;
 
 /// In real time. A seed needs a few seconds on an idle machine.
 const SEED_TIME_MAX: Duration = Duration::from_mins(15);
@@ -82,6 +77,9 @@ struct Arguments {
     /// Goes on with the next seed after a broken promise.
     #[arg(long)]
     keep_going: bool,
+    /// Passes although some kind of event never happened, which is likely with fewer than 50 seeds.
+    #[arg(long)]
+    allow_missing_events: bool,
     /// Prints everything that happened.
     #[arg(long)]
     trace: bool,
@@ -99,14 +97,7 @@ fn brokers(text: &str) -> Result<usize, String> {
 
 fn main() -> anyhow::Result<()> {
     let arguments = Arguments::parse();
-    if let Some(filter) = &arguments.log {
-        tracing_subscriber::fmt()
-            .with_env_filter(filter)
-            .with_timer(VirtualTime)
-            .with_ansi(false)
-            .with_writer(std::io::stderr)
-            .init();
-    }
+    logged::begin(arguments.log.as_deref());
     panics::note();
     let brokers = arguments.brokers;
     check_repetition(brokers, arguments.seed)?;
@@ -129,7 +120,8 @@ fn main() -> anyhow::Result<()> {
             if let Some(problem) = outcome.problem {
                 println!("seed {seed} {problem}");
                 println!(
-                    "  again: cargo xtask sim --brokers {brokers} --seeds 1 --seed {seed} --trace"
+                    "  again: cargo xtask sim --brokers {brokers} --seeds 1 --seed {seed} \
+                     --allow-missing-events --trace"
                 );
                 broken.lock().push(seed);
             }
@@ -146,34 +138,38 @@ fn main() -> anyhow::Result<()> {
     });
     let (done, events) = (done.into_inner(), events.into_inner());
     println!("{done} seeds in {} s", begun.elapsed().as_secs());
+    let missing = print_events(brokers, &events);
     if let Some(seed) = broken.lock().first() {
         bail!("seed {seed} broke a promise");
     }
-    check_events(brokers, done, &events)
+    ensure!(
+        missing.is_empty() || arguments.allow_missing_events,
+        "the run proves too little, because it had no {}; run more seeds, or add \
+         --allow-missing-events",
+        missing.join(", no ")
+    );
+    Ok(())
 }
 
-/// Prints how often everything happened. What never did proves nothing.
-fn check_events(brokers: usize, seeds: u64, events: &BTreeMap<Event, u64>) -> anyhow::Result<()> {
-    let expected = match brokers {
+/// Prints how often each event happened. Returns the names of those that never did.
+fn print_events(brokers: usize, events: &BTreeMap<Event, u64>) -> Vec<String> {
+    let possible = match brokers {
         1 => Event::OF_ONE,
         _ => Event::OF_SEVERAL,
     };
-    for event in expected {
-        println!("{:>10}  {event}", events.get(event).unwrap_or(&0));
+    // The controller refuses a removal while a partition has a replica on every broker.
+    let possible = possible
+        .iter()
+        .filter(|event| (**event, brokers) != (Event::Removal, 3));
+    let mut missing = Vec::new();
+    for event in possible {
+        let count = events.get(event).copied().unwrap_or(0);
+        println!("{count:>10}  {event}");
+        if count == 0 {
+            missing.push(event.to_string());
+        }
     }
-    for event in expected.iter().filter(|event| !events.contains_key(*event)) {
-        let seeds_needed = match (*event, brokers) {
-            // The controller refuses the removal while a partition has a replica on every broker.
-            (Event::Removal, 3) => continue,
-            (Event::Removal, _) => FEW_SEEDS,
-            _ => MANY_SEEDS,
-        };
-        ensure!(
-            seeds < seeds_needed,
-            "it never happened, so the run means little: {event}"
-        );
-    }
-    Ok(())
+    missing
 }
 
 fn live(brokers: usize, seed: u64, trace: Trace) -> Outcome {

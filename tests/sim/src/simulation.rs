@@ -17,7 +17,8 @@ use crate::{
     faults::{Event, Fault},
     history::History,
     host::{Host, News},
-    invariants::{acknowledged_records, offset_order},
+    invariants::{acknowledged_records, error_lines, offset_order},
+    logged,
     outcome::Outcome,
     panics,
     peer::{Interrupted, Peer},
@@ -114,7 +115,7 @@ impl Simulation {
         }
         let now_ms = self.world.now_ms;
         clock::set(now_ms, 0);
-        let news = self.host.tick(now_ms);
+        let (news, errors) = logged::errors_of(|| self.host.tick(now_ms));
         if self.trace.is_wanted() {
             for event in self.host.disk_events() {
                 self.trace.note(now_ms, || format!("disk: {event}"));
@@ -125,6 +126,8 @@ impl Simulation {
             self.crash(power_fails);
             return Ok(());
         }
+        error_lines::check(&errors, self.is_disturbed)
+            .map_err(|problem| format!("the broker {problem}"))?;
         self.hear(news)?;
         for peer in &mut self.peers {
             let received = peer.receive(&mut self.world, &mut self.trace);

@@ -32,7 +32,8 @@ use crate::{
     faults::Event,
     history::{History, PARTITIONS},
     host::{Host, News},
-    invariants::{Start, acknowledged_records},
+    invariants::{Start, acknowledged_records, error_lines},
+    logged,
     network::{self, CLIENT_PORT, Network},
     outcome::Outcome,
     panics,
@@ -299,7 +300,7 @@ impl Cluster {
         let now_ms = self.world.now_ms;
         let name = network::name(host);
         clock::set(now_ms, host);
-        let news = self.hosts[host].tick(now_ms);
+        let (news, errors) = logged::errors_of(|| self.hosts[host].tick(now_ms));
         if self.trace.is_wanted() {
             for event in self.hosts[host].disk_events() {
                 self.trace.note(now_ms, || format!("{name} disk: {event}"));
@@ -309,6 +310,8 @@ impl Cluster {
             self.crash(host);
             return Ok(());
         }
+        error_lines::check(&errors, self.hosts[host].had_bad_disk())
+            .map_err(|problem| format!("{name} {problem}"))?;
         match news {
             News::Nothing => {}
             News::Started => {

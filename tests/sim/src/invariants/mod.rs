@@ -3,6 +3,7 @@
 pub(crate) mod acknowledged_records;
 pub(crate) mod committed_logs;
 pub(crate) mod enough_in_sync;
+pub(crate) mod error_lines;
 pub(crate) mod high_watermarks;
 pub(crate) mod metadata_images;
 pub(crate) mod offset_order;
