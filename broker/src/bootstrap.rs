@@ -9,8 +9,8 @@
 //!     version=1
 //!     directory.id=<id>
 //! ```
-//! Then it is told who votes, formats the folder as `format` does, and the start goes on. Without
-//! any voters in what it is told, the quorum is there already, and the node waits to be added to
+//! The node then receives the voters, formats the folder as `format` does, and continues its start.
+//! An empty list of voters means that the quorum already exists. The node then waits to be added to
 //! it.
 
 use std::{
@@ -47,10 +47,10 @@ use crate::{
 const FILE_NAME: &str = "directory-id";
 const HEAD: &str = "version=1\ndirectory.id=";
 
-/// The time limit for sending the last answer.
+/// The time limit for sending the last response.
 const LAST_ANSWER_MAX: Duration = Duration::from_millis(200);
 
-/// Why a node did not get its cluster.
+/// Why a node did not get its cluster id and voters.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum BootstrapError {
     /// A signal has stopped the node.
@@ -170,7 +170,7 @@ fn directory_id(folder: &Path, random: &Random) -> io::Result<Uuid> {
     if let Some(id) = id.and_then(uuid_text::decode) {
         return Ok(id);
     }
-    // A file that was written only in part has never been used.
+    // A partly written file was never used, so a new id is safe.
     let id = random.uuid();
     let text = format!("{HEAD}{}\n", uuid_text::encode(id));
     voters::write_durably(&RealDisk, folder, FILE_NAME, &text)?;

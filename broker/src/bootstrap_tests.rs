@@ -51,7 +51,7 @@ fn wait_while(config: &Config, during: impl FnOnce(SocketAddr) + Send + 'static)
     let address = port.socket.local_addr().unwrap();
     let (done, ended) = oneshot::channel::<()>();
     let talking = thread::spawn(move || {
-        // Dropped at the end, also of a failed test.
+        // Dropped at the end, even if the test fails.
         let _done = done;
         during(address);
     });

@@ -62,16 +62,16 @@ pub struct Broker {
     addresses: Vec<ListenerAddress>,
     connections: Tasks,
     control: Option<Control>,
-    /// Stops when it is dropped, last of all.
+    /// The admin port. It stops when it is dropped, after everything else.
     admin: Option<AdminServer>,
 }
 
-/// What comes after a broker.
+/// Whether the process exits or restarts the broker after it stops.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum End {
-    /// Nothing.
+    /// A signal asked for the stop. The process exits.
     Wanted,
-    /// Another start in the same process.
+    /// The broker starts again in the same process.
     Again,
 }
 
@@ -151,14 +151,14 @@ impl Broker {
         })
     }
 
-    /// The addresses of its listeners at the start.
+    /// The addresses that the listeners were bound to at startup.
     pub fn listening_on(&self) -> impl Iterator<Item = SocketAddr> {
         self.addresses.iter().map(|address| address.bound)
     }
 
-    /// Waits for SIGTERM or SIGINT, or for the moment in which another start can cure a failed data
-    /// folder. That is `pause` after the failure, and only in a cluster, where others lead
-    /// meanwhile.
+    /// Waits for SIGTERM or SIGINT, or until a restart can repair a failed data folder. The restart
+    /// comes `pause` after the failure. It happens only in a cluster, where other brokers lead the
+    /// partitions meanwhile.
     pub fn wait_for_end(&mut self, pause: Duration) -> End {
         let Self {
             runtime,
@@ -183,7 +183,7 @@ impl Broker {
         })
     }
 
-    /// Stops in order, so that the next start has nothing to recover. A second signal ends the
+    /// Shuts down cleanly, so that the next start has nothing to recover. A second signal ends the
     /// process at once.
     pub fn stop(self) {
         let Self {
@@ -284,11 +284,11 @@ fn start_runtime(config: &Config) -> Result<Runtime, StartError> {
         .map_err(StartError::system("start the network threads"))
 }
 
-/// How often a broker looks whether its data folder has failed.
+/// How often the broker checks whether its data folder has failed.
 const HEALTH_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Returns when another start may cure this broker. What it cannot cure is a failed metadata log:
-/// others rely on what this node has promised to remember.
+/// Returns when a restart may repair this broker. A restart cannot repair a failed metadata log,
+/// because other nodes rely on the data that this node has promised to keep.
 async fn cure(node: &Node, pause: Duration) {
     let is_curable = || {
         let is_alone = node.services.config.quorum == QuorumRole::Alone;
@@ -306,9 +306,7 @@ async fn cure(node: &Node, pause: Duration) {
     }
 }
 
-/// Joins the cluster, and returns once the controller lets this broker serve. `apart` runs what
-/// clients must not hold up.
-/// Does that, unless a signal to stop comes first.
+/// Runs `starting`, unless a stop signal comes first.
 async fn unless_stopped(
     starting: impl Future<Output = Result<(), StartError>>,
     signals: &mut StopSignals,
@@ -319,7 +317,8 @@ async fn unless_stopped(
     }
 }
 
-/// Brokers of a cluster trust whoever comes in through their listener, unless it asks who that is.
+/// Warns if the inter-broker listener has no authentication. Brokers trust every peer on such a
+/// listener.
 fn warn_of_strangers(config: &Config) {
     let security = config.security.get(&config.listeners.inter_broker);
     let asks_who = security.is_some_and(|security| {

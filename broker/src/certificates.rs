@@ -14,18 +14,18 @@ use crate::{disk::DiskPool, error_chain::ErrorChain};
 /// The time between two checks of the files.
 pub(crate) const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Changes whenever the content of a file does: inode, time of the change, length. `None` if there
-/// is no such file.
+/// A file's inode, change time and length. They change whenever its content changes. `None` if the
+/// file does not exist.
 type FileState = Option<(u64, i64, i64, u64)>;
 
 type Make<T> = Box<dyn Fn(&TlsSettings) -> Result<T, TlsError> + Send + Sync>;
 
-/// A TLS configuration that follows the files of its settings.
+/// A TLS configuration that is reloaded when its files change.
 pub(crate) struct Renewed<T> {
     settings: TlsSettings,
     make: Make<T>,
     now: ArcSwap<T>,
-    /// What the files were like when they were read.
+    /// The state of the files when they were last read.
     files: Mutex<Vec<FileState>>,
 }
 
@@ -43,7 +43,7 @@ impl<T: Send + Sync + 'static> Renewed<T> {
         settings: TlsSettings,
         make: impl Fn(&TlsSettings) -> Result<T, TlsError> + Send + Sync + 'static,
     ) -> Result<Self, TlsError> {
-        // Before the files themselves: what changes in between is noticed later.
+        // Take the state before reading the files, so that a change in between is noticed later.
         let files = settings.files().map(state_of).collect();
         let now = make(&settings)?;
         Ok(Self {

@@ -1,9 +1,10 @@
 //! The listeners for clients: opens and closes them when the broker's configuration changes, and
 //! registers their addresses with the cluster.
 //!
-//! **Invariant:** a listener of the file that was removed at run time accepts nobody after a
-//! restart, not even for a moment. The same holds for a user of PLAIN.
-//! **Invariant:** a listener keeps its connections while its name, address and protocol stay.
+//! **Invariant:** a listener that is in the file but was removed at run time accepts no connection
+//! after a restart, not even for a moment. The same holds for a removed PLAIN user.
+//! **Invariant:** a listener keeps its connections while its name, address and protocol are
+//! unchanged.
 
 use std::{error::Error, mem, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -39,7 +40,7 @@ pub(crate) struct ClientPorts {
     pub(crate) network: Arc<Network>,
     pub(crate) limits: Arc<ConnectionLimits>,
     pub(crate) tasks: Tasks,
-    /// The addresses of the open listeners; at first those of the file.
+    /// The addresses of the open listeners. At first these are the listeners in the file.
     pub(crate) addresses: watch::Sender<Vec<ListenerAddress>>,
 }
 
@@ -47,7 +48,7 @@ pub(crate) struct ClientPorts {
 struct Open {
     configured: Configured,
     gate: Arc<Gate>,
-    /// The source of the keys of TLS and SASL that the gate uses.
+    /// The configuration from which the gate has its TLS and SASL settings.
     config: Arc<Config>,
     bound: SocketAddr,
     closing: CancellationToken,
@@ -64,8 +65,8 @@ impl Open {
 }
 
 impl ClientPorts {
-    /// Accepts clients until the tasks are stopped. `listeners` are those of the file, in its
-    /// order.
+    /// Accepts clients until the tasks are stopped. `listeners` are the listeners in the file, in
+    /// the same order.
     pub(crate) async fn start(self, listeners: Vec<Listener>) {
         let (file, image) = (
             Arc::clone(&self.services.config),
@@ -124,7 +125,8 @@ impl ClientPorts {
             .map(Arc::new)
     }
 
-    /// Closes first, because a new listener may need the port of an old one.
+    /// Closes, updates and opens listeners to match `wanted`. Closes first, because a new listener
+    /// may need the port of an old one.
     async fn apply(&self, wanted: &Arc<Config>, open: &mut Vec<Open>) {
         for mut old in mem::take(open) {
             if let Some(configured) = with_same_socket(wanted, &old.configured) {
@@ -160,7 +162,7 @@ impl ClientPorts {
         self.addresses.send_replace(addresses.collect());
     }
 
-    /// Gives the keys of TLS and SASL in `config` to a gate. Returns whether the gate uses them.
+    /// Applies the TLS and SASL settings in `config` to a gate. Returns whether that succeeded.
     async fn protect(&self, gate: &Arc<Gate>, config: &Config, name: &str) -> bool {
         let (gate, security) = (Arc::clone(gate), config.security[name].clone());
         let error = match self.services.disk.run(move || gate.change(&security)).await {

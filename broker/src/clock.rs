@@ -1,8 +1,8 @@
 //! The one place where the broker reads the wall clock.
 //!
-//! Everything below `api` takes the time as a parameter; who needs to pass one asks the [`Clock`]
-//! in [`Services`](crate::api::context::Services). Intervals and deadlines are not its business:
-//! those use tokio's monotonic time.
+//! All code below `api` takes the time as a parameter. Callers get it from the [`Clock`] in
+//! [`Services`](crate::api::context::Services). Intervals and deadlines use tokio's monotonic time
+//! instead.
 
 #[cfg(test)]
 use std::sync::{
@@ -36,7 +36,7 @@ impl Clock {
     )]
     pub(crate) fn now_ms(&self) -> i64 {
         match self {
-            // A machine that believes to be before 1970 gets 1970: timestamps must not be negative.
+            // A clock before 1970 is read as 1970, because timestamps must not be negative.
             Self::System => SystemTime::now()
                 .duration_since(UNIX_EPOCH)
                 .map_or(0, |elapsed| elapsed.as_millis() as i64),

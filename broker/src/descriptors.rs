@@ -8,7 +8,7 @@ use rustix::process::{Resource, getrlimit, setrlimit};
 /// The descriptors for all other purposes: listeners, epoll, the metadata log, the admin port.
 const OTHERS: u64 = 128;
 
-/// The fewest connections to allow, however low the limit.
+/// The lower bound for the connection limit, however low the descriptor limit is.
 const CONNECTIONS_MIN: usize = 64;
 
 /// Raises the soft limit on descriptors to the hard limit and returns it.
@@ -27,7 +27,7 @@ pub(crate) fn raise_limit() -> u64 {
     }
 }
 
-/// The most connections: the part of `limit` that is left when log files use their `files_max`.
+/// The connection limit: `limit` minus `files_max` for log files, and minus `OTHERS`.
 pub(crate) fn connections_max(limit: u64, files_max: usize) -> usize {
     let left = limit
         .saturating_sub(files_max as u64)

@@ -1,4 +1,4 @@
-//! An error with everything that caused it, as one line for a person.
+//! Formats an error and its causes as one readable line.
 
 use std::{error::Error, fmt};
 

@@ -1,6 +1,6 @@
 //! Formats the data folder of a node before its first start, as `kafka-storage.sh format` does.
 //!
-//! A single node formats its folder itself at its first start; formatted here, it gets a chosen
+//! A single node formats its folder itself at its first start; this command lets you choose its
 //! cluster id. A node of a larger cluster must get the cluster id and the first voters here. A
 //! broker that does not vote gets only the cluster id.
 
@@ -100,10 +100,10 @@ pub enum FormatError {
     /// The folder cannot be created or used.
     #[error(transparent)]
     Directory(#[from] LogDirError),
-    /// The first users cannot be written down.
+    /// The first users cannot be stored.
     #[error("write the first users into the data folder")]
     Users(#[source] io::Error),
-    /// The voters cannot be written down.
+    /// The voters cannot be stored.
     #[error(transparent)]
     Voters(#[from] VotersFileError),
 }
@@ -113,7 +113,7 @@ pub fn format(config: &Config, options: FormatOptions) -> Result<String, FormatE
     format_on(&Machine::real(), config, options)
 }
 
-/// The same on a real or simulated machine.
+/// Like `format`, on a real or simulated machine.
 pub(crate) fn format_on(
     machine: &Machine,
     config: &Config,

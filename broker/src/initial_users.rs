@@ -1,13 +1,13 @@
-//! The first users of a cluster, as the data folder remembers them from formatting
-//! (`kafka-storage.sh format --add-scram`): without them nobody could log in to add any.
+//! The first users of a cluster, which formatting stores in the data folder (`kafka-storage.sh
+//! format --add-scram`). Without them nobody could log in to add users.
 //!
 //! ```text
 //! <log.dirs>/initial-users
 //!     version=1
 //!     user=alice mechanism=SCRAM-SHA-512 iterations=8192 salt=… stored-key=… server-key=…
 //! ```
-//! There are no passwords in it. Whichever node is the active controller adds them, unless the
-//! cluster has had users before; then every node removes its file.
+//! The file has no passwords. The active controller adds the users, unless the cluster has had
+//! users before. Then every node removes its file.
 
 use std::{io, path::Path, str::FromStr, sync::Arc, time::Duration};
 
@@ -27,10 +27,10 @@ const FILE_NAME: &str = "initial-users";
 
 const VERSION_LINE: &str = "version=1";
 
-/// How long to wait before the metadata is looked at again.
+/// How long to wait before checking the metadata again.
 const RETRY_AFTER: Duration = Duration::from_millis(200);
 
-/// A user with what it logs in with.
+/// A user and its SCRAM credential.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InitialUser {
     name: String,
@@ -38,7 +38,7 @@ pub struct InitialUser {
     credential: Credential,
 }
 
-/// Why the text names no user.
+/// The text is not a valid `--add-scram` value.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "write it as SCRAM-SHA-512=[name=alice,password=SECRET], with iterations=8192 before the \
@@ -131,7 +131,7 @@ impl InitialUser {
     }
 }
 
-/// Writes the file, durably. Without users there is none.
+/// Writes the file durably. Does nothing if there are no users.
 pub(crate) fn write(disk: &dyn Disk, directory: &Path, users: &[InitialUser]) -> io::Result<()> {
     if users.is_empty() {
         return Ok(());
@@ -155,8 +155,8 @@ fn read(disk: &dyn Disk, directory: &Path) -> io::Result<Vec<ScramChange>> {
     users.ok_or_else(|| io::Error::other("it was written by a later version, or by hand"))
 }
 
-/// Adds the users of the file to the cluster, or waits until another node has. Ends then, or when
-/// `stop` says so.
+/// Adds the users of the file to the cluster, or waits until another node has added them. Returns
+/// early if `stop` is cancelled.
 pub(crate) async fn add(
     disk: Arc<dyn Disk>,
     directory: std::path::PathBuf,
@@ -172,7 +172,8 @@ pub(crate) async fn add(
             return;
         }
     };
-    // The secret comes with the first user and stays for ever.
+    // The decoy key is set with the first user and never removed, so it shows that users were
+    // added.
     while metadata.image().scram.decoy_key().is_empty() {
         if metadata.is_active_controller() {
             let drawn = [random.uuid(), random.uuid()]

@@ -1,5 +1,5 @@
-//! The broker's command: flags, configuration, start, wait for a signal, stop; or another start, if
-//! that can cure the broker.
+//! The broker's command: reads flags and configuration, starts, waits for a signal, and stops. It
+//! restarts the broker if that may fix a failure.
 
 use std::{
     path::PathBuf,
@@ -65,8 +65,8 @@ enum LogFormat {
     Json,
 }
 
-/// How long a broker whose disk has failed waits before it starts again: others take over
-/// meanwhile. A disk that fails again and again is tried less and less often.
+/// How long a broker waits before it restarts after a disk failure. Other brokers take over
+/// meanwhile. The pause grows if the disk keeps failing.
 const FIRST_PAUSE: Duration = Duration::from_secs(10);
 const LAST_PAUSE: Duration = Duration::from_mins(30);
 

@@ -1,4 +1,4 @@
-//! Limits the number and the time of connections that are not authenticated.
+//! Limits the number and the lifetime of unauthenticated connections.
 //!
 //! An unfinished handshake costs an attacker nothing, and the broker some kilobytes. When there are
 //! too many, the address with the most connections loses its oldest one. So a flood from a few
@@ -26,7 +26,7 @@ pub(crate) struct Newcomers {
 
 #[derive(Debug, Default)]
 struct Waiting {
-    /// The number of the last connection.
+    /// The sequence number of the last connection.
     arrived: u64,
     count: usize,
     /// The tokens that close the connections, by address and in the order of arrival.

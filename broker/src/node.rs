@@ -59,7 +59,7 @@ const FORWARDED_TIME_MAX: Duration = Duration::from_mins(1);
 /// some milliseconds, or longer if the controller stops as well.
 const HAND_OVER_MAX: Duration = Duration::from_secs(5);
 
-/// What fails if [`epoch_file`] does.
+/// The action named in the error message when [`epoch_file`] fails.
 const REMEMBER: &str = "read or write broker-epoch in the data folder";
 
 /// See the module's documentation.
@@ -69,9 +69,9 @@ pub(crate) struct Node {
     /// The services for request handlers.
     pub(crate) services: Arc<Services>,
     metadata: Metadata,
-    /// The way to other brokers.
+    /// Connects to other brokers.
     pub(crate) dialler: Dialler,
-    /// Whether others began the metadata quorum, and this node is added to it.
+    /// Whether this node joins an existing metadata quorum.
     joins_later: bool,
     replicas: Arc<replica::Manager>,
     heartbeats: Arc<Heartbeats>,
@@ -82,7 +82,7 @@ pub(crate) struct Node {
 
 impl Node {
     /// Opens everything but the logs. Blocks for some milliseconds. Other controllers reach this
-    /// one at `controller_address`, which may be empty; `files_max` bounds the open files, and
+    /// one at `controller_address`, which may be empty. `files_max` limits the open files, and
     /// `registry` gets the metrics.
     pub(crate) async fn open(
         config: &Arc<Config>,

@@ -1,11 +1,14 @@
 //! Collects the data for the admin port from the parts of the broker.
 //!
-//! Everything is read when somebody asks; nothing here is kept up to date in between. [`gauges`]
-//! has the single values of `/metrics`, [`cluster`] the document behind `/v1/cluster`,
-//! [`restart_safety`] the one behind `/v1/restart-safety`. [`brokers`] answers for `/v1/brokers`:
-//! [`duties`] and [`recovery`] have its documents.
-//! [`transactions`] says what several of them show of transactions, and [`transaction_names`] asks
-//! their coordinators. [`why_denied`] explains the decisions of the authorizer.
+//! All data is read on request; nothing is cached.
+//!
+//! - [`gauges`]: the single values of `/metrics`.
+//! - [`cluster`]: `/v1/cluster`.
+//! - [`restart_safety`]: `/v1/restart-safety`.
+//! - [`brokers`]: `/v1/brokers`, with the documents from [`duties`] and [`recovery`].
+//! - [`transactions`]: the transaction data in several of these; [`transaction_names`] asks the
+//!   coordinators.
+//! - [`why_denied`]: explains the decisions of the authorizer.
 
 mod brokers;
 mod cluster;
@@ -66,7 +69,7 @@ pub(crate) struct Observed {
     pub(crate) dir: Arc<LogDir>,
     pub(crate) quorum: QuorumHealth,
     pub(crate) network: Arc<Network>,
-    /// The way to other brokers.
+    /// Connects to other brokers.
     pub(crate) dialler: Dialler,
     pub(crate) readiness: Arc<Readiness>,
     pub(crate) addresses: watch::Receiver<Vec<ListenerAddress>>,

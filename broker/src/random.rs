@@ -15,7 +15,7 @@ use uuid::Uuid;
 pub(crate) enum Random {
     /// The operating system's random numbers.
     System,
-    /// The same ids again for the same seed.
+    /// Repeatable: the same seed gives the same ids.
     #[cfg(feature = "simulation")]
     Seeded(Arc<Mutex<fastrand::Rng>>),
 }

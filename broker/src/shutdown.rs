@@ -4,7 +4,7 @@ use std::io;
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// SIGTERM and SIGINT, listened for from the moment this is made.
+/// Listens for SIGTERM and SIGINT, from its creation on.
 #[derive(Debug)]
 pub(crate) struct StopSignals {
     terminate: Signal,

@@ -1,9 +1,9 @@
-//! The shipped broker on a simulated machine: everything below the sockets, with a file system, a
-//! network, a clock and random numbers of the caller's making.
+//! The real broker on a simulated machine. It runs all code except the sockets. The caller provides
+//! the file system, the network, the clock and the random numbers.
 //!
-//! A [`SimulatedBroker`] lives in the tokio runtime in which it was started. It has no threads; the
-//! death of its process is the end of that runtime. With a paused clock, a seeded runtime and a
-//! seeded machine, everything it does is the same again for the same requests.
+//! A [`SimulatedBroker`] runs in the tokio runtime that started it, and has no threads. Dropping
+//! that runtime simulates a crash. With a paused clock, a seeded runtime and a seeded machine, the
+//! same requests always cause the same behaviour.
 
 use std::{
     io,
@@ -44,28 +44,27 @@ use crate::{
     voters::InitialVoters,
 };
 
-/// Files that the broker keeps open: few, so that some are closed and opened again.
+/// The most files that the broker keeps open. The limit is low, so that files get reopened.
 const FILES_MAX: usize = 16;
 
-/// What the machine is like on which a broker is started.
+/// The simulated machine on which a broker runs.
 #[derive(Debug, Clone)]
 pub struct SimulatedMachine {
     /// The files.
     pub disk: Arc<dyn Disk>,
-    /// How long everything takes that would block a thread for partitions.
+    /// The delays of blocking work on partition logs.
     pub log_delays: Delays,
-    /// The same for the metadata log.
+    /// The delays of blocking work on the metadata log.
     pub metadata_delays: Delays,
-    /// Decides ids, and what the metadata quorum leaves to chance.
+    /// The seed for ids and for the random choices of the metadata quorum.
     pub seed: u64,
     /// The time of day, in milliseconds since 1970.
     pub now_ms: i64,
-    /// How other brokers are reached.
+    /// The network to other brokers.
     pub network: Network,
 }
 
-/// The ports of a machine: connections that others have made, and that wait until the broker takes
-/// them.
+/// The ports of a machine: queues of incoming connections that the broker has not accepted yet.
 #[derive(Debug)]
 pub struct Ports {
     /// From clients and from other brokers.
@@ -74,18 +73,18 @@ pub struct Ports {
     pub controllers: mpsc::Receiver<DuplexStream>,
 }
 
-/// A broker under way. See the module's documentation.
+/// A running broker. See the module's documentation.
 #[derive(Debug)]
 pub struct SimulatedBroker {
     node: Node,
     clients: Tasks,
-    /// Served longer than clients: they elect a controller while this broker starts and stops.
+    /// Connections from controllers. Elections need them also while this broker starts and stops.
     controllers: Tasks,
     /// Outside of this runtime, `Instant::now` is the real time.
     runtime: tokio::runtime::Handle,
 }
 
-/// What one broker knows of one partition, read while nothing else runs.
+/// One broker's view of one partition, read while no other task runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionOffsets {
     /// The topic's name.
@@ -100,17 +99,18 @@ pub struct PartitionOffsets {
     pub is_leader: bool,
     /// The first offset that may be read.
     pub log_start: i64,
-    /// Below it no transaction is open.
+    /// The last stable offset: no transaction is open below it.
     pub last_stable: i64,
-    /// Below it everything is committed.
+    /// All records below this offset are committed.
     pub high_watermark: i64,
     /// The offset of the next record.
     pub log_end: i64,
 }
 
 impl SimulatedMachine {
-    /// Formats the data folder that `config` names for a node whose metadata quorum begins with
-    /// `voters`; without any, it waits until it is added to a quorum. To be called in a runtime.
+    /// Formats the data folder of `config`, with `voters` as the first voters of the metadata
+    /// quorum. If `voters` is empty, the node waits until it is added to a quorum. Call it in a
+    /// runtime.
     pub fn format(
         self,
         config: &Config,
@@ -190,7 +190,7 @@ impl SimulatedBroker {
         })
     }
 
-    /// What the broker knows of every partition whose log is open.
+    /// The offsets of every partition whose log is open.
     pub fn partitions(&self) -> Vec<PartitionOffsets> {
         let online = self.node.services.replicas.online().into_iter();
         let offsets = online.map(|partition| PartitionOffsets {
@@ -207,8 +207,8 @@ impl SimulatedBroker {
         offsets.collect()
     }
 
-    /// The batches of a partition's log with these offsets, as they are on this broker's disk.
-    /// Fails if the log has other ends.
+    /// Reads the batches at `offsets` from this broker's disk. Fails if the log does not contain
+    /// the whole range.
     pub fn batches(&self, topic: &str, partition: i32, offsets: Range<i64>) -> io::Result<Bytes> {
         let online = self.node.services.replicas.online();
         let found = online
@@ -244,8 +244,8 @@ impl SimulatedBroker {
         self.node.services.metadata.image()
     }
 
-    /// The metadata after each entry that follows `before` in the committed log: read one by one,
-    /// so that nothing is passed over. `None` if this broker has them only in a snapshot.
+    /// The image after each committed entry that follows `before`. No entry is skipped. `None` if
+    /// this broker has these entries only in a snapshot.
     pub fn metadata_after(&self, before: &Arc<MetadataImage>) -> Option<Vec<Arc<MetadataImage>>> {
         let voter = self.node.services.metadata.voter()?;
         let committed = voter.committed();
@@ -290,28 +290,28 @@ impl SimulatedBroker {
         report.map_or(0, |report| report.recovery.bytes_truncated)
     }
 
-    /// Why the broker cannot use its disk any more, if so. Only a new start may cure it.
+    /// The disk failure, if there is one. Only a restart can end it.
     pub fn disk_failure(&self) -> Option<String> {
         let quorum = self.node.services.metadata.health();
         let offline = self.node.dir.health().offline();
         offline.or_else(|| quorum.failure()).map(str::to_owned)
     }
 
-    /// Ends in order, as SIGTERM does.
+    /// Shuts down gracefully, as after SIGTERM.
     pub async fn stop(self) {
         self.node.leave_to_stop().await;
         self.clients.stop().await;
         let voter = self.node.services.metadata.voter().cloned();
         self.node.stop().await;
         if let Some(voter) = voter {
-            // Nobody reads that far: this waits until the metadata log is closed.
+            // This index never exists, so the read waits until the metadata log is closed.
             let _ = voter.committed().read(u64::MAX, 0).await;
         }
         self.controllers.stop().await;
     }
 }
 
-/// Serves those who connect to a port, until `connections` are asked to stop.
+/// Accepts and serves connections on `port` until `connections` is stopped.
 fn accept(
     services: &Arc<Services>,
     connections: &Tasks,
@@ -328,7 +328,7 @@ fn accept(
             let peer = SocketAddr::from((Ipv4Addr::LOCALHOST, 1));
             let info = ConnectionInfo::new(id, peer, Arc::clone(&listener), None, None);
             let (services, stop) = (Arc::clone(&services), stop.clone());
-            // What others ask of the metadata quorum may need random numbers there.
+            // Requests to the metadata quorum may need random numbers.
             each.spawn(seeded(id, async move {
                 let serving = in_memory::serve(services, info, stream);
                 stop.run_until_cancelled(serving).await;

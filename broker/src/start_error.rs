@@ -9,18 +9,18 @@ use crate::config::problem::Problems;
 /// Why the broker did not start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// The ports or the directory.
+    /// The ports or the directory cannot be used.
     #[error(transparent)]
     Problems(#[from] Problems),
-    /// Somebody wanted it to stop before it served.
+    /// The broker was asked to stop before it served clients.
     #[error("stopped by {0} while starting")]
     Interrupted(&'static str),
     /// The system refuses threads or descriptors.
     #[error("{action}")]
     System {
-        /// What was attempted.
+        /// The action that failed.
         action: &'static str,
-        /// What the system said.
+        /// The error from the operating system.
         source: io::Error,
     },
     /// The directory is not ours, or cannot be used.
@@ -29,7 +29,7 @@ pub enum StartError {
     /// The metadata cannot be used, the logs cannot be opened, or this broker does not belong here.
     #[error("{action}")]
     State {
-        /// What was attempted.
+        /// The action that failed.
         action: &'static str,
         /// Why it failed.
         source: Box<dyn std::error::Error + Send + Sync>,

@@ -87,7 +87,7 @@ impl TokenKeys {
         }
     }
 
-    /// Fetches the keys again and again, until it is cancelled.
+    /// Fetches the keys periodically, until it is cancelled.
     pub(crate) async fn follow(&self, disk: &DiskPool) {
         let (url, mut has_failed) = (&self.config.keys, false);
         loop {

@@ -56,9 +56,9 @@ pub enum VotersFileError {
     /// The file system returned an error.
     #[error("{action} {FILE_NAME} in the data folder")]
     Io {
-        /// What was attempted.
+        /// The action that failed.
         action: &'static str,
-        /// What the file system said.
+        /// The error from the file system.
         source: io::Error,
     },
     /// The file is damaged, or a later version has written it.

@@ -1,5 +1,5 @@
-//! Connections to a broker in this process, frame by frame: what no client library would do, and
-//! what every client relies on.
+//! Tests with raw frames against a broker in this process: input that no client library would send,
+//! and behaviour that every client relies on.
 #![allow(clippy::unwrap_used, missing_docs)]
 
 use std::{
@@ -25,7 +25,7 @@ use odradek_protocol::{
 };
 use tempfile::TempDir;
 
-/// Longer than anything here may take.
+/// The timeout. No step of these tests may take this long.
 const PATIENCE: Duration = Duration::from_secs(20);
 
 /// A broker with its own directory and port; stopped when dropped.
@@ -70,7 +70,7 @@ impl Drop for Served {
     }
 }
 
-/// A connection that speaks frames.
+/// A connection that sends and receives raw frames.
 struct Client {
     socket: TcpStream,
 }
@@ -90,7 +90,7 @@ impl Client {
         self.socket.write_all(bytes).unwrap();
     }
 
-    /// The next answer; panics unless it has this correlation id.
+    /// Reads the next response; panics unless it has this correlation id.
     fn receive<A: Message>(&mut self, version: i16, correlation_id: i32) -> A {
         let mut length = [0; 4];
         self.socket.read_exact(&mut length).unwrap();
@@ -103,7 +103,7 @@ impl Client {
         Message::decode(&mut decoder, version).unwrap()
     }
 
-    /// Waits until the broker closes the connection; what it sends before is of no interest.
+    /// Waits until the broker closes the connection. Ignores any data before that.
     fn wait_until_closed(mut self) -> Duration {
         let began = Instant::now();
         let mut sink = [0; 4096];
@@ -254,7 +254,8 @@ fn large_requests_that_stall_do_not_keep_others_from_the_memory() {
     let served = Served::start(&["queued.max.request.bytes=4000000"]);
     let mut good = served.connect();
     good.create_topic("t");
-    // A few of these take the whole budget. Then the broker stops reading, so not all of it leaves.
+    // A few of these use up the memory budget. Then the broker stops reading, so some data stays
+    // unsent.
     let hostile: Vec<Client> = std::iter::repeat_with(|| {
         let mut client = served.connect();
         client.send(&50_000_000_i32.to_be_bytes());

@@ -29,7 +29,7 @@ pub struct Access {
     pub identity: Identity,
     /// The authority that issues the certificates of users.
     pub authority: Authority,
-    /// Whether all brokers have an authorizer. Others refuse requests about ACLs.
+    /// Whether all brokers have an authorizer. A broker without one refuses ACL requests.
     pub has_authorizer: bool,
 }
 

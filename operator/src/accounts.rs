@@ -1,4 +1,4 @@
-//! What brokers store about users: passwords, ACLs and quotas.
+//! The data that brokers store about users: passwords, ACLs and quotas.
 //!
 //! Users are named as in their principal, without `User:`: `alice`, or `CN=alice`.
 

@@ -1,5 +1,5 @@
-//! What the operator asks of brokers. [`KafkaBrokers`](crate::kafka_brokers::KafkaBrokers) asks
-//! real ones.
+//! The operator's requests to brokers. [`KafkaBrokers`](crate::kafka_brokers::KafkaBrokers) sends
+//! them to real brokers.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,69 +17,69 @@ use crate::{
     step::{Existing, Step},
 };
 
-/// What a broker says of its data folder.
+/// A broker's report about its data folder.
 #[derive(Debug, Clone, Deserialize)]
 pub struct Membership {
-    /// The identity of the folder, which a wiped one does not keep.
+    /// The directory id. A wiped folder gets a new one.
     pub directory_id: String,
     /// Whether the process must restart as a controller before it can vote.
     #[serde(default)]
     pub is_broker_only: bool,
-    /// The cluster that it belongs to. A new one belongs to none.
+    /// The cluster that the folder belongs to; `None` for a new folder.
     #[serde(flatten)]
     pub quorum: Option<Quorum>,
 }
 
-/// A cluster as its brokers are told of it.
+/// The cluster id and the initial voters that new brokers are given.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Quorum {
     /// The cluster's id.
     pub cluster_id: String,
-    /// Who begins the metadata quorum: `id@host:port:directory-id`, with commas between them.
+    /// The initial voters of the metadata quorum: `id@host:port:directory-id`, separated by commas.
     pub voters: String,
 }
 
-/// What a broker says about the absence of another one.
+/// A broker's report on whether another broker can be stopped safely.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
 pub struct RestartSafety {
-    /// Whether nothing speaks against it that passes.
+    /// Whether there is no temporary reason against the stop.
     pub is_safe: bool,
-    /// Partitions that nobody else could lead now.
+    /// Partitions that no other broker could lead now.
     pub offline: Vec<String>,
     /// Partitions that would have too few replicas in sync for writes.
     pub under_min_isr: Vec<String>,
-    /// Partitions that have too few replicas elsewhere, whatever one waits for.
+    /// Partitions with too few replicas on other brokers; waiting does not help them.
     pub never_safe: Vec<String>,
     /// Partitions that have no replica on another broker.
     pub single_replica: Vec<String>,
 }
 
-/// How many partitions lack something; each counts once, where it is worst off.
+/// The numbers of unhealthy partitions. Each partition counts once, in its worst category.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct Trouble {
-    /// Those without a leader.
+    /// Partitions without a leader.
     pub offline: usize,
-    /// Those with too few replicas in sync for writes.
+    /// Partitions with too few replicas in sync for writes.
     pub under_min_isr: usize,
-    /// Those of which some replicas lack records.
+    /// Partitions with replicas that are not in sync.
     pub under_replicated: usize,
 }
 
-/// What a broker is asked to do less of, or all of it again.
+/// An order that takes work away from a broker, or gives it back.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Order {
-    /// Others shall lead what they can lead in its place.
+    /// Move the broker's leaderships to other brokers, where possible.
     Drain,
-    /// It shall give away its replicas and its vote, and leave the cluster.
+    /// Move the broker's replicas and its vote away, so that it leaves the cluster.
     Remove,
-    /// The end of both.
+    /// Cancel `Drain` and `Remove`.
     Undrain,
 }
 
 impl Order {
-    /// Its last word in the path of the admin port.
+    /// The last segment of the order's URL path on the admin port.
     pub(crate) fn word(self) -> &'static str {
         match self {
             Self::Drain => "drain",
@@ -96,15 +96,15 @@ pub struct Duty {
     /// `full`, `cordoned`, `drained` or `leaving`.
     #[serde(rename = "duty")]
     pub name: String,
-    /// Whether nothing is left that passes if one waits.
+    /// Whether nothing is left that waiting would resolve.
     pub is_done: bool,
-    /// What it waits for, in a sentence for people.
+    /// The reason for the wait, in a sentence for people.
     pub message: String,
     /// Partitions that have a replica on the broker.
     pub replicas: usize,
-    /// Whether it votes on the metadata.
+    /// Whether the broker is a voter of the metadata quorum.
     pub is_voter: bool,
-    /// The first partitions that keep it from being done.
+    /// The first partitions that still block the order.
     pub left: Vec<LeftPartition>,
 }
 
@@ -119,16 +119,16 @@ impl Duty {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 pub struct LeftPartition {
-    /// Whether that passes by itself.
+    /// Whether this resolves by itself.
     pub passes: bool,
 }
 
-/// One vote on the metadata.
+/// A voter of the metadata quorum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Voter {
     /// The broker's id.
     pub id: i32,
-    /// The identity of its data folder, as in [`Membership`].
+    /// The directory id of its data folder, as in [`Membership`].
     pub directory_id: Uuid,
 }
 
@@ -140,7 +140,7 @@ pub struct Recovery {
     pub is_done: bool,
     /// Partitions whose replica on it is not in sync.
     pub partitions_behind: usize,
-    /// What these replicas lack, if their leaders tell.
+    /// The bytes that these replicas lack, if their leaders report them.
     pub bytes_behind: Option<u64>,
 }
 
@@ -150,20 +150,20 @@ pub trait Brokers: Accounts + Send + Sync + 'static {
     #[must_use]
     fn with_access(&self, access: Option<Arc<Access>>) -> Self;
 
-    /// Whether a broker would start with this configuration, or else what is wrong with it.
+    /// Checks whether a broker would start with this configuration. The inner error says why not.
     fn check(
         &self,
         properties: &str,
     ) -> impl Future<Output = io::Result<Result<(), String>>> + Send;
 
-    /// Whose data folder the broker with this admin port has. A new broker can be asked, too.
+    /// The [`Membership`] of the broker with this admin port. A new broker answers too.
     fn membership(
         &self,
         address: &str,
     ) -> impl Future<Output = Result<Membership, kube::Error>> + Send;
 
-    /// What the broker with this admin port says of its readiness: `ready`, `starting: …`,
-    /// `stopping`, or what has failed.
+    /// The readiness of the broker with this admin port: `ready`, `starting: …`, `stopping`, or the
+    /// description of a failure.
     fn readiness(&self, address: &str) -> impl Future<Output = Result<String, kube::Error>> + Send;
 
     /// The active controller, as the broker with this admin port knows it.
@@ -172,10 +172,10 @@ pub trait Brokers: Accounts + Send + Sync + 'static {
         address: &str,
     ) -> impl Future<Output = Result<Option<usize>, kube::Error>> + Send;
 
-    /// What the partitions of the cluster lack, as the broker with this admin port knows it.
+    /// The cluster's unhealthy partitions, as the broker with this admin port knows them.
     fn trouble(&self, address: &str) -> impl Future<Output = Result<Trouble, kube::Error>> + Send;
 
-    /// What the broker with this admin port says about the absence of the broker `leaving`.
+    /// Asks the broker with this admin port whether the broker `leaving` can be stopped safely.
     fn restart_safety(
         &self,
         address: &str,
@@ -215,34 +215,34 @@ pub trait Brokers: Accounts + Send + Sync + 'static {
         quorum: &Quorum,
     ) -> impl Future<Output = Result<(), kube::Error>> + Send;
 
-    /// All topics, and what is set for those with these names.
+    /// All topics, and the configuration of the named ones.
     fn read(
         &self,
         bootstrap: &str,
         topics: &[String],
     ) -> impl Future<Output = Result<Existing, Error>> + Send;
 
-    /// Changes topics. Returns what the brokers refused, by topic.
+    /// Changes topics. Returns the brokers' errors by topic.
     fn carry_out(
         &self,
         bootstrap: &str,
         steps: BTreeMap<String, Step>,
     ) -> impl Future<Output = Result<BTreeMap<String, String>, Error>> + Send;
 
-    /// Deletes the topics with these ids. Returns what the brokers refused, by topic.
+    /// Deletes the topics with these ids. Returns the brokers' errors by topic.
     fn delete(
         &self,
         bootstrap: &str,
         topics: Vec<Uuid>,
     ) -> impl Future<Output = Result<BTreeMap<Uuid, String>, Error>> + Send;
 
-    /// The bytes of a replica of each partition, as far as brokers tell.
+    /// The size in bytes of one replica of each partition, as far as brokers report it.
     fn sizes(
         &self,
         bootstrap: &str,
     ) -> impl Future<Output = Result<BTreeMap<TopicPartition, u64>, Error>> + Send;
 
-    /// Moves partitions to these brokers, preferred leader first. Returns what was refused.
+    /// Moves partitions to these brokers, preferred leader first. Returns the errors by partition.
     fn move_partitions(
         &self,
         bootstrap: &str,
@@ -313,10 +313,10 @@ pub trait Brokers: Accounts + Send + Sync + 'static {
         broker: usize,
     ) -> impl Future<Output = Result<(), Error>> + Send;
 
-    /// Who votes on the metadata.
+    /// The voters of the metadata quorum.
     fn voters(&self, bootstrap: &str) -> impl Future<Output = Result<Vec<Voter>, Error>> + Send;
 
-    /// Gives a running node a vote. Other controllers reach it at `address`.
+    /// Adds a running node as a voter. Other controllers reach it at `address`.
     fn add_voter(
         &self,
         bootstrap: &str,
@@ -324,7 +324,7 @@ pub trait Brokers: Accounts + Send + Sync + 'static {
         address: Address,
     ) -> impl Future<Output = Result<(), Error>> + Send;
 
-    /// Takes a vote away.
+    /// Removes a voter from the metadata quorum.
     fn remove_voter(
         &self,
         bootstrap: &str,

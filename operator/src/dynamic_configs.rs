@@ -46,8 +46,8 @@ const DYNAMIC_KEYS: &[(&str, &str)] = &[
     ("num.recovery.threads.per.data.dir", "2"),
 ];
 
-/// A dynamic key, a key that counts while it is unset, and the unit of that key in milliseconds.
-/// An earlier row wins.
+/// A dynamic key, a synonym that applies while the key is unset, and the synonym's unit in
+/// milliseconds. An earlier row wins.
 const SYNONYMS: [(&str, &str, i64); 5] = [
     (
         "log.flush.interval.ms",

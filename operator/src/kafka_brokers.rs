@@ -1,5 +1,5 @@
-//! Asks real brokers: those of a cluster by Kafka's protocol and at their admin ports, and the
-//! program in the operator's own image whether a configuration is right.
+//! Sends requests to real brokers, by Kafka's protocol and at their admin ports. Checks
+//! configurations with the broker program in the operator's own image.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -41,16 +41,16 @@ pub struct KafkaBrokers {
     access: Option<Arc<Access>>,
 }
 
-/// A cluster that does not answer for so long is asked again later.
+/// The timeout for requests to a cluster. After it, the operator retries later.
 const ANSWER_MAX: Duration = Duration::from_secs(10);
 
 /// Partitions in one request; a broker applies them all at once.
 const PARTITIONS_PER_REQUEST: usize = 2_000;
 
-/// The path by which a broker tells and learns its cluster.
+/// The admin port's path for reading and setting a broker's cluster.
 const BOOTSTRAP: &str = "/v1/bootstrap";
 
-/// What the broker answered, or nothing where it does not know what it was asked about.
+/// Turns the HTTP status 404 into `None`.
 fn known<T>(answer: Result<T, kube::Error>) -> Result<Option<T>, kube::Error> {
     match answer {
         Ok(answer) => Ok(Some(answer)),
@@ -204,8 +204,8 @@ impl Brokers for KafkaBrokers {
         let admin = self.admin(bootstrap)?;
         let cluster = admin.describe_cluster().await?;
         let brokers = cluster.brokers.into_values();
-        // Topics list the old and the new replicas of a partition that moves. A move that ends or
-        // begins meanwhile is in one of the two lists.
+        // Topics list the old and the new replicas of a moving partition. Reassignments are listed
+        // before and after the topics, to see a move that ends or begins in between.
         let mut moves = admin.list_reassignments(None).await?;
         let mut listed = admin.list_topics().await?;
         let present = admin.list_reassignments(None).await?;
@@ -448,7 +448,7 @@ impl Brokers for KafkaBrokers {
     }
 }
 
-/// What the brokers refused, and why.
+/// The error messages of the failed items.
 fn refusals<K: Ord>(
     outcomes: impl IntoIterator<Item = (K, Result<(), Error>)>,
 ) -> BTreeMap<K, String> {
@@ -459,8 +459,8 @@ fn refusals<K: Ord>(
     outcomes.into_iter().filter_map(refusal).collect()
 }
 
-/// Splits a list so that no part is heavier than [`PARTITIONS_PER_REQUEST`], unless one item alone
-/// is.
+/// Splits a list into batches with a total weight of at most [`PARTITIONS_PER_REQUEST`]. A heavier
+/// item gets its own batch.
 fn batches<T>(items: Vec<T>, weight: impl Fn(&T) -> usize) -> Vec<Vec<T>> {
     let mut batches: Vec<Vec<T>> = Vec::new();
     let mut room = 0;

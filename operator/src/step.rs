@@ -8,8 +8,8 @@ use odradek_client::{
     cluster::image::{Partition, Topic},
 };
 
-/// Partitions of a cluster that move at the same time. Each is a copy that takes disk and network
-/// from clients.
+/// The maximum number of partitions of a cluster that move at the same time. Each move takes disk
+/// and network capacity from clients.
 pub const MOVES_AT_ONCE: usize = 20;
 
 /// The brokers and topics of a cluster.
@@ -17,11 +17,11 @@ pub const MOVES_AT_ONCE: usize = 20;
 pub struct Existing {
     /// The running brokers, with their racks.
     pub brokers: BTreeMap<i32, Option<String>>,
-    /// Its topics, by name. A partition that moves has the replicas that it will have then.
+    /// Its topics, by name. A moving partition is listed with its target replicas.
     pub topics: BTreeMap<String, Topic>,
     /// Partitions that move.
     pub moving: BTreeSet<TopicPartition>,
-    /// What is set for topics, by their name; only for those that resources speak of.
+    /// The configs of topics by name; only for topics that have a resource.
     pub configs: BTreeMap<String, BTreeMap<String, String>>,
 }
 
@@ -66,21 +66,21 @@ pub enum Step {
         /// The brokers of each partition that moves next, preferred leader first.
         targets: BTreeMap<i32, Vec<i32>>,
     },
-    /// Other things are set for it than the resource says.
+    /// The topic's configs differ from the resource.
     Configure {
         /// New values; `None` removes a config.
         changes: BTreeMap<String, Option<String>>,
     },
     /// Wait for brokers.
     Wait {
-        /// What it waits for.
+        /// The reason for the wait.
         message: String,
     },
     /// A person must solve a problem first.
     Stall {
         /// One word for programs.
         reason: &'static str,
-        /// What to change.
+        /// The explanation for people, with the change that is needed.
         message: String,
     },
 }

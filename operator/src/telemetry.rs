@@ -36,8 +36,8 @@ pub fn log() {
         .init();
 }
 
-/// The filter of the log. The client library logs every answer from 500 on as an error, also the
-/// `503` of a broker that is starting. The operator logs real errors itself.
+/// The filter of the log. The client library logs every HTTP status of 500 or above as an error,
+/// also the `503` of a broker that is starting. The operator logs real errors itself.
 fn logged() -> Targets {
     Targets::new()
         .with_default(LevelFilter::INFO)

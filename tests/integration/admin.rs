@@ -1,4 +1,4 @@
-//! The admin port and the log lines: what people and machines learn about a broker.
+//! The admin port and the log lines of a broker.
 
 use std::{
     io::{ErrorKind, Read, Seek, Write},
@@ -50,7 +50,7 @@ async fn the_admin_port_answers_probes_scrapers_and_people() {
     create_topic(&broker, "seen", 3, &[]).await;
     let client = producer(&broker, &[]);
     send_all(&client, "seen", Some(1), &values("v", 10)).await;
-    // Before the read: librdkafka asks for a coordinator, which makes a topic of its own.
+    // Get the status before the read: librdkafka asks for a coordinator, which creates a topic.
     let status = status(&broker);
     read(&broker, "seen", 1, 0, 10);
 
@@ -102,7 +102,7 @@ async fn promtool_accepts_the_metrics() {
     }
 }
 
-/// There is nothing to change here, so nothing that tries to is listened to.
+/// Requests with methods that change something are refused.
 #[test]
 fn the_admin_port_is_for_reading_only() {
     let broker = Broker::start();
@@ -131,7 +131,7 @@ async fn requests_leave_no_lines_at_info() {
     create_topic(&broker, "silent", 1, &[]).await;
     let client = producer(&broker, &[]);
     send_all(&client, "silent", Some(0), &values("warm", 1)).await;
-    // librdkafka asks for a coordinator when it reads, and the first one makes a topic.
+    // librdkafka asks for a coordinator when it reads, and the first such request creates a topic.
     read(&broker, "silent", 0, 0, 1);
     let before = wait::until("the topic of groups is made", || {
         let printed = broker.printed();
@@ -147,7 +147,7 @@ async fn requests_leave_no_lines_at_info() {
     assert_eq!(broker.printed(), before);
 }
 
-/// Whoever finds a topic gone or different wants to know who did it.
+/// An administrator must be able to find out who deleted or changed a topic.
 #[test]
 fn what_clients_do_to_topics_is_one_line_each_with_the_topics_id_and_who_asked() {
     let broker = Broker::start();
@@ -244,7 +244,7 @@ fn every_error_that_a_client_is_told_is_counted() {
     }
 }
 
-/// An old client that is refused can be found by what it calls itself.
+/// An old client that is refused can be found by its client id.
 #[test]
 fn a_refused_version_is_logged_with_the_client_id() {
     let broker = Broker::start();
@@ -267,7 +267,7 @@ fn a_refused_version_is_logged_with_the_client_id() {
 async fn log_lines_are_json_objects_where_that_was_asked_for() {
     let mut broker = Setup::default().flags(&["--log-format", "json"]).start();
     create_topic(&broker, "machine", 1, &[]).await;
-    // Something to complain about.
+    // Send a bad frame, so that the broker has a problem to log.
     let mut wire = Wire::connect(&broker);
     wire.stream.write_all(&[0, 0, 0, 4, 1, 2, 3, 4]).unwrap();
     assert!(wire.is_closed());

@@ -1,4 +1,4 @@
-//! Partitions are added, emptied and looked into while clients use them.
+//! Partitions are added, emptied and described while clients use them.
 
 use std::{collections::BTreeSet, fs, time::Duration};
 
@@ -38,7 +38,7 @@ use crate::{
     wire::Wire,
 };
 
-/// Whoever drops it before the answer is there may wait for ever.
+/// Keep the client until the response arrives, or the call may wait for ever.
 fn admin(broker: &Broker) -> AdminClient<DefaultClientContext> {
     config(broker, &[]).create().unwrap()
 }
@@ -50,7 +50,7 @@ async fn grow(broker: &Broker, topic: &str, partitions: usize) {
     assert_eq!(grown.await.unwrap(), [Ok(topic.to_owned())]);
 }
 
-/// A topic as a request lets it grow.
+/// One topic of a `CreatePartitions` request.
 fn growth(name: &str, count: i32, assignments: Option<&[&[i32]]>) -> CreatePartitionsTopic {
     let assignments = assignments.map(|partitions| {
         let assigned = partitions.iter().map(|brokers| CreatePartitionsAssignment {
@@ -65,7 +65,7 @@ fn growth(name: &str, count: i32, assignments: Option<&[&[i32]]>) -> CreateParti
     }
 }
 
-/// What became of each topic, with the sentence.
+/// The result for each topic, with the error message.
 fn create_partitions(
     wire: &mut Wire,
     topics: &[CreatePartitionsTopic],
@@ -172,7 +172,7 @@ async fn a_topic_grows_under_a_running_group_and_a_running_producer() {
     consume(&consumer, named(&before));
 
     grow(&broker, "grows", 4).await;
-    // Whoever was told so can use the new partitions at once.
+    // The new partitions are usable right after the response.
     let mut wire = Wire::connect(&broker);
     let id = topic_id(&mut wire, "grows");
     for partition in 1..4 {
@@ -185,7 +185,7 @@ async fn a_topic_grows_under_a_running_group_and_a_running_producer() {
     assert_eq!(unknown.error_code, ErrorCode::UnknownTopicOrPartition);
     assert_eq!(watermarks(&broker, "grows", 0), (0, 20));
 
-    // The producer that was there before finds them, and so does the group.
+    // The existing producer finds the new partitions, and so does the group.
     let after = values("after", 20);
     let mut used = BTreeSet::new();
     let all_used = async {
@@ -266,7 +266,7 @@ async fn growth_is_checked_topic_by_topic_and_nothing_ever_shrinks() {
     ] {
         assert_eq!(create_partitions(&mut wire, &[asked], false)[0].1, code);
     }
-    // Only checked, and then by hand.
+    // A manual assignment: first only validated, then applied.
     let by_hand = [growth("a", 5, Some(&[&[1], &[1]]))];
     assert_eq!(
         create_partitions(&mut wire, &by_hand, true)[0].1,
@@ -393,7 +393,7 @@ async fn records_are_deleted_up_to_the_high_watermark_and_only_where_the_topic_a
     assert_eq!(delete_records(&mut wire, "both", &all), [Ok(0)]);
     let refused = delete_records(&mut wire, "compacted", &all);
     assert_eq!(refused, [Err(ErrorCode::PolicyViolation)]);
-    // What the groups committed is nobody's to delete but the broker's.
+    // Only the broker may delete the committed offsets of groups.
     let request = FindCoordinatorRequest {
         coordinator_keys: vec!["g".to_owned()],
         ..Default::default()
@@ -425,7 +425,7 @@ async fn the_files_of_deleted_records_go_with_the_next_retention_check() {
     assert!(3_500_000 < bytes());
     let all = [(0, TO_HIGH_WATERMARK)];
     assert_eq!(delete_records(&mut wire, "large", &all), [Ok(40)]);
-    // The segment in use stays.
+    // The active segment stays.
     wait::until("the files are gone", || (bytes() < 2_100_000).then_some(()));
     assert_eq!(produce(&mut wire, id, 0, batch_of(1, 10)).unwrap(), 40);
 }
@@ -471,7 +471,7 @@ async fn a_topic_deleted_while_it_is_consumed_and_produced_to_is_gone_for_both()
     let regrown = create_partitions(&mut wire, &[growth("gone", 3, None)], false);
     assert_eq!(regrown[0].1, ErrorCode::UnknownTopicOrPartition);
     send_all(&producer, "stays", None, &records).await;
-    // The next topic of the name begins empty.
+    // A new topic of the same name begins empty.
     create_topic(&broker, "gone", 1, &[]).await;
     assert_eq!(watermarks(&broker, "gone", 0), (0, 0));
 }

@@ -1,4 +1,4 @@
-//! What an administrator sees: directories, producers, topics page by page, and a log that is
+//! The views of an administrator: directories, producers, topics page by page, and a log that is
 //! offline.
 
 use std::{collections::BTreeMap, fs};
@@ -154,7 +154,7 @@ async fn producers_are_described_as_their_partition_remembers_them() {
             );
             assert_eq!(transaction, (-1, -1));
         }
-        // They survive.
+        // The producers survive a crash.
         broker.kill();
         broker.start_again();
     }

@@ -1,5 +1,5 @@
-//! What a stranger can send before anybody knows who it is: the right error or a closed connection,
-//! never a panic, a hang or a broker that grows.
+//! Bad input from an unauthenticated client gets the right error or a closed connection. It never
+//! causes a panic, a hang or memory growth.
 
 use std::{io::Write, net::Shutdown, time::Duration};
 
@@ -111,7 +111,7 @@ fn an_unknown_version_of_api_versions_is_answered_in_version_zero_with_our_range
         .find(|range| range.api_key == 18)
         .unwrap();
     assert_eq!((own.min_version, own.max_version), (0, 5));
-    // And the connection goes on.
+    // The connection stays usable.
     let answer: ApiVersionsResponse = wire.call(
         3,
         &ApiVersionsRequest {
@@ -136,8 +136,8 @@ fn a_flood_of_tagged_fields_costs_no_more_than_its_bytes() {
         body.push(0);
     }
     let mut wire = Wire::connect(&broker);
-    // Either is right: skipped fields and an answer, or a connection closed in the middle because
-    // no request of this kind is so large.
+    // Both outcomes are right: the broker skips the fields and responds, or it closes the
+    // connection because no request of this kind is so large.
     let _ = wire.stream.write_all(&framed(&body));
     let _ = wire.receive_frame();
     assert!(broker.resident_bytes() < before + (32 << 20));
@@ -242,7 +242,7 @@ async fn decompression_bombs_are_refused_in_bounded_memory() {
     create_topic(&broker, "bombs", 1, &[("max.message.bytes", "20000000")]).await;
     let mut wire = Wire::connect(&broker);
     let id = topic_id(&mut wire, "bombs");
-    // Warm: buffers, the codecs' own contexts.
+    // Warm up: allocate the buffers and the codecs' contexts.
     produce(
         &mut wire,
         id,
@@ -254,7 +254,7 @@ async fn decompression_bombs_are_refused_in_bounded_memory() {
     )
     .unwrap();
     let before = broker.resident_bytes();
-    // A little more than what the broker is willing to look at.
+    // A little more than the broker's limit.
     let zeros = vec![0_u8; 260 << 20];
     for codec in [
         Compression::Gzip,
@@ -350,7 +350,7 @@ fn topics_that_cannot_be_are_refused_with_a_sentence() {
     }
 }
 
-/// A thousand connections, each with something nasty half sent; the broker may grow by 32 MiB.
+/// A thousand connections each send half of a bad request; the broker may grow by 32 MiB.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_thousand_hostile_connections_cost_little_and_a_good_client_is_served() {
     raise_descriptor_limit();
@@ -363,7 +363,7 @@ async fn a_thousand_hostile_connections_cost_little_and_a_good_client_is_served(
     for number in 0..1000_u32 {
         let mut wire = Wire::connect(&broker);
         let piece = match number % 4 {
-            // A frame of 100 MB of which next to nothing comes.
+            // A frame of 100 MB of which only the header is sent.
             0 => [&100_000_000_u32.to_be_bytes()[..], &header(0, 9)].concat(),
             // A length and nothing else.
             1 => 50_000_000_u32.to_be_bytes().to_vec(),
@@ -405,7 +405,8 @@ async fn ten_thousand_connections_that_never_speak_leave_room_for_one_that_does(
     });
 }
 
-/// Descriptors run out: accepting pauses, nothing dies, and it goes on when there are some again.
+/// When file descriptors run out, the broker pauses accepting. It continues when some are free
+/// again.
 #[tokio::test(flavor = "multi_thread")]
 async fn without_descriptors_the_broker_neither_dies_nor_spins() {
     let mut broker = Broker::start();

@@ -27,7 +27,7 @@ pub(crate) fn said(broker: &Broker, arguments: &str, input: &str) -> (i32, Strin
     said_by(&broker.bootstrap(), arguments, input)
 }
 
-/// The same of a broker that may not be there.
+/// As [`said`], for an address at which no broker may be running.
 pub(crate) fn said_by(broker: &str, arguments: &str, input: &str) -> (i32, String, String) {
     let output = run(broker, arguments, input);
     let text = |bytes| String::from_utf8(bytes).unwrap();

@@ -8,14 +8,14 @@ use serde_json::Value;
 
 use crate::cli::{said, said_by};
 
-/// What a tool prints that does what was asked.
+/// The output of a tool that succeeds.
 fn ok(broker: &Broker, arguments: &str) -> String {
     let (code, out, error) = said(broker, arguments, "");
     assert_eq!((code, error.as_str()), (0, ""), "{arguments}: {out}");
     out
 }
 
-/// What a tool prints to both streams when it refuses.
+/// Standard output and standard error of a tool that fails.
 fn refused(broker: &Broker, arguments: &str) -> (String, String) {
     let (code, out, error) = said(broker, arguments, "");
     assert_eq!(code, 1, "{arguments}: {out}{error}");
@@ -59,7 +59,7 @@ fn configs_of_a_topic_are_described_and_changed() {
         ok(&broker, "configs --describe --topic nope"),
         "The topic 'nope' doesn't exist and doesn't have dynamic config.\n"
     );
-    // Of groups and client metrics this broker keeps no configuration.
+    // This broker keeps no configuration for groups and client metrics.
     assert_eq!(
         ok(&broker, "configs --describe --group g"),
         "The group 'g' doesn't exist and doesn't have dynamic config.\n"

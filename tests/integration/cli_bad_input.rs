@@ -1,4 +1,4 @@
-//! Whatever a tool is given wrongly: it says so, ends with 1, and neither panics nor hangs.
+//! A tool with bad input reports it, exits with 1, and neither panics nor hangs.
 //!
 //! One table of tools; each check is made with every tool of it. A tool without a row fails.
 
@@ -18,13 +18,13 @@ use crate::cli::{said, said_by};
 /// A tool, and calls of it. `BROKER` stands for an address, `FILE` for a file that fits.
 struct Tool {
     name: &'static str,
-    /// Everything that it needs.
+    /// A complete, valid call.
     call: &'static str,
     /// The content of `FILE`.
     file: &'static str,
-    /// Options that it cannot do without, with the words that leave one out.
+    /// Calls that lack a required option, each with the text that the error must contain.
     required: &'static [(&'static str, &'static str)],
-    /// A call about a topic that does not exist; what is said about it, and the exit code.
+    /// A call about a topic that does not exist, the expected message, and the exit code.
     no_topic: Option<(&'static str, &'static str, i32)>,
 }
 
@@ -33,7 +33,7 @@ const OFFSETS: &str =
 
 const TOPICS: &str = r#"{"topics": [{"topic": "t"}], "version": 1}"#;
 
-/// By name.
+/// Sorted by name.
 const TOOLS: &[Tool] = &[
     Tool {
         name: "acls",
@@ -254,7 +254,7 @@ impl Tool {
         self.call.contains("BROKER")
     }
 
-    /// Runs a call with those words behind it. Standard input is one record.
+    /// Runs a call with `more` appended. Standard input is one record.
     fn run(&self, call: &str, more: &str, broker: &str) -> (i32, String, String) {
         let directory = TempDir::new().unwrap();
         let file = directory.path().join("file");
@@ -286,7 +286,7 @@ fn run<'a>(arguments: impl Iterator<Item = &'a str>) -> (i32, String, String) {
     (status.code().unwrap(), text("out"), text("error"))
 }
 
-/// The end of a program; one that hangs is killed before the test fails.
+/// Waits for a program to exit. A program that hangs is killed before the test fails.
 fn ended(child: &mut Child, call: &str) -> ExitStatus {
     let deadline = Instant::now() + wait::PATIENCE;
     loop {
@@ -302,7 +302,7 @@ fn ended(child: &mut Child, call: &str) -> ExitStatus {
     }
 }
 
-/// Each tool at once, since most of them only wait.
+/// Checks all tools in parallel, since most of them only wait.
 fn with_each(check: impl Fn(&Tool) + Sync) {
     thread::scope(|scope| {
         for tool in TOOLS {
@@ -352,7 +352,7 @@ fn a_file_of_properties_that_cannot_be_used_is_told_with_the_reason() {
         if !tool.asks_brokers() {
             return;
         }
-        // Beside the servers: some tools take both before their command only.
+        // Put the option next to the servers: some tools accept both only before their command.
         let with = |file: &str| format!("127.0.0.1:1 --command-config {file}");
         let (code, _, error) = tool.run(tool.call, "", &with(file.to_str().unwrap()));
         assert_eq!(code, 1, "{}: {error}", tool.name);

@@ -1,5 +1,5 @@
-//! The tools for the cluster's inside: who leads, where partitions live, who keeps the metadata,
-//! and what is in the files.
+//! The tools for the cluster's internals: leaders, replica placement, the metadata quorum, and the
+//! content of files.
 
 use std::{
     fs,
@@ -27,7 +27,7 @@ fn file(dir: &tempfile::TempDir, name: &str, content: &str) -> String {
     path.to_str().unwrap().to_owned()
 }
 
-/// Options of this tool's commands stand behind those of the connection.
+/// Runs `metadata-quorum`. Its command comes after the connection options.
 fn quorum(broker: &Broker, command: &str) -> (i32, String, String) {
     let bootstrap = broker.bootstrap();
     tool(&format!(
@@ -173,7 +173,7 @@ fn partitions_stay_where_the_only_broker_is() {
     let (code, output, _) = with("execute", &plan);
     assert_eq!(code, 0);
     assert!(output.ends_with("Successfully started partition reassignments for t-0,t-1\n"));
-    // What was printed for going back names directories, and is taken.
+    // The printed rollback plan names directories, and is accepted.
     let before = output.lines().nth(2).unwrap();
     assert!(before.contains(r#""log_dirs":["/"#), "{before}");
     let back = file(&dir, "back.json", before);

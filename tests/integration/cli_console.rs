@@ -17,7 +17,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::cli::said;
 
-/// A broker whose groups wait for nobody.
+/// A broker without an initial rebalance delay.
 fn broker() -> Broker {
     quick_groups().start()
 }
@@ -26,14 +26,14 @@ fn quick_groups() -> Setup {
     Setup::default().set("group.initial.rebalance.delay.ms", "0")
 }
 
-/// What a tool prints that does what was asked.
+/// The output of a tool that succeeds.
 fn ok(broker: &Broker, arguments: &str, input: &str) -> String {
     let (code, out, error) = said(broker, arguments, input);
     assert_eq!(code, 0, "{arguments}: {out}{error}");
     out
 }
 
-/// What a tool says that fails.
+/// The standard error of a tool that fails.
 fn failure(broker: &Broker, arguments: &str, input: &str) -> String {
     let (code, out, error) = said(broker, arguments, input);
     assert_eq!(code, 1, "{arguments}: {out}{error}");
@@ -274,7 +274,7 @@ fn a_line_that_cannot_be_sent_does_not_take_others_with_it() {
                     bytes with error: ";
     assert!(error.starts_with(expected), "{error}");
     assert_eq!(ok(&broker, "get-offsets --topic t", ""), "t:0:3\n");
-    // One at a time the first failure is the end.
+    // With `--sync`, the tool stops at the first failure.
     failure(&broker, "console-producer --topic t --sync", &lines);
     assert_eq!(ok(&broker, "get-offsets --topic t", ""), "t:0:4\n");
 

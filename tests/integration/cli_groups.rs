@@ -22,7 +22,7 @@ use crate::{
     closable::Closable,
 };
 
-/// Standard output of a command that succeeds; each line without what pads its last column.
+/// Standard output of a command that succeeds; each line without the padding of its last column.
 fn out(broker: &Broker, arguments: &str) -> Vec<String> {
     let (code, out, error) = said(broker, arguments, "");
     assert_eq!(code, 0, "{arguments}: {out}{error}");
@@ -42,7 +42,7 @@ fn lines(text: &str) -> Vec<String> {
         .collect()
 }
 
-/// The words of each line: what a table holds, however wide it is.
+/// The words of each line, to compare tables regardless of their column widths.
 fn words(lines: &[String]) -> Vec<Vec<&str>> {
     let lines = lines.iter().filter(|line| !line.is_empty());
     lines
@@ -68,7 +68,7 @@ struct Member {
 }
 
 impl Member {
-    /// Returns once it has partitions, or nobody else would leave it any.
+    /// Subscribes and starts to poll. It does not wait for an assignment.
     fn join(broker: &Broker, group: &str, topic: &str, settings: &[(&str, &str)]) -> Self {
         let mut config = client::config(broker, settings);
         config
@@ -101,7 +101,7 @@ impl Drop for Member {
     }
 }
 
-/// Waits until the group is stable with so many members.
+/// Waits until the group is stable with this number of members.
 fn wait_for_members(broker: &Broker, group: &str, members: usize) {
     wait::until("the group is stable", || {
         let arguments = format!("consumer-groups --describe --group {group} --state");
@@ -271,7 +271,7 @@ async fn static_members_and_those_without_work_are_shown() {
     assert_eq!(loads, ["1", "0"], "the busiest comes first");
     let named: Vec<_> = rows[1..].iter().filter(|row| row[2] == "inst-1").collect();
     assert_eq!(named.len(), 1);
-    // Nobody without work is in the table of partitions.
+    // Members without partitions are not in the table of partitions.
     let offsets = out(
         &broker,
         "consumer-groups --describe --group mixed --verbose",
@@ -296,7 +296,7 @@ async fn offsets_are_moved_by_every_spec_and_only_when_that_is_asked_for() {
     let committed = || new_offsets("--all-topics --to-current --dry-run");
     let at = |a, b, c| format!("test:0={a} test:1={b} test:2={c}");
     assert_eq!(committed(), "", "nothing is committed yet");
-    // Where nothing is committed, current is the end.
+    // Without a committed offset, the current offset is the log end.
     assert_eq!(
         new_offsets("--topic test --to-current --dry-run"),
         at(5, 5, 5)
@@ -310,7 +310,7 @@ async fn offsets_are_moved_by_every_spec_and_only_when_that_is_asked_for() {
         "test:0=1 test:2=1"
     );
     assert_eq!(committed(), at(1, 2, 1));
-    // Only planned, in so many words or by default.
+    // A dry run, explicitly or by default.
     assert_eq!(
         new_offsets("--all-topics --to-latest --dry-run"),
         at(5, 5, 5)
@@ -457,7 +457,7 @@ async fn what_does_not_exist_is_told_at_once() {
             ["", &expected]
         );
     }
-    // Offsets of a topic that is gone have no end, and nobody waits for it to come back.
+    // Offsets of a deleted topic have no log end offset, and the tool does not wait for the topic.
     create_topic(&broker, "gone", 1, &[]).await;
     out(&broker, &format!("{reset} --topic gone --topic test:0"));
     delete_topic(&broker, "gone").await;

@@ -1,4 +1,4 @@
-//! The scripts of `bin/`, under the names of Kafka's, as a tutorial calls them.
+//! The scripts of `bin/`, which have the names of Kafka's scripts, as a tutorial calls them.
 
 use std::{
     fs,

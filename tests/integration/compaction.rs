@@ -28,7 +28,7 @@ use crate::{
     closable::Closable,
 };
 
-/// Looks for work all the time, and removes what was replaced at once.
+/// The cleaner looks for work all the time, and replaced files are removed at once.
 const EAGER: &[(&str, &str)] = &[
     ("log.cleaner.backoff.ms", "50"),
     ("log.segment.delete.delay.ms", "0"),
@@ -84,7 +84,7 @@ async fn send(client: &FutureProducer, topic: &str, numbers: std::ops::Range<usi
             .payload(&value);
         let sent = client.send_result(record).map_err(|(error, _)| error);
         deliveries.push(sent.unwrap());
-        // So that there is something to compact before all is sent.
+        // Pause, so that there is something to compact before all records are sent.
         if number % 50 == 0 {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
@@ -95,7 +95,7 @@ async fn send(client: &FutureProducer, topic: &str, numbers: std::ops::Range<usi
     }
 }
 
-/// What is read from the beginning to the end: value by offset.
+/// Reads the topic from the beginning to the end. Returns key and value by offset.
 fn read_to_end(broker: &Broker, topic: &str) -> BTreeMap<i64, (String, Option<Vec<u8>>)> {
     let settings = [
         ("group.id", "unused"),
@@ -128,7 +128,8 @@ fn read_to_end(broker: &Broker, topic: &str) -> BTreeMap<i64, (String, Option<Ve
     records
 }
 
-/// Whoever read all of it knows the last value of every key; and each record is where it was sent.
+/// Checks that the records have the last value of every key, and that each is at its original
+/// offset.
 fn assert_last_values(records: &BTreeMap<i64, (String, Option<Vec<u8>>)>, sent: usize) {
     let mut last = BTreeMap::new();
     for (offset, (key, value)) in records {
@@ -158,7 +159,7 @@ fn segments(broker: &Broker, topic: &str) -> Vec<PathBuf> {
 }
 
 fn size(paths: &[PathBuf]) -> u64 {
-    // One may just have been replaced.
+    // A file may just have been replaced.
     let len = |path: &PathBuf| fs::metadata(path).map_or(0, |metadata| metadata.len());
     paths.iter().map(len).sum()
 }
@@ -272,7 +273,7 @@ async fn a_tombstone_takes_its_key_away_and_goes_too() {
             .key(&key);
         client.send(tombstone, wait::PATIENCE).await.unwrap();
     }
-    // The tombstones have to be met twice. Each round gives compaction something new to do.
+    // Compaction must pass the tombstones twice. Each round gives it new records to compact.
     let mut round = 0;
     wait::until("the tombstones are gone", || {
         round += 1;
@@ -341,7 +342,7 @@ async fn a_damaged_segment_is_reported_and_holds_up_no_other_topic() {
     let uncleanable = wait::until("the damage is reported", || {
         let status = status(&broker);
         let uncleanable = status["uncleanable_partitions"].as_array().unwrap();
-        // It is tried again, too.
+        // The compaction is retried, too.
         let first = uncleanable.first()?;
         (1 < first["attempts"].as_u64().unwrap()).then(|| uncleanable.clone())
     });

@@ -1,4 +1,4 @@
-//! A start that cannot work says so: everything that is wrong, what to do about it, and no trace.
+//! A broker that cannot start reports every problem and its remedy, without a stack trace.
 
 use std::{
     fs,
@@ -195,8 +195,8 @@ fn a_directory_that_may_not_be_written_is_named() {
     let refusals = |data: &Path| {
         let log_dirs = format!("log.dirs={}", data.display());
         let mut command = command(directory.path(), &[&log_dirs]);
-        // Nothing is forbidden to root: become somebody else. A copy of the broker, because the
-        // one in the target directory may be out of everybody else's reach.
+        // Root may access everything, so run as another user. Use a copy of the broker, because
+        // other users may have no access to the target directory.
         let copy = directory.path().join("broker");
         if rustix::process::geteuid().is_root() {
             fs::copy(broker::binary(), &copy).unwrap();
@@ -244,7 +244,7 @@ fn a_directory_of_another_broker_is_refused() {
     let lines = refused(&mut other);
     let told = |line: &String| line.contains("node.id") && line.contains("log.dirs");
     assert!(lines.iter().any(told), "{lines:?}");
-    // It is still the first one's.
+    // The directory still belongs to the first broker.
     broker.start_again();
 }
 

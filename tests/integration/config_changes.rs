@@ -1,5 +1,5 @@
-//! Configuration is changed while the broker runs: which changes are made, which are refused and
-//! how, and what is described afterwards.
+//! Configuration changes while the broker runs: accepted changes, refused changes with their
+//! errors, and the described values afterwards.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +25,7 @@ use crate::{
     wire::Wire,
 };
 
-/// What Kafka describes; see the file's own first lines.
+/// The keys that Kafka describes; see the first lines of the file.
 const KEYS_OF_KAFKA: &str = include_str!("config_keys_of_kafka.txt");
 
 /// The explicit configuration of a topic.
@@ -68,7 +68,7 @@ async fn keys_change_one_by_one_and_the_others_stay() {
         change(&[("cleanup.policy", SUBTRACT, Some("delete"))]),
         map(&[segment, ("cleanup.policy", "compact")])
     );
-    // What is not set can be deleted.
+    // Deleting a key that is not set succeeds.
     assert_eq!(
         change(&[
             ("cleanup.policy", DELETE, None),
@@ -78,7 +78,7 @@ async fn keys_change_one_by_one_and_the_others_stay() {
     );
     assert_eq!(change(&[]), map(&[segment]));
 
-    // A topic created again under the name begins anew.
+    // A new topic of the same name has no configuration of its own.
     delete_topic(&broker, "t").await;
     create_topic(&broker, "t", 1, &[]).await;
     assert_eq!(own(&broker, "t"), map(&[]));
@@ -173,7 +173,7 @@ async fn each_resource_has_its_own_outcome_and_a_check_changes_nothing() {
     assert_eq!(state(), (changed, map(&[]), "6000".to_owned()));
 }
 
-/// Resource type and name, key, operation, value; the code and a part of the sentence.
+/// Resource type and name, key, operation, value; the error code and a part of the message.
 type Refused<'a> = (
     i8,
     &'a str,
@@ -262,7 +262,7 @@ async fn what_is_named_twice_is_not_changed() {
     assert_eq!(own(&broker, "u"), map(&[("retention.ms", "5")]));
 }
 
-/// Where a value comes from, the place that counts first: key, value, source.
+/// The synonyms of a key, highest precedence first: key, value, source.
 fn places(broker: &Broker, resource_type: i8, name: &str, key: &str) -> Vec<(String, String, i8)> {
     let found = described(broker, resource_type, name, key);
     let synonyms = found.synonyms.into_iter();
@@ -303,7 +303,7 @@ async fn a_value_comes_from_the_nearest_place_that_has_one() {
     let all: Vec<_> = all.iter().map(|found| found.name.as_str()).collect();
     assert_eq!(all, ["message.max.bytes"]);
 
-    // All of it is there after a restart, and goes in the order in which it came.
+    // All values survive a restart. Each deletion reveals the next one.
     broker.stop();
     broker.start_again();
     assert_eq!(places(&broker, TOPIC, "t", "max.message.bytes"), expected);

@@ -1,5 +1,5 @@
-//! A change of configuration takes effect without a restart: on logs that are open, on records that
-//! are there already, on whoever connects next.
+//! A change of configuration takes effect without a restart: on open logs, on existing records, and
+//! on new connections.
 
 use std::fs;
 
@@ -36,7 +36,7 @@ async fn topic(broker: &Broker, name: &str, entries: &[(&str, &str)]) -> (Wire, 
     (wire, id)
 }
 
-/// What is said of a batch of that many bytes.
+/// The error code for producing one record with a value of that size.
 fn produced(wire: &mut Wire, id: Uuid, value_bytes: usize) -> ErrorCode {
     match produce(wire, id, 0, batch_of(1, value_bytes)) {
         Ok(_) => ErrorCode::None,
@@ -44,7 +44,8 @@ fn produced(wire: &mut Wire, id: Uuid, value_bytes: usize) -> ErrorCode {
     }
 }
 
-/// Old segments go once retention is changed: for the topic, for the broker, for all brokers.
+/// Old segments are deleted once retention is changed: for the topic, for the broker, for all
+/// brokers.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shorter_retention_deletes_what_is_there_already() {
     let broker = Broker::start_with(&[
@@ -82,7 +83,7 @@ async fn the_largest_batch_follows_topic_broker_and_all_brokers() {
     set(&broker, TOPIC, "t", "max.message.bytes", "20000");
     assert_eq!(produced(&mut wire, id, 50_000), too_large);
     assert_eq!(produced(&mut wire, id, 15_000), ErrorCode::None);
-    // New topics begin with it too.
+    // New topics get the value too.
     let (mut wire, younger) = topic(&broker, "younger", &[]).await;
     assert_eq!(produced(&mut wire, younger, 55_000), ErrorCode::None);
     assert_eq!(produced(&mut wire, younger, 65_000), too_large);
@@ -201,7 +202,7 @@ async fn flush_ms_zero_flushes_each_append_from_the_change_on() {
     assert!(10.0 <= flushes_of_ten());
 }
 
-/// Whether the broker talks with the one behind this connection.
+/// Whether the broker answers requests on this connection.
 fn is_served(wire: &mut Wire) -> bool {
     wire.try_send(0, &ApiVersionsRequest::default()).is_ok()
         && wire.try_receive::<ApiVersionsResponse>(0).is_ok()

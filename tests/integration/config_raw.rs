@@ -1,4 +1,4 @@
-//! Configuration as the wire shows it: what is asked for, and what exactly is answered.
+//! Raw configuration requests and their exact responses.
 
 use odradek_protocol::{
     ErrorCode,
@@ -56,7 +56,7 @@ pub(crate) fn changes(
     }
 }
 
-/// Asks for changes; the code and the sentence for each resource.
+/// Sends the changes. Returns the error code and the message for each resource.
 pub(crate) fn alter(
     broker: &Broker,
     resources: Vec<AlterConfigsResource>,

@@ -1,4 +1,4 @@
-//! One connection: its order, its ends, its listener, its limits on descriptors.
+//! One connection: the order of responses, closing, its listener, and limits on file descriptors.
 
 use std::{
     net::{Ipv4Addr, Shutdown, TcpStream},
@@ -146,7 +146,7 @@ async fn more_files_than_descriptors_are_no_reason_to_stop() {
     }
 }
 
-/// A producer's timestamps are believed within limits.
+/// A producer's timestamps are accepted only within limits.
 #[tokio::test(flavor = "multi_thread")]
 async fn timestamps_outside_the_limits_of_the_topic_are_refused() {
     let broker = Broker::start();

@@ -1,4 +1,4 @@
-//! SIGKILL costs nothing that was acknowledged; SIGTERM costs nothing at all.
+//! SIGKILL loses no acknowledged record; SIGTERM loses nothing at all.
 
 use std::{
     collections::BTreeMap,
@@ -130,8 +130,8 @@ async fn killed_under_load_it_loses_and_doubles_nothing() {
 }
 
 /// Producers without idempotence write small and large batches to many partitions while the broker
-/// is killed again and again, every second time as if the power had failed with everything written
-/// back. Whatever was acknowledged is where it was said to be, for ever.
+/// is killed again and again. Every second kill simulates a power failure with all data written
+/// back. Every acknowledged batch stays at its acknowledged offset.
 #[tokio::test(flavor = "multi_thread")]
 async fn what_was_acknowledged_stays_where_it_was_said_to_be() {
     const PARTITIONS: i32 = 6;
@@ -168,7 +168,7 @@ async fn what_was_acknowledged_stays_where_it_was_said_to_be() {
             forget_boot(&broker);
         }
         broker.start_again();
-        // What the round has written; and in the end all of it.
+        // Check the batches of this round, and in the last round all batches.
         let known = acknowledged.lock().unwrap();
         for (partition, from) in (0..).zip(&mut checked) {
             let from = if round + 1 == rounds { &mut 0 } else { from };
@@ -182,7 +182,8 @@ async fn what_was_acknowledged_stays_where_it_was_said_to_be() {
 /// Partition and offset of each acknowledged batch, and its checksum.
 type Acknowledged = BTreeMap<(i32, i64), u32>;
 
-/// Reads a partition from `from` to its end, and moves it there. Every acknowledged batch is met.
+/// Reads a partition from `from` to its end, and moves `from` there. Every acknowledged batch must
+/// be found.
 fn assert_found(
     broker: &Broker,
     topic: Uuid,
@@ -212,8 +213,8 @@ fn assert_found(
     assert_eq!(next, None, "partition {partition} ends at {from}");
 }
 
-/// Sends batches of many sizes to all partitions in turn, some of them at once, and notes where
-/// each was said to be, with its checksum.
+/// Sends batches of many sizes to all partitions in turn, some of them at once, and notes the
+/// acknowledged offset and the checksum of each.
 fn write_until_killed(
     wire: &mut Wire,
     topic: Uuid,

@@ -1,5 +1,5 @@
-//! Flushing before the acknowledgement, for those who ask for it, and together where they wait
-//! together.
+//! Flushing before the acknowledgement, where it is configured. Producers that wait together share
+//! one flush.
 
 use std::{
     sync::atomic::{AtomicU32, Ordering},
@@ -17,7 +17,7 @@ use crate::{
     wire::Wire,
 };
 
-/// `fdatasync` calls on `.log` files while `work` runs; `None` where nobody may be traced.
+/// `fdatasync` calls on `.log` files while `work` runs; `None` if tracing is not permitted.
 fn syncs_during(broker: &Broker, work: impl FnOnce()) -> Option<usize> {
     let trace = Trace::begin(broker, "fdatasync,fsync")?;
     work();
@@ -55,10 +55,10 @@ async fn flush_messages_syncs_before_each_acknowledgement_and_the_default_never(
     assert_eq!(syncs_during(&broker, || send(third)), Some(10));
 }
 
-/// While one sync is under way, whatever comes waits for the next, which serves all of it. So with
-/// all requests on their way before the first answer is read, a sync serves many. How many depends
-/// on how fast the requests come in; the unit tests of the partition hold the disk still and count
-/// exactly one sync for all that wait.
+/// Requests that arrive during a sync wait for the next sync, which serves all of them. So if all
+/// requests are sent before the first response is read, one sync serves many. The number depends on
+/// how fast the requests arrive. The unit tests of the partition pause the disk, and count exactly
+/// one sync for all waiting requests.
 #[tokio::test(flavor = "multi_thread")]
 async fn producers_that_wait_together_share_syncs() {
     const PRODUCERS: u32 = 8;
@@ -100,7 +100,7 @@ async fn producers_that_wait_together_share_syncs() {
     );
 }
 
-/// Asks for readiness, and expects that the broker lives whatever the answer.
+/// Asks for readiness, and checks that the broker is live in any case.
 fn readiness(broker: &Broker) -> (u16, String) {
     assert_eq!(http::get(broker.admin_port(), "/livez").unwrap().0, 200);
     http::get(broker.admin_port(), "/readyz").unwrap()
@@ -119,7 +119,7 @@ async fn after_a_failed_sync_reads_go_on_and_the_next_start_does_not_trust_the_p
     let refusal = produce(&mut wire, id, 0, batch_of(1, 100)).unwrap_err();
     failing.end();
     assert_eq!(refusal.error_code, ErrorCode::KafkaStorageError);
-    // The disk is well again; nobody believes it.
+    // The disk works again, but the broker still does not trust it.
     let refusal = produce(&mut wire, id, 0, batch_of(1, 100)).unwrap_err();
     assert_eq!(refusal.error_code, ErrorCode::KafkaStorageError);
     let (code, reason) = readiness(&broker);

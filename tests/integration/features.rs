@@ -1,5 +1,5 @@
-//! Levels that the whole cluster agrees on: they go up, and bring what earlier brokers could not
-//! read.
+//! Feature levels that the whole cluster agrees on. They go up, and enable metadata that earlier
+//! brokers could not read.
 
 use std::{net::TcpStream, process::Command};
 
@@ -81,7 +81,7 @@ fn metadata_version(min_supported_version: i16, max_supported_version: i16) -> V
     }]
 }
 
-/// The cluster was begun by a program that knew only the first level.
+/// The cluster was created by a program that knew only the first level.
 #[test]
 fn the_metadata_of_an_older_cluster_is_upgraded_once_every_broker_can_read_it() {
     let controller = port::unused();
@@ -95,7 +95,7 @@ fn the_metadata_of_an_older_cluster_is_upgraded_once_every_broker_can_read_it() 
     let (code, said, _) = tool(&broker, "features", upgrade);
     assert_eq!(code, 1, "{said}");
     assert!(said.contains("broker 9 knows 24 to 24"), "{said}");
-    // Broker 9 is gone, and could not read that it is forgotten if it came back.
+    // Broker 9 is gone. If it came back, it could not read the record of its unregistration.
     let (code, _, problem) = tool(&broker, "cluster", "unregister --id 9");
     assert!(code == 1 && problem.contains("upgrade"), "{problem}");
     assert_eq!(level(&broker), "4.0-IV2");

@@ -155,7 +155,8 @@ async fn an_idle_session_over_a_thousand_partitions_is_answered_in_under_a_hundr
     assert!(response.responses.is_empty());
     assert!(bytes < 100, "{bytes}");
 
-    // A record in one partition: that one and no other is told, until the client moves on.
+    // A record arrives in one partition. Responses list only that partition, until the client moves
+    // on.
     let mut other = Wire::connect(&broker);
     produce(&mut other, id, 700, batch_of(1, 10)).unwrap();
     for _ in 0..2 {
@@ -211,7 +212,7 @@ async fn a_deleted_topic_ends_the_long_polls_on_it() {
     );
 }
 
-/// Threads of the broker and how often each was scheduled in and gave up the processor by itself.
+/// The total number of voluntary context switches of the broker's threads.
 fn voluntary_switches(pid: u32) -> u64 {
     let tasks = std::fs::read_dir(format!("/proc/{pid}/task")).unwrap();
     tasks

@@ -1,4 +1,4 @@
-//! Fetch as the wire shows it: exactly what was asked, and exactly what came.
+//! Raw Fetch requests and their exact responses.
 
 use odradek_protocol::{
     ErrorCode, Records, Uuid,
@@ -40,7 +40,7 @@ pub(crate) fn request(topic_id: Uuid, partitions: Vec<FetchPartition>) -> FetchR
     }
 }
 
-/// What is there at an offset of a partition at this moment.
+/// Fetches from an offset of a partition, without waiting.
 pub(crate) fn fetch(wire: &mut Wire, topic_id: Uuid, partition: i32, offset: i64) -> PartitionData {
     let asked = request(topic_id, vec![asked(partition, offset)]);
     let response: FetchResponse = wire.call(VERSION, &asked);

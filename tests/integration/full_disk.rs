@@ -1,5 +1,5 @@
-//! A disk of 64 MiB that fills up under load: nobody is harmed, and nobody has to do more than make
-//! room.
+//! A disk of 64 MiB fills up under load. Nothing is lost, and freeing space is the only repair
+//! needed.
 //!
 //! The disk is a tmpfs in a namespace of its own, which needs no privileges: the test starts itself
 //! again in there. `cargo xtask full-disk` gives it an ext4 on a loop device instead, by
@@ -134,7 +134,7 @@ fn fill_up(disk: &Path) {
 
         let began = Instant::now();
         runtime.block_on(delete_topic(&broker, BALLAST));
-        // The same producers, which were told nothing.
+        // The same producers continue; they have seen no error.
         wait::until("producers go on", || {
             (count + 50 <= load.count()).then_some(())
         });
@@ -197,7 +197,7 @@ impl Drop for StopOnDrop<'_> {
     }
 }
 
-/// Producers that write until they are told to stop, and what was acknowledged to them.
+/// Producers that write until they are told to stop, and their acknowledged records.
 #[derive(Default)]
 struct Load {
     acknowledged: Mutex<BTreeMap<(i32, i64), Vec<u8>>>,
@@ -234,7 +234,7 @@ impl Load {
         }
     }
 
-    /// Everything acknowledged is where it was said to be, and nothing else.
+    /// Every acknowledged record is at its acknowledged offset, and there are no other records.
     fn assert_all_there(&self, broker: &Broker) {
         let acknowledged = self.acknowledged.lock().unwrap();
         let mut found = BTreeMap::new();

@@ -1,4 +1,4 @@
-//! A data directory that was written once opens for ever: `tests/golden/data-v1`.
+//! A data directory of an earlier version must always open: `tests/golden/data-v1`.
 //!
 //! The README beside it tells what it holds and how it was made.
 
@@ -32,10 +32,10 @@ const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/golden/data-v1");
 /// Names a directory: the test then writes the data there first, and opens what it has written.
 const WRITE_INTO: &str = "ODRADEK_WRITE_GOLDEN";
 
-/// The metadata log is written into zeros, which are left out of the golden files.
+/// The metadata log is preallocated with zeros, which are left out of the golden files.
 const METADATA_SEGMENT_BYTES: u64 = 1 << 20;
 
-/// All records are from the year 2100, so that no rule about age ever takes them away.
+/// All records are from the year 2100, so that retention by time never deletes them.
 const THEN: i64 = 4_102_444_800_000;
 
 const CONFIGS: &[(&str, &str)] = &[
@@ -55,7 +55,7 @@ const CODECS: [Compression; 5] = [
     Compression::Zstd,
 ];
 
-/// What `every-codec` holds: a batch of three records for each codec.
+/// The content of `every-codec`: a batch of three records for each codec.
 fn every_codec() -> Vec<Bytes> {
     let batch = |codec| {
         BatchBuilder::new()
@@ -78,8 +78,8 @@ fn every_codec() -> Vec<Bytes> {
     CODECS.map(batch).to_vec()
 }
 
-/// What an idempotent producer wrote to `sequenced`: ten batches of two records, two minutes apart,
-/// each in a segment of its own.
+/// The batches that an idempotent producer wrote to `sequenced`: ten batches of two records, two
+/// minutes apart, each in a segment of its own.
 fn sequenced(producer_id: i64) -> Vec<Bytes> {
     let batch = |number: i32| {
         let timestamp = THEN + i64::from(number) * 120_000;
@@ -94,7 +94,7 @@ fn sequenced(producer_id: i64) -> Vec<Bytes> {
     (0..10).map(batch).collect()
 }
 
-/// The life of a small broker.
+/// Runs a small broker that writes the golden data.
 async fn write(into: &Path) {
     let mut broker = Broker::start();
     for name in ["every-codec", "deleted", "sequenced"] {
@@ -106,7 +106,7 @@ async fn write(into: &Path) {
     for batch in every_codec() {
         produce(&mut wire, id, 1, batch).unwrap();
     }
-    // The metadata tells of more than one start.
+    // Restart, so that the metadata records more than one start.
     broker.stop();
     broker.start_again();
     let mut wire = Wire::connect(&broker);
@@ -118,7 +118,7 @@ async fn write(into: &Path) {
     broker.stop();
     forget_boot(&broker);
     copy(&broker.log_dir(), into);
-    // Removed when the next start comes to it; nobody needs it for good.
+    // The next start would remove these leftovers, so the golden files do not need them.
     for leftover in entries(into).filter(|path| path.to_string_lossy().ends_with("-delete")) {
         fs::remove_dir_all(leftover).unwrap();
     }
@@ -134,7 +134,7 @@ async fn write(into: &Path) {
     }
 }
 
-/// Makes of the golden files what the broker had left.
+/// Restores the broker's data directory from the golden files.
 pub(crate) fn restore(data: &Path) {
     let golden = env::var_os(WRITE_INTO).map_or_else(|| PathBuf::from(GOLDEN), PathBuf::from);
     copy(&golden, data);
@@ -169,7 +169,7 @@ fn init_producer_id(wire: &mut Wire) -> i64 {
     response.producer_id
 }
 
-/// The id that stands in a partition's directory.
+/// The topic id in a partition's directory.
 fn id_on_disk(data: &Path, partition: &str) -> Uuid {
     let text = fs::read_to_string(data.join(partition).join("partition.metadata")).unwrap();
     let line = text
@@ -197,7 +197,7 @@ async fn the_directory_of_an_older_broker_opens_with_all_that_was_in_it() {
     if let Some(into) = env::var_os(WRITE_INTO) {
         write(Path::new(&into)).await;
     }
-    // As it was left; and as if the power had failed right after, so that nothing is believed.
+    // Open it after a clean stop, and as after a power failure, when nothing is trusted.
     for clean in [true, false] {
         let mut broker = Setup::default().start_on(|data| {
             restore(data);
@@ -206,7 +206,7 @@ async fn the_directory_of_an_older_broker_opens_with_all_that_was_in_it() {
             }
         });
         check(&broker, clean);
-        // And what this broker makes of it, opens as well.
+        // The directory opens again after this broker has used it.
         broker.kill();
         broker.start_again();
         let mut wire = Wire::connect(&broker);
@@ -252,7 +252,7 @@ fn check(broker: &Broker, clean: bool) {
     for ((batch, sent), codec) in found.iter().zip(&sent).zip(CODECS) {
         batch.verify_crc().unwrap();
         assert_eq!(batch.header().attributes.compression(), codec);
-        // Behind the offset and the leader epoch, everything is as it was sent.
+        // After the offset and the leader epoch, all bytes are as they were sent.
         assert_eq!(&batch.to_bytes()[16..61], &sent[16..61]);
         let records = BatchRecords::read(batch).unwrap();
         let values: Vec<_> = records
@@ -268,7 +268,7 @@ fn check(broker: &Broker, clean: bool) {
     let id = topic_id(&mut wire, "sequenced");
     let first = batches(&fetch(&mut wire, id, 0, 0));
     let producer_id = first[0].header().producer_id;
-    // Its last five batches are known as what they are, and so is the next.
+    // The producer's last five batches are recognised as duplicates.
     for (number, batch) in sequenced(producer_id).into_iter().enumerate().skip(5) {
         assert_eq!(produce(&mut wire, id, 0, batch).unwrap(), number as i64 * 2);
     }

@@ -1,4 +1,4 @@
-//! Groups of the classic protocol, frame by frame: what a member is answered, and when.
+//! Groups of the classic protocol, frame by frame: the responses to a member, and their timing.
 
 use bytes::Bytes;
 use odradek_protocol::{
@@ -23,7 +23,7 @@ use crate::{
 fn members_join_leave_and_die_and_the_others_go_on() {
     let broker = broker_with_groups("g");
     let mut members: Vec<_> = (0..3).map(|_| Member::new(&broker, "g")).collect();
-    // Short, for the one that will die.
+    // A short session timeout for the member that will die.
     members[2].session_timeout_ms = 6_000;
     settle(&mut members);
     assert_eq!(members[0].generation, 1);
@@ -35,7 +35,7 @@ fn members_join_leave_and_die_and_the_others_go_on() {
     settle(&mut members);
     assert_eq!(members[0].generation, 2);
 
-    // Its connection is cut, and nobody says goodbye.
+    // Its connection is cut without a `LeaveGroup` request.
     let dead = members.remove(1).id;
     members[0].wait_for_rebalance();
     settle(&mut members);
@@ -105,13 +105,13 @@ fn a_member_that_never_syncs_is_put_out_and_the_others_go_on() {
     let broker = broker_with_groups("g");
     let mut members: Vec<_> = (0..2).map(|_| Member::new(&broker, "g")).collect();
     for member in &mut members {
-        // So long may the leader take to sync on a busy machine.
+        // The leader may need this long to sync on a busy machine.
         member.rebalance_timeout_ms = 5_000;
         member.begin_join();
     }
     let joined: Vec<_> = members.iter_mut().map(Member::end_join).collect();
     assert!(joined.iter().all(|it| it.error_code == ErrorCode::None));
-    // The join that arrived first leads.
+    // The member whose join arrived first is the leader.
     members.sort_by_key(|member| member.id != joined[0].leader);
     let [leader, silent] = &mut members[..] else {
         unreachable!()
@@ -239,7 +239,7 @@ fn a_join_waits_for_its_answer_even_if_its_client_has_gone() {
         .collect();
     assert!(ids.contains(&&id), "it had joined: {ids:?}");
     assert_eq!(members[0].sync(&[]).error_code, ErrorCode::None);
-    // It is missed as soon as its session is over.
+    // The member is removed as soon as its session times out.
     members[0].wait_for_rebalance();
 }
 
@@ -361,7 +361,7 @@ fn a_group_survives_the_brokers_death_without_a_rebalance() {
     assert_eq!(members[0].generation, 2);
 }
 
-/// The last one joins, the others learn of it and follow.
+/// The last member joins; the others see the rebalance and join again.
 fn settle_with_one_more(members: &mut [Member]) {
     let (new, old) = members.split_last_mut().unwrap();
     new.begin_join();
@@ -382,7 +382,7 @@ fn settle_with_one_more(members: &mut [Member]) {
     }
 }
 
-/// Everybody is gone at once, without a word, and comes back as somebody else: the worst case of a
+/// All members disappear at once without leaving, and come back as new members: the worst case of a
 /// restarted deployment.
 #[test]
 fn two_hundred_members_that_restart_at_once_settle_in_few_generations() {
@@ -410,7 +410,7 @@ fn two_hundred_members_that_restart_at_once_settle_in_few_generations() {
     );
 }
 
-/// What waits for others must not hold the memory that those need to be read.
+/// Waiting joins must not hold the request memory that the other members' joins need.
 #[test]
 fn members_with_much_metadata_form_a_group_in_little_memory() {
     let settings = [

@@ -1,4 +1,4 @@
-//! Groups of librdkafka's consumers: who reads what, as members come and go.
+//! Groups of librdkafka's consumers: the assignment of partitions as members come and go.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,7 +20,7 @@ fn consumer(broker: &Broker, topic: &str, settings: &[(&str, &str)]) -> Closable
     config
         .set("group.id", "readers")
         .set("auto.offset.reset", "earliest")
-        // Nobody dies here, however busy the machine is.
+        // No session may time out, even on a busy machine.
         .set("session.timeout.ms", "60000")
         .set("heartbeat.interval.ms", "200");
     let consumer = Closable::consumer(&config);
@@ -69,7 +69,7 @@ async fn partitions_are_shared(strategy: &str) {
     balance(&consumers, 6);
     consumers.push(consumer(&broker, "shared", &settings));
     balance(&consumers, 6);
-    // It says goodbye when it is dropped.
+    // A consumer leaves the group when it is dropped.
     consumers.remove(0);
     balance(&consumers, 6);
     let seen = document(&broker, "readers");
@@ -144,7 +144,7 @@ async fn a_static_consumer_that_restarts_finds_its_partitions_again() {
     balance(&consumers, 4);
     let generation = document(&broker, "readers")["generation"].clone();
     let share = assigned(&consumers[1]);
-    // A static member does not say goodbye.
+    // A static member does not leave the group when it is dropped.
     drop(consumers.pop());
     consumers.push(named("two"));
     balance(&consumers, 4);

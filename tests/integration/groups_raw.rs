@@ -1,4 +1,4 @@
-//! Members of groups as the wire shows them, and what an operator asks about groups.
+//! Group members that send raw requests, and an operator's requests about groups.
 
 use bytes::Bytes;
 use odradek_protocol::{
@@ -31,7 +31,7 @@ pub(crate) struct Member {
 }
 
 impl Member {
-    /// Somebody who has not joined yet, with patience for a busy machine.
+    /// A member that has not joined yet, with timeouts for a busy machine.
     pub(crate) fn new(broker: &Broker, group: &str) -> Self {
         Self {
             wire: Wire::connect(broker),
@@ -170,7 +170,7 @@ pub(crate) fn settle(members: &mut [Member]) {
     }
     let assignments: Vec<_> = all.iter().map(|id| (&**id, id.as_bytes())).collect();
     for member in &mut *members {
-        // Only the leader's counts.
+        // Only the leader's assignments count.
         member.begin_sync(&assignments);
     }
     for member in &mut *members {

@@ -38,7 +38,7 @@ fn init_producer_id(wire: &mut Wire) -> i64 {
     response.producer_id
 }
 
-/// What one producer sends to one partition.
+/// One producer that sends to one partition.
 struct Producer {
     topic: Uuid,
     id: i64,
@@ -67,9 +67,9 @@ impl Producer {
 enum End {
     /// SIGTERM.
     Stop,
-    /// SIGKILL: the page cache lives.
+    /// SIGKILL: the page cache survives.
     Kill,
-    /// SIGKILL, and the next start must take the page cache for lost.
+    /// SIGKILL, and the next start must treat the page cache as lost.
     KillAndForgetBoot,
 }
 
@@ -99,7 +99,7 @@ async fn five_in_flight(end: End, value_bytes: usize) {
             Ok(i64::from(number) * 3)
         );
     }
-    // Appended, and nobody reads that they are.
+    // These batches are appended, but their responses are never read.
     let in_flight: Vec<_> = (4..9)
         .map(|number| (number * 3, producer.batch(0, number * 3)))
         .collect();
@@ -148,7 +148,8 @@ async fn a_sequence_has_no_gaps_and_wraps() {
     assert_eq!(send(3), Ok(3));
     assert_eq!(send(3), Ok(3), "a retry");
     assert_eq!(send(4), gap, "half a retry");
-    // After five more the first is known to have been there, but no longer where.
+    // After five more batches, the first is still known as a duplicate, but its offset is
+    // forgotten.
     for number in 2..7 {
         assert_eq!(send(number * 3), Ok(i64::from(number) * 3));
     }
@@ -156,7 +157,7 @@ async fn a_sequence_has_no_gaps_and_wraps() {
     assert_eq!(send(6), Ok(6), "the oldest of the last five");
     assert_eq!(send(24), gap);
 
-    // A producer of whom nothing is known may start anywhere, also right before the wrap.
+    // An unknown producer may start at any sequence, also right before the wrap.
     let wrapping = Producer {
         id: producer.id + 1_000_000,
         ..producer
@@ -227,8 +228,8 @@ async fn no_producer_id_is_given_out_twice() {
     }
 }
 
-/// librdkafka with idempotence through a proxy that swallows every few answers and cuts the
-/// connection: what was appended is sent again.
+/// librdkafka with idempotence, through a proxy that drops a response now and then and cuts the
+/// connection. So batches that were appended are sent again.
 #[tokio::test(flavor = "multi_thread")]
 async fn answers_that_are_lost_on_the_way_cost_no_record_and_double_none() {
     let front = port::unused();
@@ -285,7 +286,7 @@ fn swallow_answers(front: u16, back: u16) -> Arc<AtomicU32> {
     cuts
 }
 
-/// Forwards so many answers and takes one more without forwarding it.
+/// Forwards `count` responses, then reads one more and drops it.
 fn forward_answers(
     mut server: TcpStream,
     mut client: &TcpStream,

@@ -1,4 +1,4 @@
-//! What clients may cost: memory, connections, patience.
+//! Limits on the resources that clients may use: memory, connections, time.
 
 use std::{
     io::{Read, Write},
@@ -25,7 +25,7 @@ use crate::{
     wire::Wire,
 };
 
-/// By so much may the broker grow, whatever its clients do.
+/// The maximum growth of the broker's memory, for any behaviour of its clients.
 const GROWTH_MAX: u64 = 32 << 20;
 
 /// Asks for 50 MB of partition 0 from its start.
@@ -54,13 +54,13 @@ async fn a_hundred_clients_that_ask_for_50_mb_and_never_read_cost_next_to_nothin
     large_topic(&broker, "large").await;
     for cold in [false, true] {
         if cold {
-            // After a restart nothing is known of where batches begin: other paths are taken.
+            // After a restart the positions of batches are unknown, so other code paths run.
             broker.stop();
             broker.start_again();
         }
         let mut wire = Wire::connect(&broker);
         let request = large_fetch(&mut wire, "large");
-        // Once for all that is allocated at first use.
+        // Fetch once first, for the memory that is allocated at first use.
         let response: FetchResponse = wire.call(fetch_raw::VERSION, &request);
         assert_eq!(response.error_code, ErrorCode::None);
         drop(response);
@@ -72,7 +72,7 @@ async fn a_hundred_clients_that_ask_for_50_mb_and_never_read_cost_next_to_nothin
                 wire
             })
             .collect();
-        // Their answers have begun to leave.
+        // Wait until the broker has begun to send their responses.
         for wire in &deaf {
             wire.stream.peek(&mut [0; 1]).unwrap();
         }
@@ -115,7 +115,7 @@ async fn whoever_does_not_take_an_answer_is_closed_and_whoever_is_slow_is_not() 
         thread::sleep(Duration::from_millis(50));
     }
     assert!(Duration::from_secs(2) < began.elapsed());
-    // The deaf one finds what the kernel had taken for it, and then the end.
+    // The client that did not read gets the bytes that the kernel had buffered, and then the end.
     let mut taken = 0;
     let end = loop {
         match deaf.stream.read(&mut buffer) {
@@ -184,7 +184,7 @@ async fn an_idle_connection_is_closed_and_one_that_waits_for_records_is_not() {
     assert!(polling.is_closed());
 }
 
-/// Whether the broker talks with the one behind this connection.
+/// Whether the broker answers requests on this connection.
 fn is_served(wire: &mut Wire) -> bool {
     wire.try_send(0, &ApiVersionsRequest::default()).is_ok()
         && wire.try_receive::<ApiVersionsResponse>(0).is_ok()
@@ -299,7 +299,7 @@ async fn a_request_larger_than_the_whole_budget_passes_and_leaves_nothing_behind
     println!("after four requests of 40 MB: {} KiB resident", held / 1024);
 }
 
-/// Whoever does not take answers cannot keep the broker from ending in order.
+/// A client that does not read responses cannot prevent a clean stop of the broker.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stop_waits_for_nobody_for_long_and_says_meanwhile_that_it_is_not_ready() {
     let mut broker = Broker::start();
@@ -366,7 +366,7 @@ async fn producers_without_number_do_not_make_the_broker_grow() {
     assert!(grown[1] < 2 << 20, "{grown:?}");
     broker.kill();
     broker.start_again();
-    // The newest are known: a retry is a retry.
+    // The newest producers are still known: a retry is detected as a duplicate.
     let again = BatchBuilder::new()
         .producer(PRODUCERS - 1, 0, 0)
         .record(now_ms(), None, None);

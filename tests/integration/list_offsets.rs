@@ -62,7 +62,8 @@ async fn a_timestamp_finds_the_first_record_that_is_not_older() {
         (0, (0, 1000)),
         (1001, (1, 2000)),
         (2000, (1, 2000)),
-        // Older than those before it, so it is found by what it is and not by where it is.
+        // The first match in offset order wins, although a later record has the closer timestamp
+        // 2500.
         (2001, (4, 3000)),
         (3001, (-1, -1)),
     ];
@@ -192,7 +193,7 @@ async fn a_leader_epoch_ends_where_the_log_does() {
     produce(&mut wire, id, 0, batch_of(3, 10)).unwrap();
     let ends = [
         (0, 0, (ErrorCode::None, 0, 3)),
-        // Of an epoch that is still to come, nobody knows the end.
+        // The end offset of a future epoch is unknown.
         (0, 5, (ErrorCode::None, -1, -1)),
         (9, 0, (ErrorCode::UnknownLeaderEpoch, -1, -1)),
     ];

@@ -1,4 +1,4 @@
-//! Committed offsets: what is stored, what is refused, what is left after a crash.
+//! Committed offsets: accepted commits, refused commits, and the offsets after a crash.
 
 use std::{fs, time::Duration};
 
@@ -29,7 +29,7 @@ use crate::{
 const KAFKAS_OFFSETS: &[u8] =
     include_bytes!("../../crates/protocol/tests/golden/group_records/offsets.log");
 
-/// A connection to a broker that coordinates groups already.
+/// A connection to a broker whose group coordinator has loaded its offsets.
 pub(crate) fn coordinator(broker: &Broker) -> Wire {
     let mut wire = Wire::connect(broker);
     find_coordinator(&mut wire, "any");
@@ -88,7 +88,7 @@ async fn records_that_kafka_wrote_are_loaded_and_broken_ones_are_left_out() {
     fs::write(directory.join("00000000000000000000.log"), segment).unwrap();
     broker.start_again();
     let mut wire = coordinator(&broker);
-    // The position in partition 1 is in a topic of another id, and the group `other` is deleted.
+    // The offset of partition 1 belongs to another topic id, and the group `other` is deleted.
     let expected = Committed {
         metadata: "ho".to_owned(),
         ..Committed::at(3)
@@ -145,14 +145,14 @@ async fn a_commit_of_another_generation_changes_nothing() {
     create_topic(&broker, "t", 1, &[]).await;
     let mut wire = coordinator(&broker);
     let position = [Position::at("t", 0, 5)];
-    // Of a group that does not exist.
+    // The group does not exist.
     let answer = commit_as(&mut wire, "g", "somebody", 3, &position);
     assert_eq!(answer, [ErrorCode::IllegalGeneration]);
     let half_known = [Position::at("nowhere", 0, 5), Position::at("t", 0, 5)];
     let answer = commit_as(&mut wire, "g", "somebody", 3, &half_known);
     let unknown = ErrorCode::UnknownTopicOrPartition;
     assert_eq!(answer, [unknown, ErrorCode::IllegalGeneration]);
-    // Of an empty one, which takes commits from outside and no others.
+    // The group is empty. It accepts only commits from outside any generation.
     assert_eq!(commit(&mut wire, "g", &position), [ErrorCode::None]);
     let position = [Position::at("t", 0, 6)];
     let answer = commit_as(&mut wire, "g", "somebody", 0, &position);
@@ -250,7 +250,7 @@ async fn a_topic_takes_its_positions_with_it() {
         (fetch_all(&mut wire, "g") == expected).then_some(())
     });
     commit(&mut wire, "g", &[Position::at("gone", 0, 1)]);
-    // Perhaps before the coordinator has heard of it.
+    // The kill may come before the coordinator learns of this deletion.
     delete_topic(&broker, "gone-too").await;
     broker.kill();
     broker.start_again();
@@ -268,7 +268,7 @@ async fn positions_expire_and_their_group_with_the_last_of_them() {
     let mut broker = Broker::start_with(&[("offsets.retention.check.interval.ms", "50")]);
     create_topic(&broker, "t", 2, &[]).await;
     let mut wire = coordinator(&broker);
-    // Version 2 lets the client say for how long, which makes this test a short one.
+    // In version 2 the client sets the retention time, which keeps this test short.
     let soon = [Position::at("t", 0, 5)];
     assert_eq!(commit_for(&mut wire, "mixed", 1, &soon), [ErrorCode::None]);
     commit(&mut wire, "mixed", &[Position::at("t", 1, 6)]);

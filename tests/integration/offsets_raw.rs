@@ -1,4 +1,4 @@
-//! Offset requests as the wire shows them.
+//! Offset requests on the wire, without a client library.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ use crate::wire::Wire;
 /// The newest version of OffsetCommit, and of OffsetFetch.
 const VERSION: i16 = 9;
 
-/// A position to commit.
+/// An offset to commit.
 #[derive(Debug, Clone)]
 pub(crate) struct Position {
     topic: String,
@@ -59,7 +59,7 @@ impl Position {
     }
 }
 
-/// A committed position.
+/// A committed offset.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Committed {
     pub(crate) offset: i64,
@@ -78,13 +78,13 @@ impl Committed {
         }
     }
 
-    /// There is no position.
+    /// No committed offset.
     pub(crate) fn none() -> Self {
         Self::at(-1)
     }
 }
 
-/// The positions of a group, or why they are not told.
+/// The committed offsets of a group, or the error code.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Offsets {
     error: ErrorCode,
@@ -117,9 +117,9 @@ pub(crate) fn find_coordinator(wire: &mut Wire, group: &str) {
     });
 }
 
-/// Whether no partition is being loaded any more.
+/// Whether all partitions of `__consumer_offsets` are loaded.
 pub(crate) fn is_loaded(wire: &mut Wire) -> bool {
-    // Among so many groups, each of the 50 partitions has some.
+    // These 100 groups cover all 50 partitions.
     let groups: Vec<_> = (0..100).map(|index| format!("group-{index:03}")).collect();
     let wanted: Vec<_> = groups.iter().map(|group| (&**group, None)).collect();
     let offsets = fetch_groups(wire, VERSION, &wanted);
@@ -146,12 +146,12 @@ pub(crate) fn commit_request(group: &str, positions: &[Position]) -> OffsetCommi
     }
 }
 
-/// Commits from outside any generation. One code for each position.
+/// Commits from outside any generation. Returns one error code for each position.
 pub(crate) fn commit(wire: &mut Wire, group: &str, positions: &[Position]) -> Vec<ErrorCode> {
     commit_codes(&wire.call(VERSION, &commit_request(group, positions)))
 }
 
-/// Commits from outside, for so many milliseconds.
+/// Commits from outside any generation, with a retention time.
 pub(crate) fn commit_for(
     wire: &mut Wire,
     group: &str,
@@ -186,12 +186,12 @@ pub(crate) fn commit_codes(answer: &OffsetCommitResponse) -> Vec<ErrorCode> {
     partitions.map(|partition| partition.error_code).collect()
 }
 
-/// The positions in these partitions.
+/// Fetches the committed offsets of these partitions.
 pub(crate) fn fetch(wire: &mut Wire, group: &str, wanted: &[(&str, i32)]) -> Offsets {
     fetch_groups(wire, VERSION, &[(group, Some(wanted.to_vec()))]).remove(0)
 }
 
-/// Every position that there is, asked for in an older version.
+/// Fetches all committed offsets of a group, in an older version of the request.
 pub(crate) fn fetch_all(wire: &mut Wire, group: &str) -> Offsets {
     let request = OffsetFetchRequest {
         group_id: group.to_owned(),
@@ -202,10 +202,10 @@ pub(crate) fn fetch_all(wire: &mut Wire, group: &str) -> Offsets {
     offsets(answer.error_code, &answer.topics)
 }
 
-/// A group, and the partitions that are asked for; `None` for all that have a position.
+/// A group and the partitions to fetch. `None` means all partitions with a committed offset.
 pub(crate) type Wanted<'a> = (&'a str, Option<Vec<(&'a str, i32)>>);
 
-/// The positions of several groups.
+/// Fetches the committed offsets of several groups.
 pub(crate) fn fetch_groups(wire: &mut Wire, version: i16, wanted: &[Wanted<'_>]) -> Vec<Offsets> {
     let groups = wanted
         .iter()
@@ -253,7 +253,7 @@ fn offsets(error: ErrorCode, topics: &[OffsetFetchResponseTopic]) -> Offsets {
     Offsets { error, positions }
 }
 
-/// Deletes positions. One code for each, or one for the group.
+/// Deletes committed offsets. Returns one error code for each, or one for the group.
 pub(crate) fn delete(
     wire: &mut Wire,
     group: &str,

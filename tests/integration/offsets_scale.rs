@@ -1,4 +1,4 @@
-//! Many groups, many offsets: how long it takes, and how much memory.
+//! Time and memory use with many groups and many offsets.
 
 use std::{thread, time::Instant};
 
@@ -15,7 +15,7 @@ use crate::{
 const GROUPS: usize = 100_000;
 const CONNECTIONS: usize = 8;
 
-/// Requests of one connection that are under way.
+/// The number of requests in flight on one connection.
 const WINDOW: usize = 200;
 
 fn name(index: usize) -> String {

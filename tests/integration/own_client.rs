@@ -53,7 +53,7 @@ async fn create(broker: &Broker, topic: &str, partitions: i32) {
     }
 }
 
-/// Polls until so many records have come.
+/// Polls until `count` records have arrived.
 async fn read(consumer: &mut Consumer, count: usize) -> Vec<ConsumerRecord> {
     let mut records = Vec::new();
     let all = async {
@@ -204,7 +204,7 @@ async fn a_full_memory_holds_senders_up_for_max_block_ms_and_no_longer() {
     }
     assert!(matches!(held, Some(Error::TimedOut { .. })), "{held:?}");
     broker.start_again();
-    // What was taken goes out, and there is room again.
+    // The producer sends its buffered records, and its buffer has room again.
     producer.flush().await;
     let last = producer
         .send(ProducerRecord::new("held", "last"))
@@ -346,7 +346,7 @@ async fn positions_are_moved_partitions_pause_and_offsets_are_found() {
         Err(Error::NotAssigned { .. })
     ));
 
-    // Out of range: back to where auto.offset.reset says.
+    // An offset out of range is reset according to `auto.offset.reset`.
     consumer.seek("moved", 0, 1_000).unwrap();
     assert_eq!(values(&read(&mut consumer, 10).await)[0], "0");
     consumer

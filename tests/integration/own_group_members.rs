@@ -1,4 +1,4 @@
-//! Members of this project's own client, as tests of groups use them.
+//! Group members that use this project's own client, for the tests of groups.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -17,10 +17,10 @@ use odradek_client::{
 use odradek_tests::{broker::Broker, wait::PATIENCE};
 use tokio::{sync::Mutex, time::Instant};
 
-/// How long one poll of a member waits while others are to be polled too.
+/// The timeout of one poll when several members are polled in turn.
 const TURN: Duration = Duration::from_millis(10);
 
-/// A broker whose groups neither wait for more members nor mind short sessions.
+/// A broker with a short initial rebalance delay, which also allows short session timeouts.
 pub(crate) fn broker() -> Broker {
     Broker::start_with(&[
         ("group.initial.rebalance.delay.ms", "100"),
@@ -28,13 +28,13 @@ pub(crate) fn broker() -> Broker {
     ])
 }
 
-/// A member of the group `readers`, with these settings of its own.
+/// A member of the group `readers`, with additional settings.
 pub(crate) fn member(broker: &Broker, settings: &[(&str, &str)]) -> Consumer {
     let properties = Properties::default()
         .with("bootstrap.servers", broker.bootstrap())
         .with("group.id", "readers")
         .with("auto.offset.reset", "earliest")
-        // Nobody dies by chance here, however busy the machine is.
+        // No session expires by accident, even on a busy machine.
         .with("session.timeout.ms", "60000")
         .with("heartbeat.interval.ms", "100");
     let properties = settings
@@ -45,14 +45,14 @@ pub(crate) fn member(broker: &Broker, settings: &[(&str, &str)]) -> Consumer {
     Consumer::new(ConsumerConfig::from_properties(properties).unwrap())
 }
 
-/// The same, subscribed to a topic.
+/// Like [`member`], but subscribed to a topic.
 pub(crate) fn reader(broker: &Broker, topic: &str, settings: &[(&str, &str)]) -> Consumer {
     let member = member(broker, settings);
     member.subscribe(&[topic.to_owned()]).unwrap();
     member
 }
 
-/// Polls the members in turn until the condition holds; returns what they read meanwhile.
+/// Polls the members in turn until the condition holds. Returns the records that they read.
 pub(crate) async fn poll_until(
     what: &str,
     members: &mut [Consumer],
@@ -72,8 +72,8 @@ pub(crate) async fn poll_until(
     records
 }
 
-/// Whether each of so many partitions of a topic belongs to one of them, in shares as equal as can
-/// be, and none to two.
+/// Whether each partition of a topic is assigned to exactly one member, and the members have shares
+/// as equal as possible.
 pub(crate) fn is_shared(members: &[Consumer], topic: &str, partitions: i32) -> bool {
     let fair = partitions as usize / members.len();
     let mut owners: BTreeMap<i32, usize> = BTreeMap::new();
@@ -107,7 +107,7 @@ pub(crate) fn times_read(records: &[ConsumerRecord]) -> BTreeMap<String, usize> 
     times
 }
 
-/// Writes down what a listener hears, and whether a commit within the call succeeds.
+/// A rebalance listener that records each callback, and whether a commit inside it succeeds.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Diary {
     pub(crate) lines: Arc<Mutex<Vec<String>>>,

@@ -1,5 +1,5 @@
-//! Groups of this project's own consumers: who reads what as members come, go, die and are slow,
-//! and where they go on.
+//! Groups of this project's own consumers: assignments and resumed offsets when members join,
+//! leave, die or are slow.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -21,7 +21,7 @@ use crate::{
     own_group_members::{Diary, broker, is_shared, member, poll_until, reader, share, times_read},
 };
 
-/// Sends so many records, each partition its part.
+/// Sends `count` records, spread over the partitions.
 async fn fill(broker: &Broker, topic: &str, prefix: &str, count: usize) {
     let producer = client::producer(broker, &[]);
     send_all(&producer, topic, None, &values(prefix, count)).await;
@@ -61,7 +61,7 @@ async fn members_come_go_and_die(assignor: &str) {
         "{assignor}: {times:?}"
     );
 
-    // One says nothing any more. Its session is short.
+    // This member will stop its heartbeats. Its session timeout is short.
     let dying = [settings[0], ("session.timeout.ms", "1000")];
     members.push(reader(&broker, "shared", &dying));
     poll_until("three share", &mut members, |members, _| {
@@ -112,7 +112,7 @@ async fn a_group_goes_on_where_it_committed_though_the_broker_was_killed() {
     let membership = members[0].group_membership().unwrap();
     broker.kill();
     broker.start_again();
-    // The member of before goes on as if nothing had happened.
+    // The member continues with the same membership after the restart.
     fill(&broker, "kept", "after", 50).await;
     let after = poll_until("more is read", &mut members, |_, records| {
         records.len() == 50
@@ -120,7 +120,7 @@ async fn a_group_goes_on_where_it_committed_though_the_broker_was_killed() {
     assert_eq!(times_read(&after.await).len(), 50);
     assert_eq!(members[0].group_membership(), Some(membership));
     members.remove(0).close().await.unwrap();
-    // What it did not commit is read by the next.
+    // The next member reads the records that the first member did not commit.
     members.push(reader(&broker, "kept", &manual));
     let again = poll_until("the rest is read", &mut members, |_, records| {
         records.len() == 50
@@ -150,7 +150,7 @@ async fn positions_are_committed_found_again_and_moved() {
     let committed =
         async |members: &[Consumer]| members[0].committed(&place).await.unwrap()[&place[0]].offset;
     assert_eq!(committed(&members).await, 3);
-    // What was handed out, and nothing else.
+    // The commit covers only the records that `poll` returned.
     members[0].commit_in_background().wait().await.unwrap();
     assert_eq!(committed(&members).await, 5);
     let (_, mut position) = records[3].position_after();
@@ -184,7 +184,8 @@ async fn positions_are_committed_found_again_and_moved() {
     assert_eq!(head[0].offset, 0);
     members.remove(0).close().await.unwrap();
 
-    // The commit counts, not what was read; also for a consumer that is given the partition.
+    // A consumer resumes at the committed offset, not at the last record read. This also holds for
+    // a manually assigned partition.
     let assigned = member(&broker, &settings);
     assigned.assign(&place).unwrap();
     let mut members = vec![assigned];
@@ -294,7 +295,7 @@ async fn a_static_member_that_restarts_causes_no_rebalance() {
     assert_eq!(share(&members[1], "kept"), its_share);
     assert_eq!(document(&broker, "readers")["generation"], before);
 
-    // Its namesake puts it out for good.
+    // A member with the same `group.instance.id` fences this member permanently.
     let namesake = named("two");
     let mut fenced = members.pop().unwrap();
     members.push(namesake);
@@ -336,7 +337,7 @@ async fn a_member_that_does_not_poll_leaves_and_comes_back_when_it_does() {
         is_shared(members, "slow", 2)
     })
     .await;
-    // It does not know yet, and cannot commit.
+    // The slow member does not know yet that it was removed, and its commit fails.
     let late = slow.commit().await;
     assert!(matches!(late, Err(Error::NotAMember { .. })), "{late:?}");
     diary.take().await;
@@ -407,7 +408,7 @@ async fn listeners_hear_of_partitions_before_they_go_and_before_they_are_read() 
         let taken = second.iter().find(|line| **line != "assigned ").unwrap();
         assert!(taken.starts_with("assigned "), "{second:?}");
         assert!(second.last().unwrap().starts_with("revoked "), "{second:?}");
-        // Each call came while a commit was possible.
+        // A commit succeeded inside each callback.
         assert!(
             !first
                 .iter()
@@ -499,7 +500,7 @@ async fn a_position_that_the_log_has_lost_is_noticed_by_its_epoch() {
     let manual = ("enable.auto.commit", "false");
     let committer = member(&broker, &[manual]);
     committer.assign(std::slice::from_ref(&place)).unwrap();
-    // As if a leader that is gone had given out a thousand records.
+    // The offset looks as if a former leader had served a thousand records.
     let lost = CommittedOffset {
         offset: 1_000,
         leader_epoch: Some(LeaderEpoch(0)),
@@ -529,6 +530,6 @@ async fn a_position_that_the_log_has_lost_is_noticed_by_its_epoch() {
     .await;
     fill(&broker, "lost", "new", 1).await;
     let next = poll_until("it goes on", &mut members, |_, records| !records.is_empty());
-    // Where the log ends, not at its beginning.
+    // The consumer continues at the end of the log, not at its start.
     assert_eq!(next.await[0].offset, 20);
 }

@@ -19,7 +19,7 @@ use crate::{
 const TOPIC: &str = "mixed";
 const PARTITIONS: i32 = 6;
 
-/// The members, and what they have read.
+/// The members, and the records that they have read.
 struct Group {
     ours: Vec<odradek_client::Consumer>,
     theirs: Vec<Closable>,
@@ -80,7 +80,7 @@ impl Group {
         ours.chain(theirs).collect()
     }
 
-    /// Whether each partition belongs to exactly one, and all have as much.
+    /// Whether each partition is assigned to exactly one member, and the shares are equal.
     fn is_shared(&self) -> bool {
         let shares = self.shares();
         let fair = PARTITIONS as usize / shares.len();
@@ -113,7 +113,8 @@ async fn both_kinds_share(assignor: &str) {
             0 => {}
             1 | 3 => group.theirs.push(theirs(&broker, assignor)),
             2 => group.ours.push(reader(&broker, TOPIC, &settings)),
-            // The eldest goes, who is likely to be the leader; then one of the others.
+            // The oldest member leaves, which is probably the leader. Then a librdkafka member
+            // leaves.
             4 => group.ours.remove(0).close().await.unwrap(),
             _ => drop(group.theirs.remove(0)),
         }

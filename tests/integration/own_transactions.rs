@@ -45,7 +45,7 @@ async fn producer(broker: &Broker, id: &str) -> TransactionalProducer {
     TransactionalProducer::new(config).await.unwrap()
 }
 
-/// The values in a partition for readers of committed records.
+/// The values that a `read_committed` consumer reads from a partition.
 fn committed(broker: &Broker, topic: &str, partition: i32) -> Vec<String> {
     let settings = [("isolation.level", "read_committed")];
     read_to_end(broker, topic, partition, &settings)
@@ -84,7 +84,7 @@ async fn transactions_are_whole_in_both_protocols() {
             }
             match round % 3 {
                 0 => transaction.abort().await.unwrap(),
-                // The next one ends it.
+                // The next `begin` aborts the dropped transaction.
                 1 => drop(transaction),
                 _ => {
                     transaction.commit().await.unwrap();
@@ -92,7 +92,7 @@ async fn transactions_are_whole_in_both_protocols() {
                 }
             }
         }
-        // Nothing was written: nothing has to end.
+        // An empty transaction has nothing to end on the broker.
         producer.begin().await.unwrap().commit().await.unwrap();
         for partition in [0, 1] {
             wait::until("the markers are written", || {
@@ -121,7 +121,7 @@ async fn who_takes_the_id_over_fences_the_last_producer() {
     });
 }
 
-/// Copies records with the positions of the group in one transaction.
+/// Copies records and commits the offsets of the group in one transaction.
 async fn copy(
     producer: &mut TransactionalProducer,
     consumer: &Consumer,
@@ -163,7 +163,7 @@ async fn copy_all(broker: &Broker, name: &str, count: usize) {
             copied += records.len();
         }
     }
-    // As a process that is killed: no goodbye to the group.
+    // Like a killed process, the consumer does not leave the group.
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -197,7 +197,7 @@ async fn records_are_copied_exactly_once_by_processes_that_die_and_come_back() {
     assert_eq!(numbers, (0..copied.len()).collect(), "nothing is left out");
 }
 
-/// An application repeats the work of an aborted transaction. A wrong answer duplicates it.
+/// An application repeats the work of an aborted transaction. A wrong outcome duplicates that work.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_abort_after_a_commit_without_an_answer_tells_the_true_outcome() {
     let broker = Broker::start();

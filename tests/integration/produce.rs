@@ -1,4 +1,4 @@
-//! Producing with every codec and every kind of acknowledgement, and reading it back.
+//! Produces with every codec and every `acks` setting, and reads the records back.
 
 use odradek_tests::{broker::Broker, wait};
 

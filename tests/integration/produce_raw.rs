@@ -1,4 +1,4 @@
-//! Produce as the wire shows it: what a client library would never send.
+//! Produce on the wire: requests that a client library would never send.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -14,7 +14,7 @@ use odradek_protocol::{
 
 use crate::wire::Wire;
 
-/// The newest version: topics by id.
+/// The newest version, which names topics by id.
 pub(crate) const VERSION: i16 = 13;
 
 /// A request for one partition with acks=all.
@@ -36,7 +36,7 @@ pub(crate) fn request(topic_id: Uuid, partition: i32, records: Bytes) -> Produce
     }
 }
 
-/// Produces to one partition; the base offset, or what is said against it.
+/// Produces to one partition. Returns the base offset or the error.
 pub(crate) fn produce(
     wire: &mut Wire,
     topic_id: Uuid,
@@ -51,12 +51,12 @@ pub(crate) fn produce(
     }
 }
 
-/// A batch of `count` records of so many bytes each.
+/// A batch of `count` records of `value_bytes` bytes each.
 pub(crate) fn batch_of(count: usize, value_bytes: usize) -> Bytes {
     batch_at(now_ms(), count, value_bytes)
 }
 
-/// The same with this timestamp.
+/// Like [`batch_of`], with the given timestamp.
 pub(crate) fn batch_at(timestamp: i64, count: usize, value_bytes: usize) -> Bytes {
     let value = vec![b'x'; value_bytes];
     (0..count)
@@ -67,7 +67,7 @@ pub(crate) fn batch_at(timestamp: i64, count: usize, value_bytes: usize) -> Byte
         .to_bytes()
 }
 
-/// The clock of this machine, as records carry it.
+/// The current time as a record timestamp.
 #[expect(
     clippy::disallowed_methods,
     reason = "a test is a client, with a clock of its own"

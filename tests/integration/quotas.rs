@@ -1,4 +1,4 @@
-//! Quotas. Most limits here are so low that the waits are minutes, whatever the machine's speed.
+//! Quotas. Most limits here are so low that throttling lasts minutes on any machine.
 
 use std::time::{Duration, Instant};
 
@@ -183,7 +183,7 @@ fn real_consumers_read_everything_at_their_rate() {
     for _ in 0..5 {
         produce(&mut wire, topic, 45_000);
     }
-    // The last record comes when the first four are paid for.
+    // The last record arrives only after the throttle time of the first four.
     let least = Duration::from_millis(800);
     let began = Instant::now();
     assert_eq!(client::read_to_end(&broker, "t", 0, &[]).len(), 5);

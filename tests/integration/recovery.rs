@@ -1,4 +1,4 @@
-//! What a start finds after a stop, a crash, a power loss and a bad disk.
+//! Recovery at startup after a clean stop, a crash, a power loss and disk damage.
 
 use std::{
     fs::{self, File},
@@ -29,7 +29,7 @@ use crate::{
     wire::Wire,
 };
 
-/// Lets the next start take the page cache for lost, as after a power loss.
+/// Makes the next start assume that the page cache was lost, as after a power loss.
 pub(crate) fn forget_boot(broker: &Broker) {
     let file = broker.log_dir().join(".boot-identity");
     let text = fs::read_to_string(&file).unwrap();
@@ -38,7 +38,7 @@ pub(crate) fn forget_boot(broker: &Broker) {
     fs::write(file, format!("version=0\nboot.id=another-boot\n{mount}")).unwrap();
 }
 
-/// What the last start had to repair.
+/// The recovery report of the last start.
 #[derive(Debug)]
 struct Report {
     previous_stop: String,
@@ -93,13 +93,13 @@ async fn after_a_power_loss_it_scans_no_more_than_what_came_since_the_last_check
 /// The flusher's period in the test; the default is ten times as long.
 const FLUSH_INTERVAL: Duration = Duration::from_secs(3);
 
-/// So many bytes per second have to be written when the broker is killed.
+/// The minimum write rate when the broker is killed, in bytes per second.
 const SPEED: f64 = 100e6;
 
 /// Partitions that the load is spread over.
 const PARTITIONS: i32 = 6;
 
-/// What one batch of the load holds.
+/// The size of the value in one batch of the load.
 const BATCH_VALUE_BYTES: usize = 500_000;
 
 async fn killed_at_full_speed(page_cache_lost: bool) {
@@ -187,7 +187,7 @@ impl Load {
         self.batch.len() as u64
     }
 
-    /// One connection with three batches under way.
+    /// Produces over one connection, with three batches in flight.
     fn run(&self, broker: &Broker) {
         let mut wire = Wire::connect(broker);
         let end = (|| {
@@ -211,13 +211,13 @@ impl Load {
         );
     }
 
-    /// Waits until the next checkpoint is nearly due after a time in which much was written, and
-    /// returns how much per second. When others use the machine, that may take several periods.
+    /// Waits until the next checkpoint is nearly due after a period of fast writes. Returns the
+    /// bytes per second. On a busy machine this may take several periods.
     fn until_fast_before_a_checkpoint(&self, broker: &Broker) -> f64 {
         let mut speed = 0.0;
         let mut points = Vec::new();
         for _ in 0..6 {
-            // Written partition by partition: the checkpoint is there when all have moved.
+            // The checkpoint is complete when the recovery points of all partitions have moved.
             points = wait::until("a checkpoint is written under load", || {
                 let now = recovery_points(broker);
                 let moved = |(at, point)| points.get(at).is_none_or(|before| before < point);
@@ -245,7 +245,7 @@ impl Load {
             .fetch_add(self.batch_bytes(), Ordering::Relaxed);
     }
 
-    /// Reads everything back: every acknowledged offset is there, and whole.
+    /// Reads everything back, and checks that every acknowledged record is present and intact.
     fn assert_all_there(&self, broker: &Broker) {
         let mut wire = Wire::connect(broker);
         for (partition, end) in (0..).zip(&self.acknowledged) {
@@ -284,14 +284,14 @@ async fn a_clean_stop_leaves_nothing_to_recover() {
         ("clean", 0)
     );
     assert_eq!(report.bytes_truncated, 0);
-    // The clean stop is believed once.
+    // The mark of a clean stop is valid for one start only.
     broker.kill();
     broker.start_again();
     assert_eq!(Report::of(&broker).previous_stop, "process-died");
     assert_eq!(read(&broker, "clean", 2, 0, 500).len(), 500);
 }
 
-/// Leaves a file as a crash may.
+/// Damages a file as a crash can.
 type Tear = fn(&Path);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -338,8 +338,8 @@ async fn a_torn_tail_is_cut_and_the_log_goes_on_before_it() {
     }
 }
 
-/// Power was lost before the end of the log was on the disk: it is gone, and what came before is
-/// not.
+/// Power fails before the end of the log is on the disk. The last batch is lost, and the earlier
+/// batches stay.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_last_batch_that_was_half_written_takes_nothing_else_along() {
     let mut broker = Broker::start();
@@ -382,8 +382,8 @@ fn flip(file: &Path, position: u64) {
     file.write_all_at(&[byte[0] ^ 1], position).unwrap();
 }
 
-/// What was on the disk already does not tear. Found damaged, its partition stops serving rather
-/// than to forget more, and says where; nobody else notices.
+/// A crash cannot tear data that is already on the disk. If such data is damaged, the partition
+/// goes offline instead of truncating, and reports the position. Other partitions are not affected.
 #[tokio::test(flavor = "multi_thread")]
 async fn damage_below_the_recovery_point_takes_only_its_own_partition_offline() {
     let mut broker = Broker::start_with(&[("log.recovery.flush.interval.ms", "50")]);
@@ -408,7 +408,7 @@ async fn damage_below_the_recovery_point_takes_only_its_own_partition_offline() 
     flip(&file, 4 * batch_bytes + 100);
     forget_boot(&broker);
     for _ in 0..2 {
-        // It stays so over a restart, and over any number of them.
+        // The partition stays offline after any number of restarts.
         broker.start_again();
         let mut wire = Wire::connect(&broker);
         let offline = status(&broker)["offline_partitions"].clone();
@@ -437,7 +437,7 @@ async fn damage_below_the_recovery_point_takes_only_its_own_partition_offline() 
         }
         broker.stop();
     }
-    // Nothing was cut away: whoever repairs the file finds all of it.
+    // Nothing was truncated: all records are back when the file is repaired.
     flip(&file, 4 * batch_bytes + 100);
     broker.start_again();
     let mut wire = Wire::connect(&broker);
@@ -448,8 +448,8 @@ async fn damage_below_the_recovery_point_takes_only_its_own_partition_offline() 
     assert_eq!(batches(&fetch(&mut wire, damaged, 1, 0)).len(), 10);
 }
 
-/// Damage in an old segment is met when somebody reads there: that reader gets an error, and
-/// everybody else is served.
+/// The broker finds damage in an old segment only when a fetch reads it. That fetch gets an error,
+/// and all other fetches succeed.
 #[tokio::test(flavor = "multi_thread")]
 async fn damage_in_an_old_segment_fails_only_the_reads_that_meet_it() {
     let mut broker = Broker::start();
@@ -471,7 +471,7 @@ async fn damage_in_an_old_segment_fails_only_the_reads_that_meet_it() {
     let mut header = vec![0; 61];
     bytes.read_exact(&mut header).unwrap();
     let batch_bytes = BatchHeader::parse(&header).unwrap().total_len() as u64;
-    // The length of the fourth batch: from there on nobody knows where the next one begins.
+    // Damages the length of the fourth batch, so the start of the next batch is unknown.
     flip(&file, 3 * batch_bytes + 8);
     broker.start_again();
     let mut wire = Wire::connect(&broker);

@@ -1,4 +1,4 @@
-//! Old records go by size and by age, and readers who were behind learn it.
+//! Retention deletes old records by size and by age, and lagging consumers notice it.
 
 use std::{fs, path::Path, time::Duration};
 
@@ -27,7 +27,7 @@ const SEGMENT_BYTES: u64 = 1 << 20;
 /// Ten such records fill a segment.
 const VALUE_BYTES: usize = 100_000;
 
-/// Looks for old segments all the time, and removes their files at once.
+/// Settings that check retention very often and delete segment files at once.
 const EAGER: &[(&str, &str)] = &[
     ("log.retention.check.interval.ms", "100"),
     ("log.segment.delete.delay.ms", "0"),
@@ -62,7 +62,7 @@ async fn a_topic_that_outgrows_retention_bytes_loses_its_oldest_segments() {
         assert_eq!(produce(&mut wire, id, 0, batch.clone()).unwrap(), offset);
     }
     let directory = broker.log_dir().join("outgrown-0");
-    // A segment goes as long as what remains is not less than what the topic asks to keep.
+    // A segment is deleted only if the remaining segments hold at least `retention.bytes`.
     let kept = wait::until("the oldest segments are gone", || {
         let segments = segments(&directory);
         let bytes: u64 = segments.iter().map(|&(_, bytes)| bytes).sum();
@@ -96,7 +96,7 @@ async fn a_topic_that_outgrows_retention_bytes_loses_its_oldest_segments() {
     );
 }
 
-/// Where a consumer lands that asks for offset 0, which is gone.
+/// The offset to which a consumer resets after it asks for the deleted offset 0.
 fn first_offset_after_reset(broker: &Broker, topic: &str, reset: &str) -> i64 {
     let settings = [
         ("group.id", "unused"),
@@ -118,7 +118,7 @@ fn first_offset_after_reset(broker: &Broker, topic: &str, reset: &str) -> i64 {
                 let positions = consumer.position().unwrap();
                 match positions.elements()[0].offset() {
                     Offset::Offset(offset) => Some(offset),
-                    // Nothing was consumed: it stands at the end of the log.
+                    // Nothing was consumed, so the consumer is at the end of the log.
                     _ => Some(
                         consumer
                             .fetch_watermarks(topic, 0, wait::PATIENCE)
@@ -156,7 +156,7 @@ async fn records_older_than_retention_ms_go_and_younger_ones_stay() {
             produce(&mut wire, id, 0, batch.clone()).unwrap();
         }
     };
-    // Young ones first: what shall stay has stood the test for as long as what shall go.
+    // Fill the topics that must stay first, so that they pass at least as many retention checks.
     fill("young", &[&young; 25]);
     fill("for-ever", &[&old; 25]);
     fill("half-old", &[[&old; 25], [&young; 25]].concat());
@@ -166,11 +166,12 @@ async fn records_older_than_retention_ms_go_and_younger_ones_stay() {
         let start = offset_at(&mut wire, topic, EARLIEST_TIMESTAMP).0;
         (start, offset_at(&mut wire, topic, LATEST_TIMESTAMP).0)
     };
-    // The active segment too: a new, empty one takes its place.
+    // The active segment is deleted too, and a new, empty one replaces it.
     wait::until("all of them are gone", || {
         (range("all-old") == (25, 25)).then_some(())
     });
-    // Whole segments go: the one in which old and young meet stays, and holds at most ten.
+    // Only whole segments are deleted. The segment with both old and young records stays, and holds
+    // at most ten records.
     let (start, end) = wait::until("the old half is gone", || {
         let (start, end) = range("half-old");
         (15 <= start).then_some((start, end))
@@ -179,7 +180,7 @@ async fn records_older_than_retention_ms_go_and_younger_ones_stay() {
     assert_eq!(range("young"), (0, 25));
     assert_eq!(range("for-ever"), (0, 25));
 
-    // The log goes on where it was.
+    // The log continues at its old end offset.
     let id = topic_id(&mut wire, "all-old");
     assert_eq!(produce(&mut wire, id, 0, young).unwrap(), 25);
     assert_eq!(batches(&fetch(&mut wire, id, 0, 25)).len(), 1);
@@ -197,7 +198,7 @@ async fn a_reader_of_a_deleted_segment_is_told_during_its_long_poll() {
     wait::until("the record is gone", || {
         (offset_at(&mut wire, "leaving", EARLIEST_TIMESTAMP).0 == 1).then_some(())
     });
-    // Position 0 has left the log; whoever waits there would wait for ever.
+    // Offset 0 is deleted, so a fetch that waited there would never get records.
     let mut poll = fetch_raw::request(id, vec![asked(0, 0)]);
     poll.max_wait_ms = 120_000;
     let response: FetchResponse = wire.call(fetch_raw::VERSION, &poll);
@@ -205,7 +206,7 @@ async fn a_reader_of_a_deleted_segment_is_told_during_its_long_poll() {
     assert_eq!(partition.error_code, ErrorCode::OffsetOutOfRange);
 }
 
-/// What was promised to a reader is delivered, even if retention takes it off the disk meanwhile.
+/// A fetch response in progress is delivered completely, even if retention deletes its segments.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_answer_under_way_survives_the_deletion_of_its_segments() {
     let broker = Broker::start_with(EAGER);
@@ -226,7 +227,7 @@ async fn an_answer_under_way_survives_the_deletion_of_its_segments() {
     request.topics[0].partitions[0].partition_max_bytes = 50_000_000;
     slow.send(fetch_raw::VERSION, &request);
     slow.stream.peek(&mut [0; 1]).unwrap();
-    // So much more that the first segment has to go.
+    // Produce enough for retention to delete the first segment.
     for _ in 0..15 {
         produce(&mut wire, id, 0, batch.clone()).unwrap();
     }

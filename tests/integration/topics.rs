@@ -1,4 +1,4 @@
-//! Topics come, are described, go, and come again.
+//! Topics are created, described, deleted and created again.
 
 use odradek_protocol::{
     ErrorCode, Uuid,
@@ -148,7 +148,7 @@ async fn a_deleted_topic_leaves_no_files_behind() {
         (left(&broker) == 0).then_some(())
     });
 
-    // The same when the broker dies before it came to it.
+    // The directories are also removed if the broker is killed before it deletes them.
     broker.set("log.segment.delete.delay.ms", "600000");
     broker.stop();
     broker.start_again();

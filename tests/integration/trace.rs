@@ -1,4 +1,4 @@
-//! What a broker asks of the kernel, by strace.
+//! Traces the system calls of a broker with strace.
 
 use std::{
     fs,
@@ -10,24 +10,25 @@ use odradek_tests::{broker::Broker, wait};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
-/// strace on all threads of a broker, with the files behind descriptors.
+/// strace attached to all threads of a broker. It prints the path of each file descriptor.
 pub(crate) struct Trace {
     strace: Child,
     directory: TempDir,
 }
 
 impl Trace {
-    /// Traces these system calls. `None`, with the reason printed, where nobody may be traced.
+    /// Traces these system calls. Returns `None` and prints the reason if tracing is not permitted.
     pub(crate) fn begin(broker: &Broker, calls: &str) -> Option<Self> {
         Self::attach(broker, &format!("trace={calls}"), None)
     }
 
-    /// Makes these system calls fail with EIO from now on. `None` as [`begin`](Self::begin).
+    /// Makes these system calls fail with EIO from now on. Returns `None` like
+    /// [`begin`](Self::begin).
     pub(crate) fn fail(broker: &Broker, calls: &str) -> Option<Self> {
         Self::attach(broker, &format!("inject={calls}:error=EIO"), None)
     }
 
-    /// Makes the syncs of one file fail with EIO. `None` as [`begin`](Self::begin).
+    /// Makes the syncs of one file fail with EIO. Returns `None` like [`begin`](Self::begin).
     pub(crate) fn fail_syncs_of(broker: &Broker, file: &Path) -> Option<Self> {
         Self::attach(broker, "inject=fdatasync:error=EIO", Some(file))
     }
@@ -73,7 +74,7 @@ impl Trace {
         Some(Self { strace, directory })
     }
 
-    /// Ends it and returns its lines.
+    /// Stops strace and returns the lines of the trace.
     pub(crate) fn end(mut self) -> Vec<String> {
         kill_process(Pid::from_child(&self.strace), Signal::INT).unwrap();
         self.strace.wait().unwrap();
@@ -84,7 +85,7 @@ impl Trace {
 
 impl Drop for Trace {
     fn drop(&mut self) {
-        // It has ended already unless the test failed.
+        // strace has ended already, unless the test failed.
         let _ = self.strace.kill();
         let _ = self.strace.wait();
     }

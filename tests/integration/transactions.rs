@@ -1,5 +1,5 @@
-//! Transactions of librdkafka, which speaks the older protocol: whole or not at all, whoever is
-//! killed.
+//! Transactions of librdkafka, which uses the older protocol. They stay atomic when a producer or
+//! the broker is killed.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use crate::{
 /// How long one call of a transactional producer may take.
 const PATIENCE: Duration = wait::PATIENCE;
 
-/// A producer that has begun with its transactional id.
+/// A producer that has initialized its transactional id.
 fn transactional(broker: &Broker, id: &str, settings: &[(&str, &str)]) -> Closable<FutureProducer> {
     let mut all = vec![("transactional.id", id), ("linger.ms", "1")];
     all.extend(settings);
@@ -28,7 +28,7 @@ fn transactional(broker: &Broker, id: &str, settings: &[(&str, &str)]) -> Closab
     producer
 }
 
-/// The values in a partition for readers of committed records.
+/// The values that a `read_committed` consumer reads from a partition.
 fn committed(broker: &Broker, topic: &str, partition: i32) -> Vec<String> {
     let settings = [("isolation.level", "read_committed")];
     read_to_end(broker, topic, partition, &settings)
@@ -52,7 +52,7 @@ async fn a_transaction_is_seen_whole_when_it_is_committed_and_never_if_it_is_abo
             let sent = values(&format!("round-{round}"), 20);
             send_all(&writer, "whole", Some(partition), &sent).await;
         }
-        // Nobody sees it before it is decided.
+        // The records are not visible before the transaction ends.
         let seen = committed(&broker, "whole", 0);
         assert!(!seen.contains(&format!("round-{round}-0")), "{seen:?}");
         if is_committed {
@@ -92,7 +92,7 @@ async fn a_transaction_goes_on_when_the_broker_was_killed_in_the_middle() {
     wait::until("the transaction is committed", || {
         (committed(&broker, "killed", 0) == expected).then_some(())
     });
-    // What was aborted is known after every start.
+    // The broker still knows the aborted transactions after every restart.
     for _ in 0..2 {
         broker.kill();
         broker.start_again();
@@ -155,7 +155,7 @@ async fn a_transaction_that_takes_too_long_is_aborted() {
     send_all(&slow, "slow", Some(0), &values("slow", 5)).await;
     let other = producer(&broker, &[]);
     send_all(&other, "slow", Some(0), &values("plain", 5)).await;
-    // What others wrote waits for the end of the transaction, and no longer than that.
+    // Records of other producers become visible as soon as the transaction ends.
     wait::until("the transaction is aborted", || {
         (committed(&broker, "slow", 0) == texts("plain", 5)).then_some(())
     });
@@ -203,7 +203,7 @@ async fn offsets_count_if_their_transaction_is_committed() {
             copier.abort_transaction(PATIENCE).unwrap();
         }
     }
-    // librdkafka waits while a transaction will decide.
+    // librdkafka retries while a transactional offset commit is pending.
     assert_eq!(stored(&consumer), Offset::Offset(5));
     broker.kill();
     broker.start_again();

@@ -55,13 +55,13 @@ async fn the_example_copies_each_line_once_although_it_is_killed() {
         expected.push(line.to_uppercase());
     };
 
-    // A commit can be on its way at the kill. Only kills that lead to an abort count.
+    // A commit can be in flight at the kill. Only kills that lead to an abort count.
     wait::until("two kills have aborted a transaction", || {
         let (end_at_start, ..) = read_committed(&mut wire, loud);
         let mut copier = Copier(example.spawn().unwrap());
         let mut lines = 0;
         let aborted = wait::until("one transaction is committed and the next is open", || {
-            // The number of lines varies, so that the stop meets every step of a transaction.
+            // The number of lines varies, so that SIGSTOP hits every step of a transaction.
             lines = (lines + 1) % 8;
             (0..lines).for_each(|_| write_line(&mut wire));
             copier.signal(Signal::STOP);

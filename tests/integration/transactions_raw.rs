@@ -1,5 +1,5 @@
-//! Transactions as the wire shows them: the newer protocol (KIP-890), and everything that no client
-//! library would do.
+//! Transactions on the wire: the newer protocol (KIP-890), and requests that no client library
+//! would send.
 
 mod offsets;
 
@@ -35,7 +35,7 @@ use crate::{
     wire::Wire,
 };
 
-/// A transactional producer that does as it is told.
+/// A transactional producer that sends only the requests that the test asks for.
 struct Producer {
     wire: Wire,
     transactional_id: &'static str,
@@ -63,7 +63,7 @@ impl Producer {
         producer
     }
 
-    /// Asks for the next epoch, and names the present one (KIP-360).
+    /// Requests the next producer epoch, and sends the current one (KIP-360).
     fn renew(&mut self, transaction_timeout_ms: i32) {
         let answer = wait::until("the coordinator has a final answer", || {
             let answer = self.init(transaction_timeout_ms);
@@ -83,7 +83,7 @@ impl Producer {
         self.wire.call(5, &request)
     }
 
-    /// Sends one record in version 12, or in another one.
+    /// Sends one record in the given version of Produce.
     fn produce(&mut self, version: i16, topic: &str, id: Uuid, sequence: i32) -> ErrorCode {
         // With an old timestamp the metrics count an open transaction as late.
         let an_hour_ago = produce_raw::now_ms() - 3_600_000;
@@ -140,8 +140,8 @@ impl Producer {
     }
 }
 
-/// High watermark, last stable offset and the aborted transactions, for readers of committed
-/// records.
+/// The high watermark, the last stable offset and the number of aborted transactions in a
+/// `read_committed` fetch.
 pub(crate) fn read_committed(wire: &mut Wire, id: Uuid) -> (i64, i64, usize) {
     let mut request = fetch_raw::request(id, vec![fetch_raw::asked(0, 0)]);
     request.isolation_level = 1;
@@ -171,7 +171,7 @@ async fn in_the_newer_protocol_the_leader_adds_the_partition_and_each_transactio
         (ended.producer_id, ended.producer_epoch),
         (producer.id, producer.epoch + 1)
     );
-    // At once: the broker waits for the last transaction in the client's place.
+    // The producer continues at once. The broker itself waits for the last transaction to end.
     let late = producer.epoch;
     producer.epoch = ended.producer_epoch;
     assert_eq!(producer.produce(12, "newer", id, 0), ErrorCode::None);
@@ -209,7 +209,7 @@ async fn in_the_older_protocol_nothing_is_written_to_a_partition_that_was_not_ad
     assert_eq!(producer.produce(9, "older", id, 0), ErrorCode::None);
     assert_eq!(producer.end(3, true).error_code, ErrorCode::None);
     producer.wait_for_state("CompleteCommit");
-    // The next transaction has to add it again.
+    // The next transaction has to add the partition again.
     let refused = producer.produce(9, "older", id, 1);
     assert_eq!(refused, ErrorCode::InvalidTxnState);
     assert_eq!(read_committed(&mut wire, id), (2, 2, 0));

@@ -1,6 +1,6 @@
-//! What clients are told of features that nobody has configured: access control, quotas, SCRAM and
-//! transactions. Connect, MirrorMaker and web consoles ask for them all the time. The answers are
-//! those of Apache Kafka 4.3 in the same state.
+//! Responses about features that are not configured: ACLs, quotas, SCRAM and transactions. Connect,
+//! MirrorMaker and web consoles send these requests all the time. Apache Kafka 4.3 gives the same
+//! responses in the same state.
 
 use odradek_protocol::{
     ErrorCode,

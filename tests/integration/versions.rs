@@ -1,4 +1,4 @@
-//! What the broker says it serves is what it serves, in every version.
+//! The broker serves every request version that it advertises.
 
 use std::collections::BTreeMap;
 
@@ -77,7 +77,7 @@ use crate::{
     wire::Wire,
 };
 
-/// What is advertised. A line more or less here is a promise made or broken.
+/// The advertised requests and versions. Clients rely on every line.
 const ADVERTISED: &[(ApiKey, i16, i16)] = &[
     // Versions 0 to 2 are advertised for the sake of older librdkafka, and not served (KIP-896).
     (ApiKey::Produce, 0, 13),
@@ -256,7 +256,7 @@ fn answers_about_the_quorum(wire: &mut Wire) {
     each_version::<_, UnregisterBrokerResponse>(wire, &UnregisterBrokerRequest::default());
 }
 
-/// Consoles and operators read from it how new a cluster is.
+/// Consoles and operators read the version of a cluster from `metadata.version`.
 #[test]
 fn the_finalized_metadata_version_is_told() {
     let broker = Broker::start();
@@ -282,12 +282,12 @@ fn the_finalized_metadata_version_is_told() {
 fn each_version<Q: Message, A: Message>(wire: &mut Wire, request: &Q) {
     let (_, min, max) = ADVERTISED.iter().find(|(key, ..)| *key == Q::KEY).unwrap();
     for version in (*min).max(Q::VERSIONS.min)..=*max {
-        // Decoding checks that the answer is of this version and nothing is left over.
+        // Decoding checks that the response has this version and that no bytes are left over.
         let _: A = wire.call(version, request);
     }
 }
 
-/// Before topic ids came, a topic went by its name.
+/// Older versions identify a topic by name, newer versions by id.
 #[tokio::test(flavor = "multi_thread")]
 async fn records_pass_in_every_version_of_produce_and_fetch() {
     let broker = Broker::start();

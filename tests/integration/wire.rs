@@ -1,5 +1,5 @@
-//! A connection that speaks frames: for what no client library would send, and for looking at what
-//! exactly comes back.
+//! A connection that sends and receives raw frames. Tests use it for requests that no client
+//! library would send, and to check the exact responses.
 
 use std::{
     collections::VecDeque,
@@ -29,7 +29,7 @@ impl Wire {
         Ok(Self::over(stream))
     }
 
-    /// Over a connection that is there already.
+    /// Uses an existing connection.
     pub(crate) fn over(stream: TcpStream) -> Self {
         stream.set_read_timeout(Some(wait::PATIENCE)).unwrap();
         stream.set_write_timeout(Some(wait::PATIENCE)).unwrap();
@@ -41,18 +41,18 @@ impl Wire {
         }
     }
 
-    /// Sends a request and returns its answer.
+    /// Sends a request and returns its response.
     pub(crate) fn call<Q: Message, A: Message>(&mut self, version: i16, request: &Q) -> A {
         self.send(version, request);
         self.receive(version)
     }
 
-    /// Sends a request without waiting for the answer.
+    /// Sends a request without waiting for the response.
     pub(crate) fn send<Q: Message>(&mut self, version: i16, request: &Q) {
         self.try_send(version, request).unwrap();
     }
 
-    /// The same towards a broker that may be killed meanwhile.
+    /// Like `send`, for a broker that may be killed meanwhile.
     pub(crate) fn try_send<Q: Message>(&mut self, version: i16, request: &Q) -> io::Result<()> {
         self.correlation_id += 1;
         let header = RequestHeader {
@@ -66,18 +66,18 @@ impl Wire {
         self.stream.write_all(&frame.bytes)
     }
 
-    /// The next answer, which must be an `A` in `version`.
+    /// The next response, which must be an `A` in `version`.
     pub(crate) fn receive<A: Message>(&mut self, version: i16) -> A {
         self.try_receive(version).unwrap()
     }
 
-    /// The same from a broker that may be killed meanwhile.
+    /// Like `receive`, for a broker that may be killed meanwhile.
     pub(crate) fn try_receive<A: Message>(&mut self, version: i16) -> io::Result<A> {
         let frame = self.receive_frame()?;
         Ok(self.decode(&frame, version))
     }
 
-    /// The next answer and its length on the wire, the length prefix included.
+    /// The next response and its length on the wire, including the length prefix.
     pub(crate) fn receive_sized<A: Message>(&mut self, version: i16) -> (A, usize) {
         let frame = self.receive_frame().unwrap();
         (self.decode(&frame, version), frame.len() + 4)

@@ -1,4 +1,4 @@
-//! Log data goes from the page cache to the socket without a detour through the broker's memory.
+//! Log data goes from the page cache to the socket without a copy in the broker's memory.
 
 use std::fs;
 
@@ -55,7 +55,7 @@ async fn a_hot_consume_reads_no_log_data_into_memory() {
                 .sum::<u64>();
         }
     }
-    // And through a real client, records that are small.
+    // A real client also reads small records.
     assert_eq!(read(&broker, "small", 0, 0, 500).len(), 500);
     let lines = trace.end();
 
@@ -93,7 +93,7 @@ async fn a_cold_consume_gives_the_same_records() {
     }
 }
 
-/// Lets the kernel forget the pages of all segments.
+/// Drops all segments from the page cache.
 fn drop_page_cache_of(broker: &Broker) {
     for entry in fs::read_dir(broker.log_dir().join("cold-0")).unwrap() {
         let file = fs::File::open(entry.unwrap().path()).unwrap();

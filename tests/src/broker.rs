@@ -14,8 +14,8 @@ use tempfile::TempDir;
 
 use crate::{http, log_errors, port, program, wait, watchdog};
 
-/// A running broker with its own directory and ports. Killed when dropped: then the test fails if
-/// the log has an ERROR that no call of [`expect_error`](Broker::expect_error) announced.
+/// A running broker with its own directory and ports. It is killed when dropped. The test then
+/// fails if the log has an ERROR that no call of [`expect_error`](Broker::expect_error) announced.
 #[derive(Debug)]
 pub struct Broker {
     child: Child,
@@ -23,7 +23,7 @@ pub struct Broker {
     port: u16,
     admin_port: u16,
     setup: Setup,
-    /// When its process was started last.
+    /// The time of the last process start.
     began: Instant,
     start_to_ready: Duration,
     /// Texts of the errors that the test expects in the log.
@@ -34,13 +34,13 @@ pub struct Broker {
 #[derive(Debug, Clone, Default)]
 pub struct Setup {
     arguments: Vec<String>,
-    /// Soft and hard limit.
+    /// The soft and the hard limit of file descriptors.
     descriptors: Option<(u64, u64)>,
-    /// Where `log.dirs` is made; by default beside what the broker prints.
+    /// The parent folder of `log.dirs`. By default it is the folder with the broker's output.
     disk: Option<PathBuf>,
-    /// Where the other controllers of its cluster reach it.
+    /// The port of the controller listener.
     controller_port: Option<u16>,
-    /// Listeners beside the usual one, by name and port.
+    /// Additional listeners, by name and port.
     listeners: Vec<(&'static str, u16)>,
 }
 
@@ -60,14 +60,14 @@ impl Setup {
         self
     }
 
-    /// Limits its file descriptors.
+    /// Limits the broker's file descriptors.
     #[must_use]
     pub fn descriptors(mut self, soft: u64, hard: u64) -> Self {
         self.descriptors = Some((soft, hard));
         self
     }
 
-    /// Puts the data into a new folder of this one, which may be another disk.
+    /// Puts the data into a new folder under `disk`, which may be on another disk.
     #[must_use]
     pub fn on_disk(mut self, disk: &Path) -> Self {
         self.disk = Some(disk.to_owned());
@@ -95,13 +95,13 @@ impl Setup {
     /// Starts a broker on an empty directory and waits until it is ready.
     ///
     /// # Panics
-    /// When it does not become ready; the message holds what it printed.
+    /// When the broker does not become ready. The message contains its output.
     pub fn start(self) -> Broker {
         self.start_on(|_| {})
     }
 
-    /// The same on a directory that `prepare` fills: it is given the path that will be `log.dirs`,
-    /// where nothing is yet.
+    /// Like `start`, but first calls `prepare` with the path of `log.dirs`, which does not exist
+    /// yet.
     ///
     /// # Panics
     /// As [`start`](Self::start).
@@ -111,7 +111,7 @@ impl Setup {
         broker
     }
 
-    /// The same without waiting: a broker of a cluster needs others to become ready.
+    /// Like `start_on`, without waiting: a broker of a cluster needs other brokers to become ready.
     ///
     /// # Panics
     /// When there is no temporary directory, or the program cannot be started.
@@ -175,12 +175,12 @@ impl Broker {
     /// Starts a broker on an empty directory and waits until it is ready.
     ///
     /// # Panics
-    /// When it does not become ready; the message holds what it printed.
+    /// When the broker does not become ready. The message contains its output.
     pub fn start() -> Self {
         Setup::default().start()
     }
 
-    /// The same with configuration keys set.
+    /// Like `start`, with these configuration keys set.
     ///
     /// # Panics
     /// As [`start`](Self::start).
@@ -212,7 +212,7 @@ impl Broker {
         self.child.id()
     }
 
-    /// Where the partitions' directories are.
+    /// The folder that contains the partition directories.
     pub fn log_dir(&self) -> PathBuf {
         self.setup.log_dir(self.directory.path())
     }
@@ -227,7 +227,7 @@ impl Broker {
         fs::read_to_string(self.directory.path().join("printed")).unwrap_or_default()
     }
 
-    /// Announces an ERROR in the log by a part of its line. The test fails if none comes.
+    /// Expects an ERROR line that contains `text`. The test fails if no such line is logged.
     pub fn expect_error(&mut self, text: &str) {
         self.expected_errors.push(text.to_owned());
     }
@@ -246,14 +246,14 @@ impl Broker {
         kib.map_or(0, |kib: u64| kib * 1024)
     }
 
-    /// SIGKILL, and waits until the process is gone.
+    /// Sends SIGKILL, and waits until the process is gone.
     pub fn kill(&mut self) {
         // Fails only if it is gone already.
         let _ = self.child.kill();
         self.child.wait().expect("our own child can be waited for");
     }
 
-    /// SIGTERM, and waits until the process is gone. Returns how it ended.
+    /// Sends SIGTERM, and waits until the process is gone. Returns its exit status.
     ///
     /// # Panics
     /// When it does not end in time.
@@ -261,7 +261,7 @@ impl Broker {
         self.stop_by(Signal::TERM)
     }
 
-    /// The same by another signal.
+    /// Like `stop`, with another signal.
     ///
     /// # Panics
     /// As [`stop`](Self::stop).
@@ -295,7 +295,7 @@ impl Broker {
         self.wait_until_ready();
     }
 
-    /// The same without waiting.
+    /// Like `start_again`, without waiting.
     pub fn launch_again(&mut self) {
         self.began = Instant::now();
         self.child = self
@@ -308,10 +308,10 @@ impl Broker {
         self.setup.arguments.extend(overriding(key, value));
     }
 
-    /// Waits until it serves.
+    /// Waits until the broker is ready.
     ///
     /// # Panics
-    /// When it does not become ready; the message holds what it printed.
+    /// When the broker does not become ready. The message contains its output.
     pub fn wait_until_ready(&mut self) {
         let admin_port = self.admin_port;
         wait::until("the broker becomes ready", || {
@@ -331,7 +331,7 @@ impl Drop for Broker {
     fn drop(&mut self) {
         self.kill();
         if std::thread::panicking() {
-            // The test's output is the place where the broker's last words are looked for.
+            // Show the broker's last log lines in the output of the failed test.
             #[expect(
                 clippy::print_stderr,
                 reason = "shown by the test runner for a failed test"
@@ -361,7 +361,7 @@ pub fn run(command: &mut Command) -> Output {
         .spawn()
         .expect("the command can be started");
     let deadline = Instant::now() + wait::PATIENCE;
-    // What it prints fits into the pipes, so nobody has to read before it has ended.
+    // The output fits into the pipes, so it need not be read before the command ends.
     while child
         .try_wait()
         .expect("our own child can be waited for")
@@ -384,8 +384,8 @@ fn overriding(key: &str, value: &str) -> [String; 2] {
     ["--override".to_owned(), format!("{key}={value}")]
 }
 
-/// The broker's binary: the one that `ODRADEK_BROKER` names, or else built with the same profile as
-/// this test.
+/// The broker's binary: the one that `ODRADEK_BROKER` names, or else one built with the same
+/// profile as this test.
 pub fn binary() -> &'static Path {
     static BINARY: OnceLock<PathBuf> = OnceLock::new();
     BINARY.get_or_init(|| program::find("ODRADEK_BROKER", "odradek-broker"))

@@ -1,4 +1,4 @@
-//! Certificates for one test: an authority, and files with what it has issued.
+//! Certificates for one test: a certificate authority, and the files that it issues.
 
 use std::{fs, path::PathBuf};
 
@@ -13,7 +13,7 @@ pub struct Authority {
 }
 
 impl Authority {
-    /// Makes an authority that nobody knew before.
+    /// Creates a new certificate authority.
     ///
     /// # Panics
     /// When there is no temporary directory.
@@ -39,13 +39,13 @@ impl Authority {
         self.path("ca.pem")
     }
 
-    /// A file with a key and a certificate for it. It is good for the host `127.0.0.1`, and for the
-    /// user `CN=name`. Issued again under the same name, it replaces the file.
+    /// Writes a file with a key and its certificate, valid for the host `127.0.0.1` and the user
+    /// `CN=name`. A second call with the same name replaces the file.
     pub fn issue(&self, name: &str) -> String {
         self.issue_until(name, 2100)
     }
 
-    /// The same, but the certificate ends with the beginning of that year.
+    /// Like `issue`, but the certificate expires at the start of `year`.
     ///
     /// # Panics
     /// When the certificate cannot be made.
@@ -63,7 +63,7 @@ impl Authority {
         self.write(&format!("{name}.pem"), &content)
     }
 
-    /// Writes another file into the folder, whole at every moment.
+    /// Writes another file into the folder, atomically.
     ///
     /// # Panics
     /// When the folder is not writable.

@@ -1,4 +1,4 @@
-//! One question to the admin port.
+//! Single HTTP requests to the admin port.
 
 use std::{
     io::{Read, Write},
@@ -13,7 +13,7 @@ pub fn get(port: u16, path: &str) -> Result<(u16, String)> {
     ask(port, "GET", path, "")
 }
 
-/// The same with the secret of `admin.token.file`.
+/// Like [`get`], with the secret of `admin.token.file`.
 pub fn get_with_token(port: u16, path: &str, token: &str) -> Result<(u16, String)> {
     ask(
         port,
@@ -23,7 +23,7 @@ pub fn get_with_token(port: u16, path: &str, token: &str) -> Result<(u16, String
     )
 }
 
-/// The same of a `POST path` without a body, as a program on the same machine sends it.
+/// Status code and body of a `POST path` without a body, as a program on the same machine sends it.
 pub fn post(port: u16, path: &str) -> Result<(u16, String)> {
     let headers = "Content-Type: application/json\r\nContent-Length: 0\r\n";
     ask(port, "POST", path, headers)

@@ -1,4 +1,4 @@
-//! The harness for tests wider than one crate: the real binary, its ports and its log.
+//! The harness for tests that span several crates: the real binary, its ports and its log.
 //!
 //! - [`broker`]: a broker in its own process, to be stopped, killed and started again
 //! - [`certificates`]: an authority for one test

@@ -1,7 +1,7 @@
 //! Errors in a broker's log. ERROR means that a person must look, so a test fails on a line that it
 //! does not expect.
 
-/// The lines of level ERROR, in either format of the log, and those of panics.
+/// The ERROR lines, in either log format, and the lines of panics.
 pub(crate) fn errors(printed: &str) -> impl Iterator<Item = &str> {
     printed.lines().filter(|line| {
         // The level follows the time.
@@ -10,7 +10,7 @@ pub(crate) fn errors(printed: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// What is wrong with the errors of a log, given the texts of those that the test expects.
+/// Fails if the log has an unexpected error, or lacks an expected one.
 pub(crate) fn check(printed: &str, expected: &[String]) -> Result<(), String> {
     let is_expected = |line: &&str| expected.iter().any(|text| line.contains(text));
     let unexpected: Vec<&str> = errors(printed).filter(|line| !is_expected(line)).collect();

@@ -1,7 +1,7 @@
 //! Ports for brokers that are restarted on the same port.
 //!
-//! They lie below the ephemeral range (which starts at 32768): a client that polls a closed port
-//! inside that range can be given the very port as its own and so connect to itself.
+//! The ports are below the ephemeral range, which starts at 32768. A client that polls a closed
+//! port in that range can get the same port as its source port, and so connect to itself.
 
 use std::{
     net::{Ipv4Addr, TcpListener},
@@ -12,7 +12,7 @@ use std::{
 const FIRST: u16 = 12_000;
 const COUNT: u16 = 20_000;
 
-/// A port on which nothing listens at this moment, another one at each call and in each process.
+/// A port on which nothing listens now. Each call and each process gets a different one.
 pub fn unused() -> u16 {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     // Processes that run side by side start far from each other.

@@ -10,9 +10,9 @@ use std::{
 /// The program that the variable names, or else the workspace's `binary`, built with the same
 /// profile as this test.
 ///
-/// Cargo builds the binaries of a package only for that package's own tests, so it is asked here;
-/// when nothing has changed that costs a fraction of a second. `--workspace` gives the program's
-/// dependencies the features that `cargo test --workspace` has compiled already.
+/// Cargo builds the binaries of a package only for that package's own tests, so this function runs
+/// Cargo. If nothing has changed, that costs a fraction of a second. `--workspace` gives the
+/// program's dependencies the features that `cargo test --workspace` has compiled already.
 ///
 /// # Panics
 /// When it cannot be built.

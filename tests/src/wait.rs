@@ -1,4 +1,4 @@
-//! Waiting for a condition with a deadline: tests never sleep and hope.
+//! Waits for a condition with a deadline, so that tests need no fixed sleeps.
 
 use std::{
     sync::mpsc,
@@ -9,7 +9,7 @@ use std::{
 /// How long a condition may take on a busy machine before the test fails.
 pub const PATIENCE: Duration = Duration::from_mins(1);
 
-/// Asks `condition` every few milliseconds until it has a value.
+/// Calls `condition` every few milliseconds until it returns a value.
 ///
 /// # Panics
 /// When [`PATIENCE`] is over; the message names `what`.

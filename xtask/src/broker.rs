@@ -1,8 +1,7 @@
 //! Odradek and Apache Kafka behind one interface: how each is started, and when it is ready.
 //!
-//! Both listen on loopback, on a fixed port below 32768: above begins the range from which the
-//! kernel takes the ports of clients, and a client that polls such a port while nobody listens can
-//! connect to itself.
+//! Both listen on loopback, on a fixed port below 32768. The ephemeral ports begin there, and a
+//! client that polls a closed ephemeral port can connect to itself.
 
 use std::{
     fs,
@@ -45,7 +44,7 @@ pub(crate) struct Kafka {
     peer: Peer,
     port: u16,
     properties: PathBuf,
-    /// For Java: the URLs that the settings name. Kafka opens no others.
+    /// The Java flag that allows the URLs in the settings. Kafka opens no other URLs.
     allowed_urls: String,
 }
 
@@ -60,7 +59,7 @@ impl Odradek {
         }
     }
 
-    /// Another name, for one of two that are compared.
+    /// Renames the broker, to tell two compared brokers apart.
     pub(crate) fn named(self, name: &'static str) -> Self {
         Self { name, ..self }
     }
@@ -143,12 +142,12 @@ impl Broker {
         }
     }
 
-    /// What clients are told to dial.
+    /// The address for clients.
     pub(crate) fn address(&self) -> String {
         format!("127.0.0.1:{}", self.port())
     }
 
-    /// Starts it without waiting; its output goes to a file beside the data, `log`.
+    /// Starts the broker without waiting. Its output goes to the file `log`.
     pub(crate) fn spawn(&self, log: &Path) -> anyhow::Result<Running> {
         let mut command = match self {
             Self::Odradek(odradek) => odradek.command(),
@@ -162,7 +161,7 @@ impl Broker {
         Running::start(self.name(), &mut command)
     }
 
-    /// Starts it and waits until it answers; returns the time that took.
+    /// Starts the broker and waits until it responds. Also returns how long that took.
     pub(crate) fn start(&self, log: &Path) -> anyhow::Result<(Running, Duration)> {
         let begin = Instant::now();
         let mut running = self.spawn(log)?;
@@ -205,7 +204,7 @@ pub(crate) fn more_listeners(port: u16, protocols: &[&str], is_kafka: bool) -> [
     ]
 }
 
-/// Whether a broker lists itself in Metadata: what every client asks before its first record.
+/// Whether a broker lists itself in Metadata, which every client requests before its first record.
 pub(crate) fn answers_metadata(address: SocketAddr) -> bool {
     // Metadata (3) version 1, correlation id 7, no client id, an empty list of topics.
     let request = b"\0\0\0\x0e\0\x03\0\x01\0\0\0\x07\xff\xff\0\0\0\0";

@@ -1,10 +1,10 @@
 //! Kills brokers of a cluster while clients write and read, and proves that nothing was lost.
 //!
-//! With `--nemesis operate` an operator is at work meanwhile ([`operate`]). With `--transactions`
-//! the clients move money in transactions ([`transactions`]).
+//! With `--nemesis operate` a simulated operator changes the cluster meanwhile ([`operate`]). With
+//! `--transactions` the clients move money in transactions ([`transactions`]).
 //!
-//! The proof is the [`Witness`]'s. Data and logs of the brokers stay in `target/chaos` for whoever
-//! has to find out what went wrong.
+//! The [`Witness`] does the checks. Data and logs of the brokers stay in `target/chaos` for
+//! debugging.
 
 mod metadata_log;
 mod operate;
@@ -27,7 +27,7 @@ use crate::{
     workspace,
 };
 
-/// At least one kill in so many hits while the victim before is still catching up.
+/// At least one in this many kills happens while the previous victim is still catching up.
 const KILLS_PER_RUSH: u32 = 3;
 
 /// The faults of one round, in an order that the seed decides. So a short run has every fault.
@@ -42,8 +42,8 @@ const ROUND: [(Fault, usize); 8] = [
     (Fault::CutBothWays, 1),
 ];
 
-/// The lengths of pauses, in turn: below the session timeout, above it, and above the time for
-/// which a follower may lag.
+/// The lengths of pauses, used in turn. Some are below the session timeout, some above it, and one
+/// is above the maximum lag time of a follower.
 const PAUSES_SECONDS: [u64; 10] = [5, 1, 5, 60, 1, 5, 3, 1, 5, 3];
 
 #[derive(Debug, clap::Args)]
@@ -127,7 +127,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Kills brokers until it is enough. Returns what was done.
+/// Injects faults until the requested number of kills is reached. Returns a summary.
 fn kill(
     arguments: &Arguments,
     load: &Path,
@@ -152,7 +152,7 @@ fn kill(
     ))
 }
 
-/// Makes the faults.
+/// Injects the faults.
 struct Nemesis {
     random: fastrand::Rng,
     load: PathBuf,
@@ -160,7 +160,7 @@ struct Nemesis {
     kills: u32,
     /// Kills that hit while a replica was not in sync.
     rushed_kills: u32,
-    /// Replaces voters. Without tools no disk is wiped.
+    /// The tools that replace a voter. Without them no disk is wiped.
     tools: Option<Tools>,
     /// The rest of this [`ROUND`].
     round: Vec<Fault>,
@@ -195,7 +195,7 @@ impl Nemesis {
         self.round.pop().expect("kills are always possible")
     }
 
-    /// One fault on a whole cluster, and the return of its victim.
+    /// Injects one fault into a healthy cluster, and brings the victim back.
     fn strike(&mut self, cluster: &mut Cluster) -> anyhow::Result<()> {
         let fault = self.next_fault();
         let layout = Layout::heal(&self.load, cluster)?;

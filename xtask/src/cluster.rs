@@ -1,6 +1,6 @@
-//! Several brokers of one cluster on loopback, for developers and for the faults that tests make.
+//! Several brokers of one cluster on loopback, for developers and for tests that inject faults.
 //!
-//! Every start begins with empty folders. Brokers are killed when the [`Cluster`] goes away. Ports
+//! Every start begins with empty folders. Brokers are killed when the [`Cluster`] is dropped. Ports
 //! are fixed and below 32768, so that a broker finds its own port free when it starts again.
 
 pub(crate) mod network;
@@ -80,7 +80,7 @@ pub(crate) struct Cluster {
     program: Program,
     nodes: Vec<Node>,
     folder: PathBuf,
-    /// Its id in the metadata.
+    /// The cluster id.
     id: String,
     /// Lines for every node's properties file.
     settings: String,
@@ -94,7 +94,7 @@ struct Node {
     votes: bool,
     port: u16,
     folder: PathBuf,
-    /// Drawn once: with another one, the cluster would take the node for a new member.
+    /// Generated once: with another id, the cluster would treat the node as a new member.
     directory_id: String,
     process: Option<Running>,
 }
@@ -147,7 +147,7 @@ impl Cluster {
         Ok(id)
     }
 
-    /// Forgets a node that does not run, and deletes what it had.
+    /// Removes a node that does not run, and deletes its folder.
     pub(crate) fn remove(&mut self, id: i32) -> anyhow::Result<()> {
         let node = self.node(id)?;
         ensure!(node.process.is_none(), "broker {id} still runs");
@@ -195,7 +195,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// What clients are told to dial.
+    /// The addresses of all nodes, for `bootstrap.servers`.
     pub(crate) fn bootstrap_servers(&self) -> String {
         let addresses: Vec<_> = self
             .nodes
@@ -210,7 +210,7 @@ impl Cluster {
         self.nodes.iter().map(|node| node.id).collect()
     }
 
-    /// Where the node keeps its partitions.
+    /// The data folder of a node.
     pub(crate) fn data(&self, id: i32) -> anyhow::Result<PathBuf> {
         Ok(self.node(id)?.folder.join("data"))
     }
@@ -220,7 +220,7 @@ impl Cluster {
         self.program = program.clone();
     }
 
-    /// How many lines of all logs have these words.
+    /// Counts the lines that contain `words` in the logs of all nodes.
     pub(crate) fn count_in_logs(&self, words: &str) -> anyhow::Result<usize> {
         let mut count = 0;
         for node in &self.nodes {
@@ -245,7 +245,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Waits until a node that was started says that clients may come.
+    /// Waits until a started node is ready for clients.
     pub(crate) fn wait_until_ready(&mut self, id: i32) -> anyhow::Result<()> {
         let deadline = Instant::now() + START_LIMIT;
         let program = self.program.clone();
@@ -279,7 +279,7 @@ impl Cluster {
         let node = self.node_mut(id)?;
         let process = node.process.take().context("it does not run")?;
         let status = process.terminate(STOP_LIMIT)?;
-        // A Java program that shuts down in good order because of SIGTERM ends with 128 + 15.
+        // A Java program that shuts down cleanly after SIGTERM exits with 128 + 15.
         let is_java = matches!(self.program, Program::Kafka(_));
         ensure!(
             status.success() || is_java && status.code() == Some(143),
@@ -306,7 +306,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Silences the connections that broker `from` opens to broker `to`, until [`network::mend`].
+    /// Drops the packets that broker `from` sends to the ports of broker `to`, until
+    /// [`network::mend`].
     pub(crate) fn cut(&self, from: i32, to: i32) -> anyhow::Result<()> {
         let port = self.node(to)?.port;
         network::cut(from, &(port..=port + PORTS_PER_NODE - 1))
@@ -358,7 +359,7 @@ impl Cluster {
         processes.map(|it| it.memory_mb("VmRSS")).collect()
     }
 
-    /// How many files the broker has open that has most.
+    /// The highest number of open files of any broker.
     pub(crate) fn open_files(&self) -> anyhow::Result<usize> {
         let processes = self.nodes.iter().filter_map(|it| it.process.as_ref());
         let counts = processes.map(Running::open_files);
@@ -366,7 +367,7 @@ impl Cluster {
         counts.into_iter().max().context("no broker runs")
     }
 
-    /// What a node says of itself at `/metrics`; `None` if it does not.
+    /// The value of a node's metric at `/metrics`; `None` if it is not available.
     pub(crate) fn metric(&self, id: i32, name: &str) -> Option<f64> {
         program::metric(self.node(id).ok()?.admin(), name)
     }
@@ -433,9 +434,8 @@ impl Node {
     }
 }
 
-/// A new id in the form of Kafka's: 16 bytes in 22 characters of base64. Hexadecimal digits are
-/// among those characters, and 21 of them are random enough. The last character holds four bits
-/// that must be zero.
+/// A new id in Kafka's format: 16 bytes as 22 base64 characters. Hexadecimal digits are valid
+/// base64, and 21 of them are random enough. The last character holds four bits that must be zero.
 fn random_id() -> anyhow::Result<String> {
     let mut text = String::new();
     File::open("/proc/sys/kernel/random/uuid")?.read_to_string(&mut text)?;

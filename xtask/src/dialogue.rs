@@ -14,7 +14,7 @@ use serde::de::DeserializeOwned;
 /// How long a child may take for an answer, or for its end. A child that takes longer is stuck.
 const ANSWER_LIMIT: Duration = Duration::from_mins(10);
 
-/// Killed when this value goes away.
+/// The child process is killed when this value is dropped.
 #[derive(Debug)]
 pub(crate) struct Dialogue {
     child: Child,
@@ -47,7 +47,7 @@ impl Dialogue {
         self.read()
     }
 
-    /// Closes its input, reads its last line as JSON, and waits for its end.
+    /// Closes the child's input, reads its last line as JSON, and waits for its end.
     pub(crate) fn finish<T: DeserializeOwned>(mut self) -> anyhow::Result<T> {
         self.input = None;
         let deadline = Instant::now() + ANSWER_LIMIT;
@@ -63,7 +63,7 @@ impl Dialogue {
         }
     }
 
-    /// Fails when it has ended before it was told to.
+    /// Fails if the child has ended early.
     pub(crate) fn check_alive(&mut self) -> anyhow::Result<()> {
         let status = self.child.try_wait()?;
         ensure!(status.is_none(), "the load ended early");

@@ -1,7 +1,7 @@
 //! Writes the documents that come from the code: docs/configuration.md.
 //!
-//! The code itself writes it, in the test that otherwise checks it, so that there is one way to
-//! make the document and xtask needs nothing of the broker.
+//! The test that checks the document also writes it. So there is only one way to make the document,
+//! and xtask does not depend on the broker.
 
 use std::process::Command;
 

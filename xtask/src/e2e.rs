@@ -1,5 +1,5 @@
-//! The operator on a real Kubernetes: each folder of `tests/e2e` is a scenario, and its `steps` say
-//! what happens and what must hold.
+//! Tests the operator on a real Kubernetes. Each folder of `tests/e2e` is a scenario, and its
+//! script `steps` has the actions and the checks.
 
 use std::{
     fs,
@@ -18,7 +18,8 @@ const LOAD_IMAGE: &str = "localhost/odradek-load:test";
 /// The image of Java's clients, for the scenarios that source `tests/e2e/operation`.
 const JAVA_IMAGE: &str = "localhost/odradek-java:test";
 
-/// With this code `steps` end that cannot run on this Kubernetes, after a line that says why.
+/// The exit code of a `steps` script that cannot run on this Kubernetes. It prints the reason
+/// first.
 const SKIPPED: i32 = 77;
 
 #[derive(Debug, clap::Args)]
@@ -40,7 +41,7 @@ pub(crate) struct Arguments {
 pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let folder = workspace::root().join("tests/e2e");
     let scenarios = chosen(&folder, &arguments.scenarios)?;
-    // Before anything is built: there may be none.
+    // Find the cluster before any build, because there may be none.
     let kubernetes = Kubernetes::find(arguments.kubeconfig.as_deref())?;
     let work = workspace::target_folder("e2e")?;
     let readme = fs::read_to_string(workspace::root().join("README.md"))?;
@@ -79,20 +80,20 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What all scenarios use.
+/// The cluster and the folders that all scenarios use.
 struct Stage {
     kubernetes: Kubernetes,
-    /// The scenarios.
+    /// The folder of the scenarios.
     folder: PathBuf,
-    /// For files of one run.
+    /// The folder for the files of one run.
     work: PathBuf,
-    /// Whether programs are built as for the tests.
+    /// Whether programs are debug builds, as for the tests.
     debug: bool,
 }
 
 impl Stage {
-    /// Runs a scenario. Returns for how many milliseconds its client got no acknowledgement, if it
-    /// had one.
+    /// Runs a scenario. If it has a client, returns the longest gap between acknowledgements, in
+    /// milliseconds.
     fn play(&self, scenario: &str) -> anyhow::Result<Option<u64>> {
         println!("== {scenario}");
         let began = Instant::now();
@@ -116,7 +117,7 @@ impl Stage {
             return Ok(None);
         }
         if !status.success() {
-            // The cluster may be gone a moment later.
+            // Print the cluster's state now, because the cluster may be deleted soon.
             let mut state = self.kubernetes.command("bash");
             let _ = workspace::run(state.arg(self.folder.join("report")));
             bail!("{scenario} failed: {status}");
@@ -148,7 +149,7 @@ fn chosen(folder: &Path, wanted: &[String]) -> anyhow::Result<Vec<String>> {
     })
 }
 
-/// The indented blocks below a heading, up to the next one, as they would be typed.
+/// The indented blocks between a heading and the next one, without their indentation.
 fn blocks(document: &str, heading: &str) -> String {
     let lines = document.lines().skip_while(|line| *line != heading).skip(1);
     let lines = lines.take_while(|line| !line.starts_with("## "));

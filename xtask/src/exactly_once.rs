@@ -172,7 +172,7 @@ fn restart_ended(applications: &mut [Application]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Waits until the output of one application has grown three times: the application is at work.
+/// Waits until the output of one application has grown three times, which shows that it works.
 fn wait_for_output(
     checker: &mut Dialogue,
     applications: &mut [Application],

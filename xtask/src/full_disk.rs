@@ -1,7 +1,7 @@
-//! The test of a full disk on a real one: an ext4 of 64 MiB on a loop device.
+//! Runs the full-disk test on a real file system: an ext4 of 64 MiB on a loop device.
 //!
-//! It is mounted in a mount namespace that ends with the test, so nothing stays mounted, whatever
-//! happens. That needs root and loop devices; without them it says what is missing and skips.
+//! The disk is mounted in a mount namespace that ends with the test, so nothing ever stays mounted.
+//! That needs root and loop devices. Without them the command prints the reason and skips the test.
 
 use std::{
     fs::File,
@@ -15,7 +15,7 @@ use crate::workspace;
 
 const DISK_BYTES: u64 = 64 << 20;
 
-/// Mounts the image `$1` on the folder `$0` and becomes the rest of the arguments.
+/// Mounts the image `$1` on the folder `$0`, and executes the remaining arguments.
 const MOUNT_AND_RUN: &str = r#"mount -o loop "$1" "$0" && shift && exec "$@""#;
 
 #[derive(Debug, clap::Args)]

@@ -1,7 +1,7 @@
 //! A bounded run of every fuzz target of crates/protocol.
 //!
-//! cargo-fuzz wants a nightly compiler for its flags, not for our code: the pinned one does as well
-//! when it is told so, as long as no sanitizer is asked for. Safe Rust has little use for one.
+//! cargo-fuzz needs a nightly compiler for its flags, not for our code. The pinned compiler works
+//! too with `RUSTC_BOOTSTRAP`, as long as no sanitizer is used. Safe Rust has little use for one.
 
 use std::{fs, path::Path, process::Command};
 

@@ -1,7 +1,7 @@
-//! The container image, without a container engine: a root folder, and the same as an OCI archive.
+//! Builds the container image without a container engine, as a root folder and as an OCI archive.
 //!
-//! It has the broker, the operator and Kafka's tools, the shared libraries that they need, and no
-//! shell. `Dockerfile` makes the same image of the same folder.
+//! The image has the broker, the operator, Kafka's tools and their shared libraries, but no shell.
+//! `Dockerfile` makes the same image from the same folder.
 
 use std::{
     fs,
@@ -91,7 +91,7 @@ pub(crate) fn of_java_program(source: &Path, name: &str) -> anyhow::Result<PathB
     pack(&folder, name, true)
 }
 
-/// The root folder, with what every image has.
+/// Creates the root folder, with the files that every image has.
 fn empty_root(folder: &Path) -> anyhow::Result<PathBuf> {
     let root = folder.join("root");
     if root.exists() {
@@ -102,7 +102,7 @@ fn empty_root(folder: &Path) -> anyhow::Result<PathBuf> {
     fs::create_dir_all(&etc)?;
     fs::write(etc.join("passwd"), "odradek:x:10001:10001::/:/bin/false\n")?;
     fs::write(etc.join("group"), "odradek:x:10001:\n")?;
-    // Without it, names would be looked for in DNS first, localhost too.
+    // Without this file, names would be looked up in DNS first, even localhost.
     fs::write(etc.join("nsswitch.conf"), "hosts: files dns\n")?;
     Ok(root)
 }
@@ -135,7 +135,7 @@ fn add_tools(root: &Path) -> anyhow::Result<()> {
     for entry in fs::read_dir(workspace::root().join("bin"))? {
         let name = entry?.file_name();
         let name = name.to_string_lossy();
-        // Kubernetes starts and formats servers, and the scripts for that need a shell.
+        // Kubernetes starts and formats the servers, and these scripts would need a shell.
         let is_of_server = name.starts_with("kafka-server-") || name == "kafka-storage.sh";
         let is_tool = name.starts_with("kafka-") && !is_of_server;
         if is_tool {
@@ -154,8 +154,8 @@ fn libraries(program: &Path) -> anyhow::Result<Vec<PathBuf>> {
     Ok(paths.map(PathBuf::from).collect())
 }
 
-/// Packs the folder `root` in `folder` as an archive, which it returns: `hasty` if size does not
-/// matter.
+/// Packs the folder `root` in `folder` into an archive, and returns its path. `hasty` compresses
+/// faster, for when size does not matter.
 fn pack(folder: &Path, name: &str, hasty: bool) -> anyhow::Result<PathBuf> {
     let layout = folder.join("oci");
     if layout.exists() {
@@ -178,8 +178,7 @@ fn pack(folder: &Path, name: &str, hasty: bool) -> anyhow::Result<PathBuf> {
     Ok(archive)
 }
 
-/// Completes a folder in the form of the OCI image layout around its one layer. The same layer
-/// makes the same files.
+/// Writes the OCI image layout around its one layer. The same layer always gives the same files.
 fn write_layout(layout: &Path, uncompressed: &str, name: &str) -> anyhow::Result<()> {
     let media = |kind: &str| format!("application/vnd.oci.image.{kind}");
     let layer = blob(
@@ -223,7 +222,7 @@ fn write_layout(layout: &Path, uncompressed: &str, name: &str) -> anyhow::Result
     Ok(())
 }
 
-/// Packs the content of a folder, without what differs between two equal folders.
+/// Packs the content of a folder reproducibly: with fixed order, owners and times.
 fn tar(folder: &Path, archive: &Path) -> anyhow::Result<()> {
     let mut command = Command::new("tar");
     command
@@ -232,7 +231,7 @@ fn tar(folder: &Path, archive: &Path) -> anyhow::Result<()> {
         .arg(archive)
         .arg("--directory")
         .arg(folder);
-    // Named one by one: the archive itself may be in the folder.
+    // List the entries one by one, because the archive itself may be in the folder.
     let mut names: Vec<_> = fs::read_dir(folder)?.collect::<Result<_, _>>()?;
     names.retain(|entry| entry.path() != archive);
     names.sort_by_key(fs::DirEntry::file_name);
@@ -245,7 +244,7 @@ fn document(layout: &Path, document: &Value, media_type: &str) -> anyhow::Result
     blob(layout, &file, media_type)
 }
 
-/// Moves a file to where the layout keeps it, and describes it.
+/// Moves a file into the blobs of the layout, and returns its descriptor.
 fn blob(layout: &Path, file: &Path, media_type: &str) -> anyhow::Result<Value> {
     let digest = digest(file)?;
     let size = fs::metadata(file)?.len();

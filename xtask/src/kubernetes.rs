@@ -1,7 +1,7 @@
-//! A Kubernetes for tests: that of a kubeconfig, a cluster that scripts start on this machine, or
-//! one of [kind](https://kind.sigs.k8s.io).
+//! A Kubernetes cluster for tests: the cluster of a kubeconfig, one that scripts start on this
+//! machine, or one that [kind](https://kind.sigs.k8s.io) creates.
 //!
-//! The environment's `KUBECONFIG` is never used: it may be somebody's production.
+//! The environment's `KUBECONFIG` is never used: it may point to a production cluster.
 //!
 //! The variable [`FIXTURE`] names the folder of the scripts `up`, `down`, `import-image FILE`,
 //! `node kill|start|exec NODE` and `run-in COMMAND`. `KUBE_FIXTURE_DIR` is their work folder, with
@@ -22,9 +22,9 @@ use crate::workspace;
 const FIXTURE: &str = "ODRADEK_KUBE_FIXTURE";
 const WORK_FOLDER: &str = "KUBE_FIXTURE_DIR";
 
-/// The variable by which kind itself learns which of its clusters is meant.
+/// The variable that selects a cluster for kind.
 const KIND_CLUSTER: &str = "KIND_CLUSTER_NAME";
-/// The cluster that is made for scenarios, apart from those that people have.
+/// The name of the kind cluster for scenarios, separate from the user's own clusters.
 const OUR_KIND_CLUSTER: &str = "odradek-e2e";
 
 /// The variable that tells scenarios who made the cluster.
@@ -34,19 +34,19 @@ const SOMEBODY: &str = "somebody";
 /// Runs a command to its end. Tests record the command instead.
 type Run = Box<dyn Fn(&mut Command) -> anyhow::Result<()>>;
 
-/// Where scenarios run.
+/// The cluster in which scenarios run.
 pub(crate) struct Kubernetes {
     kubeconfig: PathBuf,
     maker: Maker,
-    /// Whether it was started for this run, and ends with it.
+    /// Whether the cluster was started for this run, and ends with it.
     is_ours: bool,
     run: Run,
 }
 
-/// Who made the cluster. This decides what can be done to its nodes.
+/// The origin of the cluster. It decides which operations on the nodes are allowed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Maker {
-    /// Whoever gave us the kubeconfig: its nodes are not ours to switch off.
+    /// The user gave us the kubeconfig, so we must not switch the nodes off.
     Somebody,
     Scripts,
     Kind,
@@ -66,7 +66,8 @@ fn choose(kubeconfig: Option<&Path>, has_fixture: bool) -> anyhow::Result<(PathB
 }
 
 impl Kubernetes {
-    /// That of the file, or else the one on this machine, which is started if it does not run.
+    /// Uses the cluster of `kubeconfig`, or else the one on this machine, which is started if
+    /// needed.
     pub(crate) fn find(kubeconfig: Option<&Path>) -> anyhow::Result<Self> {
         let (kubeconfig, maker) = choose(kubeconfig, env::var_os(FIXTURE).is_some())?;
         Self::start(kubeconfig, maker, Box::new(workspace::run))
@@ -97,7 +98,7 @@ impl Kubernetes {
     }
 
     fn create_with_kind(&mut self) -> anyhow::Result<()> {
-        // It asks the container engine, so it fails without one.
+        // This command asks the container engine, so it fails without one.
         let engine = (self.run)(self.command("kind").args(["get", "clusters"]));
         engine.with_context(|| {
             format!(
@@ -126,8 +127,8 @@ impl Kubernetes {
         }
     }
 
-    /// A command that finds this Kubernetes and the programs for it. `MAKER` tells scenarios how to
-    /// reach the nodes (`tests/e2e/machines`).
+    /// A command with the environment for this cluster and its programs. `MAKER` tells scenarios
+    /// how to reach the nodes (`tests/e2e/machines`).
     pub(crate) fn command(&self, program: &str) -> Command {
         let mut command = Command::new("env");
         command.env("KUBECONFIG", &self.kubeconfig).arg(program);

@@ -1,5 +1,5 @@
-//! Who leads what in a cluster, as clients are told: to choose a broker for a fault, and to wait
-//! until the cluster is whole again.
+//! The leaders and replicas of a cluster, as clients see them. Used to choose a broker for a fault,
+//! and to wait until the cluster is healthy again.
 
 use std::{
     path::Path,
@@ -13,8 +13,8 @@ use serde::Deserialize;
 
 use crate::{cluster::Cluster, workspace};
 
-/// How long replicas may take to be in sync again. They need seconds; a machine that is busy with
-/// something else can keep every broker waiting for a minute.
+/// How long replicas may take to be in sync again. They need seconds, but a busy machine can stall
+/// every broker for a minute.
 const HEALING_LIMIT: Duration = Duration::from_mins(5);
 
 #[derive(Debug, Deserialize)]

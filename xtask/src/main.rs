@@ -4,7 +4,7 @@
 //! - [`docs`]: writes the documents that come from the code.
 //! - [`fuzz`]: a bounded run of every fuzz target.
 //! - [`mutants`]: planted faults that tests must notice.
-//! - [`demo`]: the main job on real data: the flights, with and without SIGKILL.
+//! - [`demo`]: produces and consumes real flight data, with and without SIGKILL.
 //! - [`full_disk`]: the test of a full disk on a loop device.
 //! - [`bench`]: the figures of docs/benchmarks.md, beside Apache Kafka.
 //! - [`chaos`]: brokers are killed under load, and nothing may be lost.
@@ -16,15 +16,15 @@
 //! - [`image`]: the container image, without a container engine.
 //! - [`e2e`]: the operator on a real Kubernetes, scenario by scenario.
 //! - [`peer`]: Apache Kafka itself, from its published artifacts.
-//! - [`upgrade`]: a cluster of an older commit becomes one of this, under load.
-//! - [`sim`]: a broker, or the metadata quorum, in virtual time, with everything going wrong.
-//! - [`vectors`]: what Kafka's Java client computes, as data for tests.
+//! - [`upgrade`]: upgrades a cluster from an older commit to this one, under load.
+//! - [`sim`]: a broker, or the metadata quorum, in virtual time, with injected faults.
+//! - [`vectors`]: results of Kafka's Java client, as data for tests.
 //!
-//! and what they share: [`process`] (children that are always stopped), [`broker`] (Odradek and
-//! Kafka behind one interface), [`dialogue`] (a child that answers), [`layout`] (who leads what),
-//! [`witness`] (clients, and the proof that nothing was lost), [`other_commit`] (an older or newer
-//! broker of ours), [`kubernetes`] (a cluster for tests), [`workspace`] (paths, tools, release
-//! builds).
+//! Shared modules: [`process`] (child processes that are always stopped), [`broker`] (Odradek and
+//! Kafka behind one interface), [`dialogue`] (a child process that answers line by line),
+//! [`layout`] (leaders and replicas), [`witness`] (clients, and the proof that nothing was lost),
+//! [`other_commit`] (an older or newer broker of ours), [`kubernetes`] (a cluster for tests),
+//! [`workspace`] (paths, tools, release builds).
 //!
 //! Everything that needs a Kafka client is in the package `odradek-load`, built on demand, so that
 //! `cargo xtask tidy` does not wait for librdkafka.

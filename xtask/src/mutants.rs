@@ -1,7 +1,8 @@
 //! Planted faults: each must be noticed by the test that exists for it.
 //!
-//! `tests/mutants/NAME.patch` begins with what the fault is and lines `Caught by: cargo …`; the
-//! patch follows. The faults are planted in a copy of the workspace, never in the workspace itself.
+//! `tests/mutants/NAME.patch` begins with a description of the fault and lines `Caught by: cargo
+//! …`. The patch follows. The faults are planted in a copy of the workspace, never in the workspace
+//! itself.
 
 use std::{
     collections::BTreeSet,
@@ -132,7 +133,7 @@ fn tests_of(patch: &str) -> Vec<Vec<String>> {
 fn apply(mutant: &Mutant, root: &Path, flags: &[&str]) -> anyhow::Result<()> {
     let mut git = Command::new("git");
     git.current_dir(root)
-        // The copy lies inside a repository that ignores it: git must not look for that.
+        // The copy is inside a repository that ignores it. git must not find that repository.
         .env("GIT_CEILING_DIRECTORIES", root.parent().unwrap_or(root))
         .arg("apply")
         .args(flags)
@@ -142,7 +143,7 @@ fn apply(mutant: &Mutant, root: &Path, flags: &[&str]) -> anyhow::Result<()> {
 }
 
 impl Mutant {
-    /// What its test printed last.
+    /// The file with the output of the last test run.
     fn log(&self) -> anyhow::Result<PathBuf> {
         let log = workspace::target_folder("mutants")?.join(&self.name);
         Ok(log.with_extension("log"))

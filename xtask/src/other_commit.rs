@@ -6,26 +6,26 @@ use anyhow::Context;
 
 use crate::workspace;
 
-/// The worktree stays for the next run, which then builds only what is different.
+/// The worktree is kept, so the next run builds only the changes.
 #[derive(Debug)]
 pub(crate) struct OtherCommit {
     root: PathBuf,
-    /// The program.
+    /// The path of the built broker.
     pub(crate) broker: PathBuf,
 }
 
 /// How the broker is built.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Build {
-    /// To be measured.
+    /// For benchmarks.
     Optimised,
-    /// To be tried out, in less time.
+    /// For tests. It builds faster.
     Debug,
 }
 
 impl OtherCommit {
-    /// Checks the commit out and builds its broker. `name` is whatever git takes for a commit, such
-    /// as `main` or `HEAD~3`.
+    /// Checks the commit out and builds its broker. `name` is any git revision, such as `main` or
+    /// `HEAD~3`.
     pub(crate) fn build(name: &str, build: Build) -> anyhow::Result<Self> {
         let git = |arguments: &[&str]| {
             let mut git = Command::new("git");
@@ -43,7 +43,7 @@ impl OtherCommit {
         let path = root
             .to_str()
             .context("the path of the worktree is not UTF-8")?;
-        // Forgets the worktree if somebody has removed `target`.
+        // Makes git forget the worktree if `target` was removed.
         git(&["worktree", "prune"])?;
         if root.join(".git").exists() {
             git(&[

@@ -28,7 +28,7 @@ const JAVA_FLAGS: &[&str] = &[
 pub(crate) const BROKER_HEAP: &[&str] = &["-Xmx1G", "-Xms1G"];
 pub(crate) const TOOL_HEAP: &[&str] = &["-Xmx512M"];
 
-/// For tools that run for a second: neither many threads nor a compiler that takes its time.
+/// Java flags for tools that run for a second: few threads, and only the fast compiler.
 const SHORT_LIFE: &[&str] = &[
     "-Xmx256M",
     "-XX:+UseSerialGC",
@@ -87,7 +87,7 @@ pub(crate) struct Peer {
 }
 
 impl Peer {
-    /// Why Kafka cannot be run here, if so.
+    /// The reason why Kafka cannot run here, if there is one.
     pub(crate) fn missing() -> Option<String> {
         if let Err(error) = java_version() {
             return Some(format!("{error:#}"));
@@ -154,22 +154,22 @@ impl Peer {
         Ok(command)
     }
 
-    /// Java about to run a class of Kafka's.
+    /// The Java command that runs one of Kafka's classes.
     pub(crate) fn java(&self, heap: &[&str], class: &str) -> Command {
         let mut command = Command::new(java());
         command.args(heap).args(JAVA_FLAGS);
         self.run_class(command, class)
     }
 
-    /// Java about to run a tool of Kafka's, which logs as that configuration of log4j says.
+    /// The Java command that runs one of Kafka's tools, with this log4j configuration.
     pub(crate) fn tool(&self, logging: &Path, class: &str) -> Command {
-        // Without the archive it starts too, in twice the time.
+        // Without the class archive a tool also starts, but takes twice as long.
         let archive = format!("-XX:SharedArchiveFile={}", self.archive().display());
         self.short_lived(&archive, logging, class)
     }
 
-    /// Keeps the classes that every client of Kafka's loads as Java wants to find them: with
-    /// hundreds of tools to start, that is half of the time.
+    /// Creates a class data archive of the classes that every Kafka client loads. This halves the
+    /// start time of the hundreds of tools in a run.
     pub(crate) fn archive_classes(&self, logging: &Path) -> anyhow::Result<()> {
         if self.archive().is_file() {
             return Ok(());
@@ -177,7 +177,7 @@ impl Peer {
         let archive = format!("-XX:ArchiveClassesAtExit={}", self.archive().display());
         let mut command =
             self.short_lived(&archive, logging, "org.apache.kafka.tools.ConsoleProducer");
-        // With nothing to send it dials nobody.
+        // With nothing to send, the producer does not connect.
         command.args(["--bootstrap-server", "127.0.0.1:1", "--topic", "none"]);
         workspace::output(command.stdin(Stdio::null()))?;
         Ok(())

@@ -11,7 +11,7 @@ use std::{
 use anyhow::{Context, bail};
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 
-/// A child that is killed when this value goes away, so that no failure leaves a broker behind.
+/// A child that is killed when this value is dropped, so that no failure leaves a broker behind.
 #[derive(Debug)]
 pub(crate) struct Running {
     name: String,
@@ -61,14 +61,14 @@ impl Running {
         }
     }
 
-    /// SIGKILL, and gone.
+    /// Sends SIGKILL, and waits for the end.
     pub(crate) fn kill_now(&mut self) -> anyhow::Result<()> {
         self.child.kill()?;
         self.child.wait()?;
         Ok(())
     }
 
-    /// SIGSTOP: it does nothing until [`resume`](Self::resume).
+    /// Sends SIGSTOP: the child does nothing until [`resume`](Self::resume).
     pub(crate) fn pause(&self) -> anyhow::Result<()> {
         Ok(kill_process(Pid::from_child(&self.child), Signal::STOP)?)
     }
@@ -113,7 +113,7 @@ impl Running {
         })
     }
 
-    /// Files, sockets and the like that it has open.
+    /// The number of open file descriptors, including sockets.
     pub(crate) fn open_files(&self) -> anyhow::Result<usize> {
         Ok(fs::read_dir(format!("/proc/{}/fd", self.pid()))?.count())
     }
@@ -129,8 +129,8 @@ impl Running {
     }
 }
 
-/// Waits for the end of a child that leads its process group, and ends whoever is left of the
-/// group. `None` if it did not end by itself.
+/// Waits for a child that leads its process group, and then kills the rest of the group. Returns
+/// `None` if the child did not end within `limit`.
 pub(crate) fn wait_at_most(
     mut child: Child,
     limit: Duration,
@@ -144,7 +144,7 @@ pub(crate) fn wait_at_most(
             None => sleep(Duration::from_millis(20)),
         }
     };
-    // Usually nobody is left, which is no error.
+    // Usually the group is empty already, which is no error.
     let _ = kill_process_group(group, Signal::KILL);
     child.wait()?;
     Ok(status)

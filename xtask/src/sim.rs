@@ -11,8 +11,8 @@ pub(crate) struct Arguments {
     arguments: Vec<String>,
 }
 
-/// Runs the simulation in `folder`, a workspace of its own whose compiler flags no other build
-/// should have.
+/// Runs the simulation in `folder`. It is a separate workspace, so that no other build gets its
+/// compiler flags.
 pub(crate) fn run(folder: &str, arguments: &Arguments) -> anyhow::Result<()> {
     let folder = workspace::root().join(folder);
     let mut command = Command::new("cargo");

@@ -83,13 +83,14 @@ impl Tools {
         Ok(Self::Odradek(folder))
     }
 
-    /// Apache Kafka's.
+    /// Apache Kafka's tools.
     pub(crate) fn kafka(peer: Peer) -> anyhow::Result<Self> {
         peer.archive_classes(&logging())?;
         Ok(Self::Kafka(peer))
     }
 
-    /// Apache Kafka's tools where Java can run them. Otherwise ours, after a line that says why.
+    /// Apache Kafka's tools if Java can run them. Otherwise prints the reason and returns our
+    /// tools.
     pub(crate) fn preferably_kafka() -> anyhow::Result<Self> {
         match Peer::missing() {
             None => Self::kafka(Peer::fetch()?),
@@ -100,7 +101,7 @@ impl Tools {
         }
     }
 
-    /// The tool of that name, about to be started.
+    /// The command that starts the tool with that name.
     pub(crate) fn command(&self, name: &str) -> anyhow::Result<Command> {
         let known = CLASSES.iter().find(|(known, _)| *known == name);
         let (_, class) = known.with_context(|| format!("there is no tool {name}"))?;
@@ -111,7 +112,7 @@ impl Tools {
     }
 }
 
-/// How Kafka's tools log.
+/// The log4j configuration of Kafka's tools.
 fn logging() -> PathBuf {
     workspace::root().join("tests/compat/script/log4j2.properties")
 }

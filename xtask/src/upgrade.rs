@@ -1,5 +1,5 @@
-//! A cluster of an older commit becomes one of this commit while clients write and read, and goes
-//! back as long as the new features are not in use.
+//! Upgrades a cluster from an older commit to this one while clients write and read. Also tests a
+//! downgrade before the new features are in use.
 //!
 //! 1. Each broker is stopped by SIGTERM and started with the new program, one after the other.
 //! 2. The same with the old program, and twice with the new one.
@@ -26,7 +26,7 @@ use crate::{
     workspace,
 };
 
-/// Names the commit from which an upgrade has to work.
+/// The file that names the commit from which an upgrade has to work.
 const FROM: &str = "tests/upgrade-from";
 
 #[derive(Debug, clap::Args)]
@@ -77,7 +77,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What the file says, without its comment.
+/// The commit in [`FROM`]. Comment lines are skipped.
 fn commit_to_begin_with() -> anyhow::Result<String> {
     let path = workspace::root().join(FROM);
     let text = fs::read_to_string(&path).with_context(|| format!("read {}", path.display()))?;
@@ -128,7 +128,7 @@ impl Upgrade {
     }
 }
 
-/// Lets the cluster use what all its brokers know.
+/// Raises `metadata.version` to the highest level that the brokers support.
 fn finalise(tools: &Path, cluster: &Cluster) -> anyhow::Result<()> {
     let servers = cluster.bootstrap_servers();
     let features = |arguments: &[&str]| {
@@ -136,7 +136,7 @@ fn finalise(tools: &Path, cluster: &Cluster) -> anyhow::Result<()> {
         command.args(["features", "--bootstrap-server", &servers]);
         workspace::output(command.args(arguments))
     };
-    // Each line has a feature: NAME: VALUE, several times.
+    // Each line describes one feature, as several `NAME: VALUE` pairs.
     let described = features(&["describe"])?;
     for line in described.lines() {
         let field = |name: &str| {

@@ -1,4 +1,4 @@
-//! Runs tests/vectors/Vectors.java: what Apache Kafka's Java client computes, for tests to compare.
+//! Runs tests/vectors/Vectors.java, which saves results of Apache Kafka's Java client as test data.
 
 use std::process::Command;
 

@@ -1,9 +1,9 @@
-//! Clients that write and read while something happens to their cluster, and the proof in the end
-//! that nothing was lost.
+//! Clients that write and read while their cluster is disturbed, and the final check that nothing
+//! was lost.
 //!
-//! The clients and the checker are `odradek-load history`. No record may be refused for good. When
-//! they are done, the replicas of each partition are compared byte for byte, and then as
-//! `kafka-dump-log` reads them.
+//! The clients and the checker are `odradek-load history`. No record may fail permanently. At the
+//! end the replicas of each partition are compared byte for byte, and then in the output of
+//! `kafka-dump-log`.
 
 use std::{
     collections::BTreeMap,
@@ -40,7 +40,7 @@ pub(crate) struct Witness {
     load: PathBuf,
 }
 
-/// What the checker counted.
+/// The checker's counts.
 #[derive(Debug, Deserialize)]
 struct Findings {
     acknowledged: u64,
@@ -94,8 +94,8 @@ impl Witness {
         self.clients.check_alive()
     }
 
-    /// Waits until the cluster is whole, ends the clients and compares what they saw with what
-    /// there is. Fails if any promise was broken.
+    /// Waits until the cluster is healthy, stops the clients, and compares their observations with
+    /// the logs. Fails on any anomaly.
     pub(crate) fn conclude(self, cluster: &mut Cluster, tools: &Tools) -> anyhow::Result<()> {
         let layout = Layout::heal(&self.load, cluster)?;
         let findings: Findings = self.clients.finish()?;
@@ -112,7 +112,7 @@ impl Witness {
     }
 }
 
-/// Waits until the replicas of every partition have the same bytes. Returns how many.
+/// Waits until the replicas of every partition have the same bytes. Returns the size of one copy.
 fn compare_replicas(cluster: &Cluster, layout: &Layout) -> anyhow::Result<u64> {
     let deadline = Instant::now() + COPY_LIMIT;
     let partitions = layout.partitions.iter().filter(|it| it.topic == TOPIC);

@@ -33,14 +33,14 @@ pub(crate) fn files() -> anyhow::Result<Vec<String>> {
     } else {
         files_below(root(), root())?
     };
-    // Deleted, and not yet committed as such.
+    // git still lists a deleted file until the deletion is staged.
     files.retain(|file| root().join(file).is_file());
     files.sort();
     files.dedup();
     Ok(files)
 }
 
-/// The files below a folder, relative to `root`, without what cargo builds.
+/// The files below a folder, relative to `root`, without `target` folders.
 fn files_below(folder: &Path, root: &Path) -> anyhow::Result<Vec<String>> {
     let mut files = Vec::new();
     for entry in folder.read_dir()? {
@@ -57,8 +57,8 @@ fn files_below(folder: &Path, root: &Path) -> anyhow::Result<Vec<String>> {
     Ok(files)
 }
 
-/// Makes another folder hold the files of the workspace. Files that are the same there already keep
-/// their times, so that cargo builds only what is different.
+/// Synchronizes another folder with the files of the workspace. Unchanged files keep their
+/// modification times, so that cargo builds only the changes.
 pub(crate) fn copy_to(copy: &Path) -> anyhow::Result<()> {
     let files = files()?;
     fs::create_dir_all(copy)?;
@@ -72,7 +72,7 @@ pub(crate) fn copy_to(copy: &Path) -> anyhow::Result<()> {
         let content = fs::read(&from)?;
         if !fs::read(&to).is_ok_and(|old| old == content) {
             fs::create_dir_all(to.parent().unwrap_or(copy))?;
-            // With its permissions: some are scripts.
+            // The copy keeps the permissions, because some files are scripts.
             fs::copy(&from, &to).with_context(|| format!("write {}", to.display()))?;
         }
     }
@@ -83,8 +83,8 @@ pub(crate) fn copy_to(copy: &Path) -> anyhow::Result<()> {
 /// dependencies have one set of features and are compiled once.
 const SHIPPED: [&str; 4] = ["--package", "odradek-broker", "--package", "odradek-cli"];
 
-/// If this variable is set, debug builds replace optimised builds. They are ready sooner, and their
-/// speed means nothing.
+/// If this variable is set, debug builds replace optimised builds. They build faster, but are
+/// useless for measurements.
 pub(crate) const DEBUG_VARIABLE: &str = "ODRADEK_DEBUG_BUILD";
 
 /// Names a folder of programs that were built elsewhere, which are used without a build.
@@ -109,9 +109,9 @@ pub(crate) fn build_release(program: &str) -> anyhow::Result<PathBuf> {
     }
 }
 
-/// The same in another copy of the workspace, which has a `target` of its own.
+/// Like [`build_release`], in another copy of the workspace, which has its own `target`.
 pub(crate) fn build_release_in(root: &Path, program: &str) -> anyhow::Result<PathBuf> {
-    // These two have dependencies of their own, which nothing else has to wait for.
+    // These two have extra dependencies, so they are built separately from the others.
     let packages: &[&str] = match program {
         "odradek-operator" | "odradek-load" => &["--package", program],
         _ => &SHIPPED,
@@ -133,8 +133,8 @@ pub(crate) fn build_load() -> anyhow::Result<PathBuf> {
 
 /// Builds a program with what the tests have compiled already, and returns its path.
 ///
-/// That takes all programs: for one alone cargo would compile the dependencies again, with the
-/// features that this one needs.
+/// It builds all programs: for a single one, cargo would compile the dependencies again with other
+/// features.
 pub(crate) fn build_debug(program: &str) -> anyhow::Result<PathBuf> {
     if let Some(path) = prebuilt(program) {
         return Ok(path);
@@ -154,7 +154,7 @@ fn cargo_build(root: &Path, flags: &[&str]) -> anyhow::Result<()> {
     run(command.args(flags))
 }
 
-/// Runs a command to its end with our own input and output.
+/// Runs a command to its end, with inherited input and output.
 pub(crate) fn run(command: &mut Command) -> anyhow::Result<()> {
     let status = command
         .status()

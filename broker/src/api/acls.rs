@@ -1,7 +1,7 @@
-//! DescribeAcls, CreateAcls and DeleteAcls: the access rules in the metadata.
+//! DescribeAcls, CreateAcls and DeleteAcls: the ACLs (access rules) in the metadata.
 //!
-//! Without an authorizer nobody obeys rules, so none are described or changed. Clients learn it in
-//! Apache Kafka's words, which some of them look for.
+//! Without an authorizer ACLs have no effect, so these requests are refused. The error messages are
+//! the same as Apache Kafka's, because some clients look for that text.
 
 use odradek_metadata::{
     AccessRule, ResourcePattern,
@@ -33,7 +33,7 @@ fn no_authorizer(message: &str) -> Refusal {
     Refusal::new(ErrorCode::SecurityDisabled, message)
 }
 
-/// Describes the rules that the filter means, resource by resource.
+/// Describes the ACLs that match the filter, grouped by resource.
 pub(super) async fn describe(
     ctx: &RequestContext,
     request: DescribeAclsRequest,
@@ -87,7 +87,7 @@ pub(super) async fn describe(
     }
 }
 
-/// Adds rules, each with its own result.
+/// Creates ACLs. Each ACL has its own result.
 pub(super) async fn create(ctx: &RequestContext, request: CreateAclsRequest) -> CreateAclsResponse {
     let rules: Vec<_> = request.creations.into_iter().map(binding).collect();
     let wanted = rules.len();
@@ -114,7 +114,7 @@ pub(super) async fn create(ctx: &RequestContext, request: CreateAclsRequest) -> 
     }
 }
 
-/// Removes the rules that each filter means, and says which these were.
+/// Deletes the ACLs that match each filter, and returns them.
 pub(super) async fn delete(ctx: &RequestContext, request: DeleteAclsRequest) -> DeleteAclsResponse {
     let filters: Vec<_> = request.filters.into_iter().map(rule_filter).collect();
     let wanted = filters.len();

@@ -1,5 +1,6 @@
-//! AddOffsetsToTxn: a client of the older protocol is about to commit positions of a group inside
-//! its transaction, which then writes to the group's partition of `__consumer_offsets`.
+//! AddOffsetsToTxn: a client of the older transaction protocol is about to commit a group's offsets
+//! in its transaction. The transaction then writes to the group's partition of
+//! `__consumer_offsets`.
 
 use odradek_protocol::{
     ErrorCode,
@@ -18,7 +19,7 @@ use crate::{
     error_chain::ErrorChain,
 };
 
-/// Adds the group's partition.
+/// Adds the group's partition of `__consumer_offsets` to the transaction.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: AddOffsetsToTxnRequest,

@@ -1,5 +1,5 @@
-//! AddPartitionsToTxn: from clients of the older protocol, which name partitions before they write
-//! to them, and from the partitions' leaders.
+//! AddPartitionsToTxn. Clients of the older transaction protocol send it before they write to a
+//! partition. Partition leaders send it too.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use super::{
 };
 use crate::coordinator::transaction::state::{ProducerIdentity, TransactionVersion};
 
-/// Adds partitions, or says whether they belong to the transaction.
+/// Adds partitions to the transaction, or only verifies that they belong to it.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: AddPartitionsToTxnRequest,

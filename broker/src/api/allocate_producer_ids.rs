@@ -6,7 +6,7 @@ use odradek_protocol::messages::allocate_producer_ids::{
 
 use super::{context::RequestContext, error_code};
 
-/// Gives out a block, if this broker is the active controller.
+/// Allocates a block of producer ids, if this broker is the active controller.
 pub(super) async fn handle(
     ctx: &RequestContext,
     _request: AllocateProducerIdsRequest,

@@ -1,4 +1,4 @@
-//! AlterConfigs: replaces everything that is configured for topics or for this broker.
+//! AlterConfigs: replaces the whole configuration of topics or of this broker.
 
 use std::{slice, sync::Arc, time::Duration};
 
@@ -23,10 +23,11 @@ use crate::{
     error_chain::ErrorChain,
 };
 
-/// How long an answer waits until the change is in force here. It stays made, whatever happens.
+/// How long the response waits for the change to take effect on this broker. A timeout does not
+/// undo the change.
 const IN_FORCE_MAX: Duration = Duration::from_secs(10);
 
-/// Changes each resource by itself, or checks whether it could be changed.
+/// Changes each resource independently, or only validates the changes.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: AlterConfigsRequest,
@@ -112,7 +113,8 @@ fn changes_listeners(alteration: &Alteration, stored: &ConfigsImage) -> bool {
     }
 }
 
-/// Checks the new listeners, and reads the certificates of those whose keys change. Blocks.
+/// Checks the new listeners, and reads the certificates of each listener whose config keys change.
+/// Blocks the thread.
 fn check_files(file: &Config, before: &ConfigsImage, after: &ConfigsImage) -> Result<(), String> {
     let old = file.overlaid(before);
     let new = file.with_listeners(after).map_err(|it| it.to_string())?;
@@ -129,19 +131,19 @@ fn check_files(file: &Config, before: &ConfigsImage, after: &ConfigsImage) -> Re
     Ok(())
 }
 
-/// The resource of that type and name, if it can be configured here.
+/// Returns the resource with this type and name, if this broker can configure it.
 pub(super) fn resolve(
     ctx: &RequestContext,
     resource_type: i8,
     name: &str,
 ) -> Result<ConfigResource, Refusal> {
     let image = ctx.services.metadata.image();
-    // The request may have come to another broker, and this one is the controller.
+    // Accept any known broker id: that broker may have forwarded the request to this controller.
     let is_known = |id| image.brokers.contains_key(&id);
     config_resource::resolve(ctx.services.config.node_id, is_known, resource_type, name)
 }
 
-/// If a topic is altered: its name, and what the request does to its configuration.
+/// Returns the topic's name and a description of the change. `None` if the resource is not a topic.
 fn topic_change(alteration: &Alteration) -> Option<(Arc<str>, String)> {
     let resource = &alteration.resource;
     let change = match &alteration.changes {
@@ -156,7 +158,8 @@ fn join<'a>(keys: impl Iterator<Item = &'a String>) -> String {
     keys.map(String::as_str).collect::<Vec<_>>().join(", ")
 }
 
-/// What the client is told of each resource, in order: a code, and a sentence if it failed.
+/// Applies the changes. Returns an error code for each resource, in order, with a message if it
+/// failed.
 pub(super) async fn alter(
     ctx: &RequestContext,
     asked: Vec<Asked>,

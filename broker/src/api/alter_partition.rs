@@ -1,4 +1,4 @@
-//! AlterPartition: the leader of partitions on another broker says who is in sync.
+//! AlterPartition: a partition leader on another broker reports which replicas are in sync.
 
 use odradek_protocol::messages::alter_partition::{AlterPartitionRequest, AlterPartitionResponse};
 

@@ -11,7 +11,8 @@ use odradek_protocol::{
 
 use super::{context::RequestContext, error_code, topic_log};
 
-/// Begins the moves, or calls them off. Answers for each partition of the request, in its order.
+/// Starts or cancels the reassignments. The response has a result for each partition, in the order
+/// of the request.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: AlterPartitionReassignmentsRequest,

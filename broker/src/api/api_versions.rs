@@ -1,7 +1,7 @@
 //! ApiVersions: which APIs and versions this broker serves, and which features it has.
 //!
-//! **Invariant:** what is listed here is what is served: [`is_served`] guards the dispatch with the
-//! same table that the client is told.
+//! **Invariant:** the broker serves the APIs that it advertises. The dispatch calls [`is_served`],
+//! which uses the same table as the ApiVersions response.
 
 use odradek_metadata::{MetadataImage, features};
 use odradek_protocol::{
@@ -15,7 +15,7 @@ use odradek_protocol::{
 
 use super::context::RequestContext;
 
-/// The APIs served, in every version that the codec speaks.
+/// The APIs that the broker serves, in every version that the codec supports.
 pub(crate) const SERVED: &[ApiKey] = &[
     ApiKey::Produce,
     ApiKey::Fetch,
@@ -73,7 +73,7 @@ pub(crate) const SERVED: &[ApiKey] = &[
     ApiKey::RemoveRaftVoter,
 ];
 
-/// What is served to brokers of this cluster besides. Clients are not told.
+/// Additional APIs, only for brokers of this cluster. They are not advertised to clients.
 const SERVED_TO_BROKERS: &[ApiKey] = &[
     ApiKey::PeerHello,
     ApiKey::QuorumMessage,
@@ -93,7 +93,7 @@ pub(super) fn is_served(key: ApiKey, version: i16) -> bool {
     is_known && (min..=max).contains(&version)
 }
 
-/// Answers what is served.
+/// Returns the supported APIs, versions and features.
 pub(crate) async fn handle(
     ctx: &RequestContext,
     request: ApiVersionsRequest,
@@ -126,7 +126,7 @@ pub(crate) async fn handle(
 }
 
 fn supported_features(api_version: i16) -> Vec<SupportedFeatureKey> {
-    // Older clients cannot read a 0 there (KIP-1022).
+    // Older clients cannot read a `min_version` of 0 (KIP-1022).
     let lowest = i16::from(api_version < 4);
     let known = features::KNOWN.into_iter();
     let known = known.map(|(name, levels)| SupportedFeatureKey {
@@ -137,7 +137,7 @@ fn supported_features(api_version: i16) -> Vec<SupportedFeatureKey> {
     known.collect()
 }
 
-/// The levels in use.
+/// The feature levels that the cluster uses.
 fn finalized_features(image: &MetadataImage) -> Vec<FinalizedFeatureKey> {
     let known = features::KNOWN.into_iter();
     let in_use = known.map(|(name, _)| (name, image.level_of(name)));
@@ -151,8 +151,8 @@ fn finalized_features(image: &MetadataImage) -> Vec<FinalizedFeatureKey> {
         .collect()
 }
 
-/// Whether the client means this broker, if it says whom it means (KIP-1242). An address may have
-/// gone to another broker or another cluster since; then the client looks for its cluster anew.
+/// Checks the cluster id and node id that the client expects, if it sends them (KIP-1242). The
+/// address may now belong to another broker or cluster. The client then has to bootstrap again.
 fn check_receiver(
     request: &ApiVersionsRequest,
     cluster_id: &str,
@@ -166,7 +166,7 @@ fn check_receiver(
     }
 }
 
-/// The answer, in version 0, to a request in a version that we do not know (KIP-511).
+/// The response to a request with an unknown version. It is sent in version 0 (KIP-511).
 pub(super) fn unsupported_version() -> ApiVersionsResponse {
     ApiVersionsResponse {
         error_code: ErrorCode::UnsupportedVersion,
@@ -189,7 +189,8 @@ fn advertised(key: ApiKey) -> ApiVersion {
     }
 }
 
-/// Letters, digits, dots and hyphens, the latter two not at the ends (KIP-511).
+/// A valid name has only letters, digits, dots and hyphens. It starts and ends with a letter or
+/// digit (KIP-511).
 fn is_software_name(name: &str) -> bool {
     let bytes = name.as_bytes();
     let ends = [bytes.first(), bytes.last()];

@@ -1,5 +1,5 @@
-//! What a client may do, as the bit field of KIP-430: bit N stands for the operation that Kafka
-//! numbers N. Without an authoriser everybody may do everything.
+//! The operations that a client may do, as the bit field of KIP-430. Bit N stands for Kafka's
+//! operation number N. Without an authorizer every client may do everything.
 
 const CREATE: i32 = 1 << 5;
 const ALTER: i32 = 1 << 7;
@@ -29,5 +29,5 @@ pub(super) const OF_GROUP: i32 = {
     READ | DELETE | DESCRIBE | DESCRIBE_CONFIGS | ALTER_CONFIGS
 };
 
-/// In place of a bit field that nobody asked for.
+/// The value of the bit field if the client did not ask for it.
 pub(super) const NOT_ASKED: i32 = i32::MIN;

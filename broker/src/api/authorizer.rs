@@ -13,19 +13,20 @@ use odradek_protocol::acl::{Operation, ResourceType};
 
 use crate::{config::security::Authorization, telemetry::log_limiter::LogLimiter};
 
-/// Decides about requests, if the configuration asks for that.
+/// Authorizes requests. Exists only if the configuration enables authorization.
 #[derive(Debug)]
 pub(crate) struct Authorizer {
     super_users: BTreeSet<String>,
     allow_without_rules: bool,
-    /// Until the metadata is loaded, a resource without ACLs may have some that are not read yet.
+    /// False until the metadata is loaded. Until then a resource may have ACLs that are not read
+    /// yet.
     has_all_rules: AtomicBool,
-    /// Lines about what was denied.
+    /// Limits the rate of log lines about denials.
     pub(super) denials: LogLimiter,
 }
 
 impl Authorizer {
-    /// What the configuration says.
+    /// Creates the authorizer from the configuration.
     pub(crate) fn new(config: &Authorization) -> Self {
         Self {
             super_users: config.super_users.clone(),
@@ -35,13 +36,13 @@ impl Authorizer {
         }
     }
 
-    /// Notes that this broker has caught up with the metadata log. Only from now on does
-    /// `allow.everyone.if.no.acl.found` allow anything.
+    /// Notes that this broker has caught up with the metadata log. Before this call,
+    /// `allow.everyone.if.no.acl.found` allows nothing.
     pub(crate) fn metadata_is_loaded(&self) {
         self.has_all_rules.store(true, Ordering::Release);
     }
 
-    /// Decides. A no comes with the decision behind it.
+    /// Checks one operation. The error has the reason for the denial.
     pub(crate) fn decide(
         &self,
         image: &MetadataImage,

@@ -1,4 +1,4 @@
-//! BrokerHeartbeat: another broker says that it lives.
+//! BrokerHeartbeat: another broker reports that it is alive.
 
 use odradek_protocol::messages::broker_heartbeat::{
     BrokerHeartbeatRequest, BrokerHeartbeatResponse,
@@ -7,7 +7,7 @@ use odradek_protocol::messages::broker_heartbeat::{
 use super::{context::RequestContext, error_code};
 use crate::liveness::heartbeats;
 
-/// Takes note of it, if this broker is the active controller.
+/// Records the heartbeat, if this broker is the active controller.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: BrokerHeartbeatRequest,

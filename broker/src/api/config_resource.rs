@@ -1,19 +1,19 @@
-//! What requests about configuration name: topics and brokers, by a number and a name.
+//! Resolves the resource type and name in a config request to a topic or a broker.
 
 use odradek_metadata::{ConfigResource, ResourceKind, decide::Refusal};
 use odradek_protocol::{BrokerId, ErrorCode};
 
-/// Kafka's number for the loggers of a broker.
+/// Kafka's resource type for the loggers of a broker.
 const BROKER_LOGGER: i8 = 8;
 
-/// Kafka's number for a subscription to metrics of clients.
+/// Kafka's resource type for a client metrics subscription.
 const CLIENT_METRICS: i8 = 16;
 
-/// Kafka's number for a group.
+/// Kafka's resource type for a group.
 const GROUP: i8 = 32;
 
-/// The resource of that type and name. This broker is `node_id`, and `is_known` says which brokers
-/// a request may name.
+/// Returns the resource with this type and name. `node_id` is this broker's id. `is_known` decides
+/// which broker ids a request may name.
 pub(super) fn resolve(
     node_id: BrokerId,
     is_known: impl Fn(BrokerId) -> bool,

@@ -1,4 +1,4 @@
-//! What a request handler may use, and who asks.
+//! The context of a request handler: the broker's services and the client's connection.
 //!
 //! **Invariant:** handlers reach the rest of the broker through [`Services`] and nothing else;
 //! there are no globals.
@@ -37,15 +37,15 @@ use crate::{
 /// The parts of the broker that handlers use. One per broker, shared by all connections.
 #[derive(Debug)]
 pub(crate) struct Services {
-    /// As configured at start.
+    /// The configuration as it was at startup.
     pub(crate) config: Arc<Config>,
-    /// The partitions that live here.
+    /// The partition replicas on this broker.
     pub(crate) replicas: Arc<Replicas>,
-    /// Who this broker is, as others are told.
+    /// The identity that this broker sends to other brokers.
     pub(crate) identity: PeerIdentity,
-    /// Watches over the other brokers when this one is the active controller.
+    /// Tracks whether the other brokers are alive, while this broker is the active controller.
     pub(crate) observer: Arc<Observer>,
-    /// The way to the active controller for requests of clients.
+    /// Forwards client requests to the active controller.
     pub(crate) forwarding: ActiveController,
     /// The cluster's metadata, and ways to change it.
     pub(crate) metadata: MetadataHandle,
@@ -55,53 +55,53 @@ pub(crate) struct Services {
     pub(crate) transactions: Arc<Transactions>,
     /// Incremental fetch sessions.
     pub(crate) fetch_sessions: SessionCache,
-    /// Who may do what; `None` if everybody may do everything.
+    /// Checks ACLs. `None` if authorization is disabled.
     pub(crate) authorizer: Option<Authorizer>,
-    /// How much of their quotas clients have used.
+    /// The clients' quota usage.
     pub(crate) quotas: Arc<Quotas>,
-    /// Lines about clients that could not log in.
+    /// Limits the rate of log lines about failed logins.
     pub(crate) failed_logins: LogLimiter,
-    /// Lines about refused transactional ids.
+    /// Limits the rate of log lines about refused transactional ids.
     pub(crate) refused_transactions: KeyedLogLimiter,
-    /// Lines about brokers that do not belong to this cluster.
+    /// Limits the rate of log lines about brokers that do not belong to this cluster.
     pub(crate) refused_peers: LogLimiter,
-    /// Where blocking lookups run.
+    /// The thread pool for blocking disk access.
     pub(crate) disk: Arc<DiskPool>,
-    /// What is counted.
+    /// The broker's metrics.
     pub(crate) metrics: Arc<Metrics>,
     /// The wall clock.
     pub(crate) clock: Clock,
-    /// Where new ids come from.
+    /// The random source for new ids.
     pub(crate) random: Random,
 }
 
-/// One request as its handler sees it.
+/// The context of one request, passed to its handler.
 #[derive(Debug, Clone)]
 pub(crate) struct RequestContext {
     pub(crate) services: Arc<Services>,
-    /// The connection that asked.
+    /// The connection that sent the request.
     pub(crate) connection: Arc<ConnectionInfo>,
     /// The request's version; inside the range that the broker advertises.
     pub(crate) api_version: i16,
-    /// What the client calls itself, if it does.
+    /// The client id from the request header, if any.
     pub(crate) client_id: Option<String>,
-    /// For new topics, from whoever may repeat the request, see
+    /// Ids for new topics, chosen by the broker that may retry the request. See
     /// [`odradek_protocol::messages::envelope::EnvelopeRequest::topic_ids`].
     pub(crate) topic_ids: Vec<Uuid>,
     /// The quotas of the client, if it has any.
     pub(crate) meter: Option<Arc<Meter>>,
 }
 
-/// What stays the same from one request of a connection to the next.
+/// The state that all requests of one connection share.
 #[derive(Debug)]
 pub(crate) struct ConnectionInfo {
     /// Unique among the connections of this process, in the order of acceptance.
     pub(crate) id: u64,
     pub(crate) peer: SocketAddr,
-    /// Name of the listener that accepted it, as in `listeners`; decides which advertised address
-    /// the client is told.
+    /// The name of the listener that accepted the connection, as in `listeners`. It decides which
+    /// advertised address the client gets.
     pub(crate) listener: Arc<str>,
-    /// Who the client is, once that is known.
+    /// The client's principal, once it is authenticated.
     pub(super) principal: OnceLock<Principal>,
     /// The client's login, if the listener demands one.
     pub(crate) sasl: Option<SaslSession>,
@@ -109,22 +109,23 @@ pub(crate) struct ConnectionInfo {
     pub(crate) broker: OnceLock<PeerIdentity>,
     /// Whether another broker received the request and passed it on in an envelope.
     pub(super) is_forwarded: bool,
-    /// Set if that broker sends its heartbeats here.
+    /// Set if the peer is a broker that sends its heartbeats on this connection.
     pub(crate) life_line: OnceLock<LifeLine>,
-    /// Keeps its transactional produces in order.
+    /// Keeps the connection's transactional Produce requests in order.
     pub(crate) transactional_produces: Turns,
-    /// Its batches that are under way, or were refused and will come again.
+    /// The connection's batches that are in flight, or that were refused and will be retried.
     pub(super) sequence_gaps: SequenceGaps,
-    /// Whether a request waits behind those that are under way. Only the connection writes it.
+    /// Whether a request is queued behind the requests in flight. Only the connection writes this
+    /// flag.
     pub(crate) has_waiting_request: AtomicBool,
     /// How long the client has to wait because of a quota.
     pub(crate) mute: Arc<Mute>,
-    /// The end of the wait for the last fetch under a quota.
+    /// When the throttle time of the last fetch under a quota ends.
     pub(super) fetch_paid_at: Mutex<Option<Instant>>,
 }
 
 impl ConnectionInfo {
-    /// A new connection. `principal` is who the client is by its certificate.
+    /// Creates the state of a new connection. `principal` comes from the client's certificate.
     pub(crate) fn new(
         id: u64,
         peer: SocketAddr,
@@ -149,7 +150,7 @@ impl ConnectionInfo {
         }
     }
 
-    /// Who the client is: anonymous as long as it has not shown anything else.
+    /// The client's principal. It is `ANONYMOUS` until the client has authenticated.
     pub(crate) fn principal(&self) -> &Principal {
         static ANONYMOUS: LazyLock<Principal> = LazyLock::new(|| Principal::user("ANONYMOUS"));
         self.principal.get().unwrap_or(&ANONYMOUS)
@@ -161,23 +162,23 @@ impl ConnectionInfo {
         self.broker.get().is_some() && !config.listeners.is_for_clients(&self.listener)
     }
 
-    /// Whether the client has shown who it is.
+    /// Whether the client has authenticated.
     pub(crate) fn is_known(&self) -> bool {
         self.principal.get().is_some()
     }
 }
 
-/// An identity that access rules are about. Its type is always Kafka's `User`.
+/// A client's identity in ACLs. Its principal type is always Kafka's `User`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Principal(Arc<str>);
 
 impl Principal {
-    /// The user of that name.
+    /// The principal `User:<name>`.
     pub(crate) fn user(name: impl Into<Arc<str>>) -> Self {
         Self(name.into())
     }
 
-    /// The name alone.
+    /// The name without the `User:` prefix.
     pub(crate) fn name(&self) -> &str {
         &self.0
     }

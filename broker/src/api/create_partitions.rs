@@ -1,4 +1,4 @@
-//! CreatePartitions: asks the controller, and answers with what became of each topic.
+//! CreatePartitions: asks the controller, and returns a result for each topic.
 
 use std::collections::HashSet;
 
@@ -21,7 +21,7 @@ use super::{
 /// The first version that knows `ThrottlingQuotaExceeded` (KIP-599).
 const QUOTA_ERROR_FROM: i16 = 3;
 
-/// Lets topics grow, or checks whether they could.
+/// Adds partitions to topics, or only validates the request.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: CreatePartitionsRequest,
@@ -51,7 +51,7 @@ pub(super) async fn handle(
             result(name, outcome)
         })
         .collect();
-    // A topic named more than once has one entry, which says so.
+    // A topic that is named more than once gets one entry, with an error about the duplicate.
     let mut seen = HashSet::new();
     results.retain(|result| seen.insert(result.name.clone()));
     CreatePartitionsResponse {

@@ -1,4 +1,4 @@
-//! CreateTopics: asks the controller, and answers with what each topic became.
+//! CreateTopics: asks the controller, and returns a result for each topic.
 
 use std::{collections::HashSet, time::Duration};
 
@@ -28,8 +28,8 @@ use crate::{config::Config, metadata::request::TopicSettings};
 /// The first version that knows `ThrottlingQuotaExceeded` (KIP-599).
 const QUOTA_ERROR_FROM: i16 = 6;
 
-/// Creates topics, or checks whether they could be created. Fails if another broker is the
-/// controller by now and whoever asked can ask that one.
+/// Creates topics, or only validates the request. Fails if another broker has become the controller
+/// and the caller can retry there.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: CreateTopicsRequest,
@@ -81,7 +81,7 @@ pub(super) async fn handle(
                 .collect()
         }
     };
-    // A topic named more than once has one entry, which says so.
+    // A topic that is named more than once gets one entry, with an error about the duplicate.
     let mut seen = HashSet::new();
     topics.retain(|topic| seen.insert(topic.name.clone()));
     Ok(CreateTopicsResponse {
@@ -90,7 +90,7 @@ pub(super) async fn handle(
     })
 }
 
-/// What the broker's configuration says of new topics.
+/// The defaults for new topics, from the broker's configuration.
 pub(super) fn settings(config: &Config) -> TopicSettings {
     TopicSettings {
         default_partitions: config.topics.partitions,
@@ -99,12 +99,12 @@ pub(super) fn settings(config: &Config) -> TopicSettings {
     }
 }
 
-/// How long to wait for what a request asked. A negative time is none.
+/// Converts a request's timeout. A negative value counts as zero.
 pub(super) fn wait(timeout_ms: i32) -> Duration {
     Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0))
 }
 
-/// The ids of one topic in a request, from those of the first.
+/// Derives the ids of the topic at index `place` in a request from the ids of the first topic.
 fn ids_at(place: u128, first: &[Uuid]) -> Vec<Uuid> {
     let ids = first.iter().map(|id| id.as_u128().wrapping_add(place));
     ids.map(Uuid::from_u128).collect()

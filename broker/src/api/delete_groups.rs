@@ -7,7 +7,7 @@ use odradek_protocol::{
 
 use super::{context::RequestContext, error_code};
 
-/// Deletes each group by itself.
+/// Deletes each group independently.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: DeleteGroupsRequest,

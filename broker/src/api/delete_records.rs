@@ -1,8 +1,8 @@
-//! DeleteRecords: moves the starts of logs.
+//! DeleteRecords: advances log start offsets.
 //!
-//! All partitions of a request are one job on the disk pool, with one durable checkpoint for all of
-//! them. Followers hear of it with their next fetch; the answer comes when every live replica has
-//! dropped the records, or when the request's time is up.
+//! All partitions of a request are one job on the disk pool, and share one durable checkpoint.
+//! Followers learn the new log start offset with their next fetch. The response is sent when every
+//! live replica has deleted the records, or when the request times out.
 
 use std::{sync::Arc, time::Duration};
 
@@ -23,10 +23,10 @@ use crate::{
     replica::{DeleteBelow, DeleteRecordsError, Partition, WatcherKey},
 };
 
-/// A partition whose records may be deleted, and up to where.
+/// A partition, and the limit below which its records are deleted.
 type Deletion = (Arc<Partition>, DeleteBelow);
 
-/// Deletes records, and answers every partition of the request in its order.
+/// Deletes records. The response has a result for each partition, in the order of the request.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: DeleteRecordsRequest,
@@ -77,8 +77,8 @@ pub(super) async fn handle(
     }
 }
 
-/// Waits until every live replica starts at `log_start` or later. Returns where the records of all
-/// of them start.
+/// Waits until the log of every live replica starts at `log_start` or later. Returns the low
+/// watermark: their lowest log start offset.
 async fn everywhere(
     partition: &Arc<Partition>,
     log_start: i64,
@@ -105,7 +105,7 @@ async fn everywhere(
     dropped.unwrap_or(Err(ErrorCode::RequestTimedOut))
 }
 
-/// A registration that ends when it is dropped: the client may go away while it waits.
+/// Stops watching the partition when dropped, because the client may disconnect during the wait.
 struct Watching<'a> {
     partition: &'a Partition,
     key: WatcherKey,
@@ -127,7 +127,7 @@ fn prepare(
         .replicas
         .partition(topic, asked.partition_index)
         .map_err(error_code::of_partition)?;
-    // What the broker itself remembers is not a client's to delete.
+    // Clients may not delete records from the broker's internal topics.
     if topic_name::is_internal(topic) {
         return Err(ErrorCode::InvalidTopicException);
     }

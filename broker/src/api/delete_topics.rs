@@ -1,4 +1,4 @@
-//! DeleteTopics: asks the controller, and answers with what each topic became.
+//! DeleteTopics: asks the controller, and returns a result for each topic.
 
 use std::{collections::HashSet, time::Duration};
 
@@ -20,7 +20,7 @@ use super::{
     topic_log,
 };
 
-/// The first version that knows the error for a cluster that deletes no topics.
+/// The first version that knows `TopicDeletionDisabled`.
 const KNOWS_DELETION_DISABLED: i16 = 3;
 
 /// The first version that knows `ThrottlingQuotaExceeded` (KIP-599).
@@ -38,7 +38,7 @@ pub(super) async fn handle(
     });
     let states = request.topics.into_iter().chain(by_name).collect();
     let mut responses = delete(ctx, states, create_topics::wait(request.timeout_ms)).await;
-    // What is named more than once has one entry, which says so.
+    // A topic that is named more than once gets one entry, with an error about the duplicate.
     let mut seen = HashSet::new();
     responses.retain(|response| seen.insert((response.name.clone(), response.topic_id)));
     DeleteTopicsResponse {
@@ -78,7 +78,8 @@ async fn delete(
         .collect()
 }
 
-/// What a request names, if it may be deleted at all.
+/// The name or id of the topic to delete. Fails if topic deletion is disabled, or if the entry has
+/// both or neither.
 fn reference(ctx: &RequestContext, state: &DeleteTopicState) -> Result<TopicReference, Refusal> {
     if !ctx.services.config.topics.delete {
         let code = if ctx.api_version < KNOWS_DELETION_DISABLED {

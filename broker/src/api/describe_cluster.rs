@@ -14,7 +14,7 @@ use super::{authorized_operations, context::RequestContext, reachability::contro
 const BROKERS: i8 = 1;
 const CONTROLLERS: i8 = 2;
 
-/// Describes the cluster as seen from the listener that the request came in by.
+/// Describes the cluster, with the brokers' addresses for the listener that received the request.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: DescribeClusterRequest,

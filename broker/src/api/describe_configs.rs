@@ -1,4 +1,4 @@
-//! DescribeConfigs: what is configured for a topic or for this broker, and where it comes from.
+//! DescribeConfigs: the configuration of a topic or of this broker, with the source of each value.
 
 use odradek_metadata::{ConfigResource, ResourceKind, decide::Refusal, topic_name};
 use odradek_protocol::{
@@ -15,7 +15,7 @@ use super::{
     effective_config::{self, EffectiveConfig},
 };
 
-/// Describes each resource by itself.
+/// Describes each resource independently.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: DescribeConfigsRequest,
@@ -73,7 +73,7 @@ fn describe(
     Ok(effective_config::of_topic(&in_force, &own))
 }
 
-/// Null asks for every key, and so does an empty list.
+/// A null or empty list asks for every key.
 fn is_wanted(resource: &DescribeConfigsResource, config: &EffectiveConfig) -> bool {
     match &resource.configuration_keys {
         Some(keys) if !keys.is_empty() => keys.iter().any(|key| *key == config.name),

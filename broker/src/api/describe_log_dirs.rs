@@ -1,5 +1,5 @@
-//! DescribeLogDirs: the log directory, the room on its file system, and how large each partition
-//! in it is (KIP-113, KIP-827). A broker has one directory.
+//! DescribeLogDirs: the log directory, the space on its file system, and the size of each partition
+//! in it (KIP-113, KIP-827). A broker has one log directory.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,7 +19,7 @@ use odradek_storage::log_dir::LogDir;
 use super::context::RequestContext;
 use crate::{error_chain::ErrorChain, replica::Partition};
 
-/// Describes what the request names and the directory has; the rest is left out.
+/// Describes the requested partitions. Partitions that are not in the directory are omitted.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: DescribeLogDirsRequest,
@@ -27,7 +27,7 @@ pub(super) async fn handle(
     let replicas = Arc::clone(&ctx.services.replicas);
     let wanted = request.topics.map(wanted);
     let describe = move || directory(replicas.log_dir(), &replicas.online(), wanted.as_ref());
-    // The pool loses a job only when the broker stops, and then nobody hears the answer.
+    // The pool loses a job only when the broker stops, and then no client gets the response.
     let described = ctx.services.disk.run(describe).await;
     DescribeLogDirsResponse {
         results: described.into_iter().collect(),
@@ -38,7 +38,8 @@ pub(super) async fn handle(
 /// Partitions by topic.
 type Wanted = BTreeMap<String, BTreeSet<i32>>;
 
-/// Describes the directory with those of its open partitions that are wanted, or all. Blocks.
+/// Describes the directory and its open partitions that are in `wanted`. `None` selects all of
+/// them. Blocks the thread.
 fn directory(
     dir: &LogDir,
     open: &[Arc<Partition>],
@@ -68,13 +69,13 @@ fn directory(
     }
 }
 
-/// The path as a person finds it from anywhere; Kafka shows it so, too.
+/// The absolute path, as Kafka shows it.
 fn absolute(path: &Path) -> String {
     let absolute = path::absolute(path).unwrap_or_else(|_| path.to_owned());
     absolute.display().to_string()
 }
 
-/// Each partition once, however often it is named.
+/// Collects the requested partitions, without duplicates.
 fn wanted(topics: Vec<DescribableLogDirTopic>) -> Wanted {
     let mut wanted = Wanted::new();
     for topic in topics {
@@ -86,7 +87,7 @@ fn wanted(topics: Vec<DescribableLogDirTopic>) -> Wanted {
     wanted
 }
 
-/// Sorted by name and number.
+/// Describes the wanted partitions, sorted by topic name and partition index.
 fn topics(open: &[Arc<Partition>], wanted: Option<&Wanted>) -> Vec<DescribeLogDirsTopic> {
     let mut topics = BTreeMap::<_, BTreeMap<_, _>>::new();
     for partition in open {
@@ -115,7 +116,8 @@ fn describe(partition: &Partition) -> DescribeLogDirsPartition {
     DescribeLogDirsPartition {
         partition_index: partition.index(),
         partition_size: i64::try_from(view.size_bytes()).unwrap_or(i64::MAX),
-        // The end second: it only grows, and is never below a high watermark seen before.
+        // The log end offset is read last. It only grows, so it is never below a high watermark
+        // that was read earlier.
         offset_lag: (partition.high_watermark() - view.log_end_offset()).max(0),
         is_future_key: false,
     }

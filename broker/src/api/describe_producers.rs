@@ -1,6 +1,6 @@
-//! DescribeProducers: what partitions remember of those who write to them (KIP-664).
+//! DescribeProducers: the producer state that each partition keeps (KIP-664).
 //!
-//! The search for a hanging transaction begins here.
+//! This request is the first step to find a hanging transaction.
 
 use odradek_metadata::topic_name;
 use odradek_protocol::{
@@ -14,7 +14,7 @@ use odradek_storage::producer_state::ProducerSummary;
 
 use super::{context::RequestContext, error_code};
 
-/// Describes every partition of the request, in its order.
+/// Describes each partition, in the order of the request.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: DescribeProducersRequest,

@@ -1,7 +1,7 @@
-//! DescribeQuorum: who leads the metadata log, and how far everybody has come (KIP-595).
+//! DescribeQuorum: the leader of the metadata log, and the progress of each node (KIP-595).
 //!
-//! Voters are what the quorum knows of them. Brokers that do not vote read the log from any voter,
-//! so their heartbeats say how far they are.
+//! The quorum knows the progress of the voters. Brokers that do not vote read the log from any
+//! voter, so their progress comes from their heartbeats.
 
 use bytes::Bytes;
 use odradek_connection::Address;
@@ -18,7 +18,8 @@ use odradek_quorum::{Member, QuorumStatus, ReplicaKey};
 use super::context::RequestContext;
 use crate::liveness::observer::Heard;
 
-/// Describes the one log there is, or refuses every partition if another is among them.
+/// Describes the metadata log. If the request names any other partition, all its partitions get an
+/// error.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: DescribeQuorumRequest,
@@ -50,7 +51,7 @@ fn followers(quorum: &QuorumStatus, image: &MetadataImage, heard: &[Heard]) -> V
             },
             address: Bytes::new(),
             is_voter: false,
-            // Behind the last change there are only entries on which nobody acts.
+            // After the last metadata change, the log has only entries that no broker acts on.
             log_end: Some(if is_up_to_date {
                 quorum.log_end
             } else {
@@ -90,8 +91,8 @@ fn respond(
     }
 }
 
-/// Where a voter listens for others; a voter that is alone may listen nowhere. The quorum knows the
-/// address, and all nodes give the listener the same name.
+/// The listener on which a voter accepts the other nodes. A single voter may have none. The address
+/// comes from the quorum. The listener has the same name on all nodes.
 fn listener(voter: &Member, name: &str) -> Option<Listener> {
     let address: Address = std::str::from_utf8(&voter.address).ok()?.parse().ok()?;
     Some(Listener {
@@ -146,7 +147,7 @@ fn describe(quorum: &QuorumStatus, followers: &[Member], now_ms: i64) -> Partiti
     }
 }
 
-/// What the leader knows of one member; -1 stands for what it does not know.
+/// The leader's view of one member. -1 means unknown.
 fn replica_state(member: &Member, leader_end: u64, now_ms: i64) -> ReplicaState {
     let heard_at = member.last_contact.map_or(-1, |since| {
         now_ms - i64::try_from(since.as_millis()).unwrap_or(now_ms)

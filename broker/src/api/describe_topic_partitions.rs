@@ -1,9 +1,9 @@
-//! DescribeTopicPartitions: topics page by page, for clusters whose partitions do not fit into one
-//! answer (KIP-966). Java's admin client describes topics with it.
+//! DescribeTopicPartitions: describes topics page by page, for clusters whose partitions do not fit
+//! into one response (KIP-966). Java's admin client describes topics with it.
 //!
-//! Topics come in the order of their names. A page ends when it has as many partitions as the
-//! client and `max.request.partition.size.limit` allow, and says where the next one begins. Pages
-//! are of the images of their moments: topics may come and go between two of them.
+//! Topics are sorted by name. A page ends when it has as many partitions as the client and
+//! `max.request.partition.size.limit` allow. Its cursor says where the next page begins. Each page
+//! uses the current image, so topics may be created or deleted between two pages.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +23,7 @@ use super::{
     reachability::{Reachability, SeenPartition},
 };
 
-/// Describes one page as seen from the listener that the request came in by.
+/// Describes one page, as seen from the listener that received the request.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: DescribeTopicPartitionsRequest,
@@ -86,13 +86,14 @@ fn respond(
     }
 }
 
-/// Whether a page can begin there. Among all topics, its topic may have gone since the last page.
+/// Whether a page can begin at `cursor`. In a request for all topics, the cursor's topic may have
+/// been deleted since the last page.
 fn is_valid(cursor: &Cursor, named: &BTreeSet<&str>) -> bool {
     let is_asked_for = named.is_empty() || named.contains(&*cursor.topic_name);
     is_asked_for && 0 <= cursor.partition_index
 }
 
-/// A page as it fills.
+/// A page that is being filled.
 struct Page<'a> {
     seen_by: &'a Reachability<'a>,
     topics: Vec<DescribeTopicPartitionsResponseTopic>,
@@ -178,7 +179,7 @@ fn described(seen: &SeenPartition<'_>) -> DescribeTopicPartitionsResponsePartiti
         leader_epoch: seen.image.leader_epoch.0,
         replica_nodes: BrokerId::list_to_wire(&seen.image.replicas),
         isr_nodes: BrokerId::list_to_wire(&seen.image.isr),
-        // Nobody outside the in-sync replicas is ever eligible here.
+        // The lists of eligible leader replicas are always reported as empty.
         eligible_leader_replicas: Some(Vec::new()),
         last_known_elr: Some(Vec::new()),
         offline_replicas: BrokerId::list_to_wire(&seen.offline_replicas),

@@ -64,7 +64,7 @@ fn request(
     }
 }
 
-/// The answer of a broker that allows four partitions in a page, and has `b-1` offline.
+/// The response of a broker that allows four partitions in a page, and has `b-1` offline.
 fn ask(request: &DescribeTopicPartitionsRequest) -> DescribeTopicPartitionsResponse {
     let offline = |topic: &str| if topic == "b" { vec![1] } else { Vec::new() };
     let seen_by = Reachability {
@@ -79,7 +79,7 @@ fn ask(request: &DescribeTopicPartitionsRequest) -> DescribeTopicPartitionsRespo
 /// Topics with the numbers of their partitions.
 type Described = Vec<(String, Vec<i32>)>;
 
-/// What is on a page, and where the next one begins.
+/// The contents of a page, and the cursor of the next page.
 fn page(request: &DescribeTopicPartitionsRequest) -> (Described, Option<(String, i32)>) {
     let answer = ask(request);
     let topics = answer.topics.into_iter().map(|topic| {

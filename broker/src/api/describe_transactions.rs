@@ -1,4 +1,4 @@
-//! DescribeTransactions: what this coordinator knows of transactional ids (KIP-664).
+//! DescribeTransactions: the state of transactional ids on this coordinator (KIP-664).
 
 use odradek_protocol::{
     ErrorCode,
@@ -11,7 +11,7 @@ use odradek_protocol::{
 use super::{context::RequestContext, error_code};
 use crate::coordinator::transaction::state::Transaction;
 
-/// Describes each transactional id by itself.
+/// Describes each transactional id independently.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: DescribeTransactionsRequest,

@@ -1,9 +1,8 @@
-//! The configuration that is in force for a topic or for this broker, key by key, with where each
-//! value comes from.
+//! The effective configuration of a topic or of this broker, with the source of each value.
 //!
-//! A topic's value is its own override, else what the broker's configuration gives it; a broker's
-//! is what clients have set for it, else for all brokers, else what its file says. The places that
-//! could have given the value are its synonyms, the winning one first.
+//! A topic's value is its own override, or else comes from the broker's configuration. A broker's
+//! value is the first of: the dynamic value for this broker, the dynamic value for all brokers, the
+//! value in its file. A key's synonyms list all sources that have a value, highest priority first.
 
 use std::borrow::Cow;
 
@@ -18,7 +17,7 @@ use crate::config::{
     topic::{TOPIC_KEYS, TopicKey},
 };
 
-/// Kafka's numbers for the place of a value.
+/// Kafka's numbers for config sources.
 const SOURCE_TOPIC: i8 = 1;
 const SOURCE_BROKER: i8 = 2;
 const SOURCE_ALL_BROKERS: i8 = 3;
@@ -35,15 +34,15 @@ pub(super) struct EffectiveConfig {
     pub(super) is_sensitive: bool,
     /// Whether it can only be changed in the file, with a restart.
     pub(super) is_read_only: bool,
-    /// Kafka's number of the type.
+    /// Kafka's number for the value's type.
     pub(super) config_type: i8,
-    /// What the key means, or why it means nothing here.
+    /// The meaning of the key, or the reason why this broker ignores it.
     pub(super) documentation: &'static str,
-    /// Every place that sets a value, the one that counts first.
+    /// Every source that sets a value, highest priority first.
     pub(super) synonyms: Vec<Synonym>,
 }
 
-/// One place that sets a value.
+/// One source that sets a value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Synonym {
     pub(super) name: Cow<'static, str>,
@@ -51,7 +50,7 @@ pub(super) struct Synonym {
     pub(super) source: i8,
 }
 
-/// Every key of a topic with these overrides, in the order of names.
+/// Every key of a topic that has these overrides, sorted by name.
 pub(super) fn of_topic(config: &Config, overrides: &ConfigMap) -> Vec<EffectiveConfig> {
     TOPIC_KEYS
         .iter()
@@ -87,7 +86,7 @@ fn of_topic_key(config: &Config, overrides: &ConfigMap, key: &'static TopicKey) 
     }
 }
 
-/// Where a key of the broker, or what stands in for it, gets its value.
+/// The sources of the value of a broker key and of its fallback keys.
 fn synonyms(config: &Config, name: &'static str) -> Vec<Synonym> {
     let settings = stand_ins(name).into_iter();
     settings
@@ -96,7 +95,7 @@ fn synonyms(config: &Config, name: &'static str) -> Vec<Synonym> {
         .collect()
 }
 
-/// The key, and those that count when it is unset, in their order.
+/// The key, followed by its fallback keys in order. They apply when the key is unset.
 fn stand_ins(name: &'static str) -> Vec<&'static str> {
     let others: &[_] = match name {
         "log.retention.ms" => &["log.retention.minutes", "log.retention.hours"],
@@ -109,7 +108,7 @@ fn stand_ins(name: &'static str) -> Vec<&'static str> {
     [&[name], others].concat()
 }
 
-/// Every key of this broker, in the order of names. `config` is what is in force.
+/// Every key of this broker, sorted by name. `config` is the effective configuration.
 pub(super) fn of_broker(config: &Config) -> Vec<EffectiveConfig> {
     let settings = config.settings.iter().filter(|setting| !is_gone(setting));
     settings
@@ -129,7 +128,8 @@ pub(super) fn of_broker(config: &Config) -> Vec<EffectiveConfig> {
         .collect()
 }
 
-/// The keys behind `listener.name.NAME.` that clients have set for this broker, without secrets.
+/// The `listener.name.NAME.*` keys that clients have set for this broker. Secret values are
+/// omitted.
 pub(super) fn of_listeners(configs: &ConfigMap) -> impl Iterator<Item = EffectiveConfig> {
     configs.iter().filter_map(|(name, value)| {
         let general = of_key(ListenerKey::parse(name)?.general, SOURCE_BROKER);
@@ -165,7 +165,7 @@ pub(super) fn of_all_brokers(configs: &ConfigMap) -> Vec<EffectiveConfig> {
     .collect()
 }
 
-/// What is known of a broker's key besides its value.
+/// The description of a broker key, without a value.
 fn of_key(key: &'static Key, source: i8) -> EffectiveConfig {
     EffectiveConfig {
         name: key.name.into(),
@@ -179,8 +179,7 @@ fn of_key(key: &'static Key, source: i8) -> EffectiveConfig {
     }
 }
 
-/// Whether a key was removed from Kafka long ago, and nobody writes it, such as
-/// `zookeeper.connect`.
+/// Whether a key is unset and was removed from Kafka long ago, such as `zookeeper.connect`.
 fn is_gone(setting: &Setting) -> bool {
     setting.key.status == Status::Accepted(accepted::REMOVED) && setting.origin == Origin::Default
 }
@@ -194,7 +193,7 @@ fn source_of(origin: &Origin) -> i8 {
     }
 }
 
-/// Where a key of the broker gets a value: from clients, from the file or flags, from the table.
+/// The sources of a broker key's value: dynamic configs, the file or flags, and the default.
 fn places(setting: &Setting) -> impl Iterator<Item = Synonym> {
     let name = setting.key.name;
     let written = setting.written().map(move |(origin, value)| Synonym {
@@ -210,7 +209,7 @@ fn places(setting: &Setting) -> impl Iterator<Item = Synonym> {
     written.chain(default)
 }
 
-/// Kafka's number of a type (KIP-569).
+/// Kafka's number for a config type (KIP-569).
 const fn type_number(kind: Kind) -> i8 {
     match kind {
         Kind::Boolean => 1,
@@ -244,7 +243,7 @@ mod tests {
             .unwrap()
     }
 
-    /// The places of a value as (name, value, source).
+    /// The synonyms of a key as (name, value, source).
     fn places(config: &EffectiveConfig) -> Vec<(&str, &str, i8)> {
         let value = |place: &'_ Synonym| place.value.clone().unwrap().leak() as &str;
         config

@@ -1,4 +1,4 @@
-//! ElectLeaders: partitions get the leaders that an operator wants (KIP-183, KIP-460).
+//! ElectLeaders: an operator triggers a preferred or unclean leader election (KIP-183, KIP-460).
 
 use std::sync::Arc;
 
@@ -13,7 +13,8 @@ use odradek_protocol::{
 
 use super::{context::RequestContext, error_code};
 
-/// Elects for each partition of the request, or for all partitions without the wanted leader.
+/// Elects leaders for the partitions in the request. Without a list, it does so for all partitions
+/// that need the election.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: ElectLeadersRequest,
@@ -54,7 +55,7 @@ pub(super) async fn handle(
                 error_message: Some(refusal.message),
             },
         });
-        // Of all partitions, those that have the wanted leader go without saying.
+        // A request for all partitions gets no entry for partitions that needed no election.
         let is_said = |result: &PartitionResult| {
             names_partitions || result.error_code != ErrorCode::ElectionNotNeeded
         };

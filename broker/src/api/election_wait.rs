@@ -10,7 +10,8 @@ use tokio::time::{Instant, sleep_until};
 /// How long after the loss a response may wait. That is enough to elect a controller first.
 const WAIT_MAX: Duration = Duration::from_millis(600);
 
-/// The limit if another request waits behind it. That is enough if the controller is alive.
+/// The limit if another request is queued behind the response. That is enough if the controller is
+/// alive.
 const BLOCKING_MAX: Duration = Duration::from_millis(50);
 
 /// The time between two checks for such a request. A flag is cheaper than a notification.
@@ -42,7 +43,8 @@ mod tests {
 
     use super::*;
 
-    /// The milliseconds of a wait, if the election ends and another request comes at these times.
+    /// Returns the length of the wait in milliseconds, if the election ends at `elected_ms` and
+    /// another request arrives at `blocking_ms`.
     async fn waited(elected_ms: u64, blocking_ms: u64) -> u128 {
         let (lost_at, is_blocking) = (Instant::now(), AtomicBool::new(false));
         let request = async {

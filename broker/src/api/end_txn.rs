@@ -1,5 +1,5 @@
-//! EndTxn: commits or aborts a transaction. The answer comes when that is decided for good; the
-//! partitions learn it a little later.
+//! EndTxn: commits or aborts a transaction. The response is sent when the decision is final. The
+//! partitions get their transaction markers a little later.
 
 use odradek_protocol::{
     messages::end_txn::{EndTxnRequest, EndTxnResponse},
@@ -12,7 +12,7 @@ use super::{
 };
 use crate::coordinator::transaction::state::{ProducerIdentity, TransactionVersion};
 
-/// From this version on each transaction has an epoch of its own, and the answer says which is next
+/// From this version on, each transaction has its own epoch, and the response has the next epoch
 /// (KIP-890).
 const EPOCHS_FROM: i16 = 5;
 

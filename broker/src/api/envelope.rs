@@ -1,5 +1,5 @@
-//! Envelope: a client's request that another broker passes on, because this one is the active
-//! controller (KIP-590).
+//! Envelope: another broker forwards a client's request to this broker, the active controller
+//! (KIP-590).
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -18,7 +18,7 @@ use super::{
     forward, start_here,
 };
 
-/// Carries out the request in the name of the client.
+/// Executes the request with the client's identity.
 pub(super) async fn handle(ctx: &RequestContext, envelope: EnvelopeRequest) -> EnvelopeResponse {
     if !ctx.services.metadata.is_active_controller() {
         return refused(ErrorCode::NotController);
@@ -46,13 +46,13 @@ pub(super) async fn handle(ctx: &RequestContext, envelope: EnvelopeRequest) -> E
     };
     match answer {
         Ok(Some(response)) => {
-            // The broker in the middle does not decode the response, so it counts no errors.
+            // Count the errors here, because the forwarding broker does not decode the response.
             for error in &response.frame.errors {
                 ctx.services.metrics.error(request.api_key(), *error);
             }
             let response = Bytes::from(response.frame.bytes);
             EnvelopeResponse {
-                // The broker in the middle puts the length in front again.
+                // The forwarding broker adds the length prefix again.
                 response_data: Some(response.slice(frame::LENGTH_PREFIX_LEN..)),
                 metadata_index: ctx.services.metadata.image().applied_index.cast_signed(),
                 client_throttle_time_ms: client.mute.throttle_time_ms(),
@@ -75,7 +75,7 @@ fn refused(error_code: ErrorCode) -> EnvelopeResponse {
     }
 }
 
-/// The client's address without its port, which the envelope does not tell.
+/// The client's address, with port 0 because the envelope has no port.
 fn client_address(host: &[u8], sender: SocketAddr) -> SocketAddr {
     let ip = <[u8; 4]>::try_from(host)
         .map(IpAddr::from)

@@ -1,8 +1,8 @@
-//! Every internal error as the number that Kafka's clients know. This is the only place.
+//! Maps every internal error to a Kafka error code. No other module does this.
 //!
-//! The choice decides what a client does next: a retriable code makes it ask again, a fatal one
-//! reaches the application. So a code says what the client should do, as Kafka's does in the same
-//! situation, rather than what exactly happened; that is in the error's own text.
+//! The code decides the client's next step: it retries after a retriable code, and passes a fatal
+//! code to the application. So each code is chosen for that effect, like Kafka's code in the same
+//! situation. The exact cause is in the error's own text.
 
 use odradek_metadata::decide::Refusal;
 use odradek_protocol::{ErrorCode, records::BatchError};
@@ -25,8 +25,8 @@ use crate::{
     replica::{AppendError, DeleteRecordsError, PartitionError},
 };
 
-/// The disk is full: nothing was appended, and a retry may succeed. Of the codes that say so, the
-/// one that every client retries by itself (docs/adr/0006-full-disk.md).
+/// The disk is full: nothing was appended, and a retry may succeed. Several codes have that
+/// meaning. Every client retries this one automatically (docs/adr/0006-full-disk.md).
 const DISK_FULL: ErrorCode = ErrorCode::NotEnoughReplicas;
 
 /// Why a partition cannot be served.
@@ -46,7 +46,7 @@ pub(crate) fn of_append(error: &AppendError) -> ErrorCode {
         AppendError::NotEnoughReplicas(_) => ErrorCode::NotEnoughReplicas,
         AppendError::DiskNearlyFull(_) => DISK_FULL,
         AppendError::Deleted => ErrorCode::UnknownTopicOrPartition,
-        // The client asks for metadata again, and so finds whoever serves it then.
+        // The client refreshes its metadata, and finds the new leader.
         AppendError::NotLeader | AppendError::Stopping => ErrorCode::NotLeaderOrFollower,
     }
 }
@@ -56,7 +56,7 @@ pub(crate) fn of_delete_records(error: &DeleteRecordsError) -> ErrorCode {
     match error {
         DeleteRecordsError::OffsetOutOfRange { .. } => ErrorCode::OffsetOutOfRange,
         DeleteRecordsError::OnlyCompacted => ErrorCode::PolicyViolation,
-        // The client asks for metadata again, and so learns whether the partition is gone.
+        // The client refreshes its metadata, and learns whether the partition still exists.
         DeleteRecordsError::Closed => ErrorCode::NotLeaderOrFollower,
         DeleteRecordsError::Storage => ErrorCode::KafkaStorageError,
     }
@@ -82,7 +82,7 @@ pub(crate) fn of_group(error: &GroupError) -> ErrorCode {
     }
 }
 
-/// Why a position was not committed.
+/// Why an offset was not committed.
 pub(crate) fn of_position(error: &PositionError) -> ErrorCode {
     match error {
         PositionError::UnknownTopicOrPartition => ErrorCode::UnknownTopicOrPartition,
@@ -91,7 +91,7 @@ pub(crate) fn of_position(error: &PositionError) -> ErrorCode {
     }
 }
 
-/// Why a committed position was not deleted.
+/// Why a committed offset was not deleted.
 pub(crate) fn of_deletion(error: DeletionError) -> ErrorCode {
     match error {
         DeletionError::UnknownTopicOrPartition => ErrorCode::UnknownTopicOrPartition,
@@ -102,7 +102,7 @@ pub(crate) fn of_deletion(error: DeletionError) -> ErrorCode {
 /// Why the state of a group was not stored.
 pub(crate) fn of_state_log(error: &StateLogError) -> ErrorCode {
     match error {
-        // No other broker would take it either, nor this one later.
+        // A retry would fail too, on this broker and on any other.
         error if error.is_too_large() => ErrorCode::UnknownServerError,
         // Clients look for the coordinator again.
         StateLogError::Partition(PartitionError::NotLeader | PartitionError::StorageOffline)
@@ -111,7 +111,7 @@ pub(crate) fn of_state_log(error: &StateLogError) -> ErrorCode {
             | AppendError::NotLeader,
         )
         | StateLogError::Stopping => ErrorCode::NotCoordinator,
-        // They ask again, here and later.
+        // Clients retry later on this broker.
         _ => ErrorCode::CoordinatorNotAvailable,
     }
 }
@@ -123,7 +123,7 @@ pub(crate) fn of_read(error: &ReadError) -> ErrorCode {
     }
 }
 
-/// Why a heartbeat did not count.
+/// Why a broker heartbeat was refused.
 pub(crate) fn of_heartbeat(error: &HeartbeatError) -> ErrorCode {
     match error {
         HeartbeatError::NotController => ErrorCode::NotController,
@@ -132,11 +132,11 @@ pub(crate) fn of_heartbeat(error: &HeartbeatError) -> ErrorCode {
     }
 }
 
-/// Why the metadata was not changed, with a sentence for the client.
+/// Why the metadata was not changed, with an error message for the client.
 pub(crate) fn of_change(error: &ChangeError) -> Refusal {
     let code = match error {
         ChangeError::Refused(refusal) => return refusal.clone(),
-        // The client asks for metadata again, and so finds whoever is the controller then.
+        // The client refreshes its metadata, and finds the new controller.
         ChangeError::Stopped
         | ChangeError::Propose(
             ProposeError::NotLeader { .. } | ProposeError::Unknown | ProposeError::Stopped,
@@ -180,14 +180,14 @@ fn of_log_append(error: &LogAppendError) -> ErrorCode {
         LogAppendError::RecordListTooLarge { .. } => ErrorCode::RecordListTooLarge,
         LogAppendError::Sequence(error) => of_sequence(error),
         LogAppendError::Transaction(error) => of_transaction_check(error),
-        // Only a follower can meet it, and followers answer nobody.
+        // Only a follower's append can fail this way, and followers send no responses.
         LogAppendError::OutOfOrderOffsets { .. } => ErrorCode::UnknownServerError,
         LogAppendError::NoSpace => DISK_FULL,
         LogAppendError::Io(_) | LogAppendError::Offline => ErrorCode::KafkaStorageError,
     }
 }
 
-/// Damage on the way is worth another try; a batch that was built wrongly is not.
+/// A batch that was damaged in transit gets a retriable code. A wrongly built batch does not.
 fn of_batch(error: &BatchError) -> ErrorCode {
     match error {
         BatchError::CrcMismatch { .. }
@@ -205,7 +205,7 @@ fn of_batch(error: &BatchError) -> ErrorCode {
 pub(crate) fn of_transaction(error: &TransactionError) -> ErrorCode {
     match error {
         TransactionError::NotCoordinator => ErrorCode::NotCoordinator,
-        // Every client simply asks again, as for the metadata log being slow it should.
+        // Every client retries after this code. That is also right if the metadata log is slow.
         TransactionError::Loading | TransactionError::NoProducerId => {
             ErrorCode::CoordinatorLoadInProgress
         }
@@ -214,7 +214,7 @@ pub(crate) fn of_transaction(error: &TransactionError) -> ErrorCode {
             state::Refusal::UnknownProducer => ErrorCode::InvalidProducerIdMapping,
             state::Refusal::Fenced => ErrorCode::ProducerFenced,
             state::Refusal::InvalidState => ErrorCode::InvalidTxnState,
-            // Whoever is told so repeats the request with an id.
+            // Not expected here: the caller handles this refusal by retrying with a producer id.
             state::Refusal::ProducerIdNeeded => ErrorCode::UnknownServerError,
         },
         TransactionError::NotStored(error) => of_state_log(error),
@@ -227,7 +227,8 @@ pub(crate) fn of_transaction(error: &TransactionError) -> ErrorCode {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct FencedFrom(pub(crate) i16);
 
-/// The same for an API whose clients know `ProducerFenced` from `fenced_from` on (KIP-588).
+/// Like [`of_transaction`], for an API that knows `ProducerFenced` from version `fenced_from` on
+/// (KIP-588).
 pub(crate) fn of_transaction_in<T>(
     api_version: i16,
     FencedFrom(fenced_from): FencedFrom,
@@ -242,8 +243,8 @@ pub(crate) fn of_transaction_in<T>(
     }
 }
 
-/// Why the end of a transaction was not written into a partition. Coordinators send it again after
-/// codes that say that the leader is elsewhere, or lacks replicas.
+/// Why a transaction marker was not written to a partition. The coordinator retries if the code
+/// says that the leader is elsewhere or has too few replicas.
 pub(crate) fn of_marker(error: &MarkerError) -> ErrorCode {
     match error {
         MarkerError::Partition(error) => of_partition(*error),

@@ -1,8 +1,9 @@
-//! Fetch: check, look at what changed, wait if that is not enough, answer with file ranges.
+//! Fetch: checks the request, looks for new data, waits if there is too little, and responds with
+//! file ranges.
 //!
-//! A consumer and a follower are served by the same path; they differ in how far they may read.
-//! Only a connection that has named its broker may fetch as a follower: what a follower asks for
-//! commits records.
+//! Consumers and followers use the same code path. They differ in how far they may read. Only a
+//! connection that has identified its broker may fetch as a follower, because a follower's fetch
+//! offset commits records.
 
 use std::{sync::Arc, time::Duration};
 
@@ -31,13 +32,13 @@ use crate::{
     telemetry::metrics::Metrics,
 };
 
-/// From this version on, topics go by id (KIP-516).
+/// From this version on, topics are named by id (KIP-516).
 const TOPIC_IDS_FROM: i16 = 13;
 
-/// From this version on, clients understand where the leader is (KIP-951).
+/// From this version on, clients understand leader hints in the response (KIP-951).
 const LEADER_HINTS_FROM: i16 = 16;
 
-/// What fetches need of the broker.
+/// The parts of the broker that a fetch uses.
 #[derive(Clone, Copy)]
 pub(crate) struct FetchParts<'a> {
     pub(crate) replicas: &'a Replicas,
@@ -46,14 +47,14 @@ pub(crate) struct FetchParts<'a> {
     pub(crate) now_ms: i64,
     /// `fetch.max.bytes`.
     pub(crate) response_bytes_max: i32,
-    /// From which replicas a consumer may be served.
+    /// Decides which replicas may serve a consumer.
     pub(crate) nearest: &'a Nearest,
     pub(crate) may_read: MayRead<'a>,
 }
 
-/// Answers a fetch. The slices fill the gaps of the response, in their order.
+/// Handles a fetch. The returned slices fill the gaps of the response, in order.
 ///
-/// Cancellation safe: what was not told the client is kept for its session's next request.
+/// Cancellation safe: the session keeps unsent changes for the client's next request.
 pub(crate) async fn handle(
     ctx: &RequestContext,
     request: FetchRequest,
@@ -80,7 +81,8 @@ pub(crate) async fn handle(
     (response, slices)
 }
 
-/// Who asks; an error for whoever claims to be a follower and has not shown that it is a broker.
+/// Returns the kind of reader. Fails if the peer claims to be a follower but has not identified
+/// itself as that broker.
 fn reader(ctx: &RequestContext, request: &FetchRequest) -> Result<Reader, ErrorCode> {
     let claimed = request.replica_id.max(request.replica_state.replica_id);
     let Some(broker) = BrokerId::from_wire(claimed) else {
@@ -99,7 +101,7 @@ fn reader(ctx: &RequestContext, request: &FetchRequest) -> Result<Reader, ErrorC
     }))
 }
 
-/// From which replicas a consumer may be served.
+/// Decides which replicas may serve a consumer.
 fn nearest(ctx: &RequestContext, request: &FetchRequest) -> Nearest {
     let config = &ctx.services.config;
     if !config.replication.is_rack_aware || request.rack_id.is_empty() {
@@ -109,7 +111,8 @@ fn nearest(ctx: &RequestContext, request: &FetchRequest) -> Nearest {
     Nearest::new(&image, config.node_id, &request.rack_id)
 }
 
-/// Says where the leader is to whom asked the wrong broker, or in an earlier epoch.
+/// Adds the current leader to each partition for which the client asked the wrong broker or used an
+/// old leader epoch.
 fn add_leader_hints(ctx: &RequestContext, response: &mut FetchResponse) {
     let mut hints = None;
     for topic in &mut response.responses {
@@ -127,7 +130,8 @@ fn add_leader_hints(ctx: &RequestContext, response: &mut FetchResponse) {
     response.node_endpoints = hints.map(LeaderHints::into_endpoints).unwrap_or_default();
 }
 
-/// Answers a fetch of `reader`; if that is an error, every partition of the answer says so.
+/// Handles a fetch from `reader`. If `reader` is an error, every partition in the response gets
+/// that error.
 pub(crate) async fn answer(
     parts: FetchParts<'_>,
     by_topic_id: bool,
@@ -171,12 +175,12 @@ pub(crate) async fn answer(
         0
     };
     if let (Some(follower), 0, 0) = (follower, followed, session.id) {
-        // A fetch of nothing: it is there for the others.
+        // An empty fetch without a session asks to end the wait of this follower's other fetches.
         sessions.hurry(follower);
     }
     let limits = limits(parts, reader, &request);
     let asking = limits.reader;
-    // It may be large, and the wait long.
+    // Free the request now: it may be large, and the wait may be long.
     drop(request);
     let mut pass = Pass::new(Arc::clone(&session), limits);
     pass.look(&resolve, parts.may_read, parts.disk).await;
@@ -203,7 +207,8 @@ fn refused(error_code: ErrorCode) -> (FetchResponse, Vec<LogSlice>) {
     (response, Vec::new())
 }
 
-/// Takes over what the request adds, changes and forgets. Returns how many partitions are followed.
+/// Applies the request's added, changed and forgotten partitions to the session. Returns the number
+/// of partitions in the session.
 fn subscribe(session: &Session, by_topic_id: bool, request: &FetchRequest) -> usize {
     let mut subscription = session.subscription.lock();
     for topic in &request.forgotten_topics_data {
@@ -307,7 +312,8 @@ fn limits(
 
 fn respond(session_id: i32, looked: Vec<Looked>, reader: Reader) -> (FetchResponse, Vec<LogSlice>) {
     let mut slices = Vec::new();
-    // Only followers are held back, and ours take this for the time of those that are.
+    // Only followers are throttled here. Our followers apply this time only to the throttled
+    // partitions.
     let held_back = looked.iter().map(|looked| looked.reading.held_back).max();
     let throttle_time_ms = held_back.unwrap_or_default().as_millis() as i32;
     let mut responses: Vec<FetchableTopicResponse> = Vec::new();

@@ -1,14 +1,16 @@
-//! Requests that only the active controller can carry out, from clients that asked another broker.
+//! Forwards client requests that only the active controller can execute.
 //!
-//! Clients may ask any broker (KIP-590). The request travels as it came, in an Envelope, and its
-//! answer comes back the same way. The client gets it once this broker has itself done what the
-//! controller has committed: whoever creates a topic here finds it here.
+//! Clients may send them to any broker (KIP-590). The broker forwards the request unchanged in an
+//! Envelope, and the response comes back the same way. The client gets the response after this
+//! broker has applied the controller's change. So a client that creates a topic here also finds it
+//! here.
 //!
-//! When the controller changes in the middle, the next one is asked if the request surely did not
-//! arrive, or may be repeated. CreateTopics may: the ids that this broker draws tell the next
-//! controller which topics are there already because of the same request. Requests that set values
-//! may be repeated, too. A repetition of other requests could undo newer changes, or report a
-//! success as an error. The client then gets a closed connection, and decides itself.
+//! If the controller changes during a request, the broker retries with the next controller in two
+//! cases: the request certainly did not arrive, or it is safe to repeat. CreateTopics is safe to
+//! repeat: this broker chooses the topic ids, so the next controller recognises the topics that the
+//! same request has already created. Requests that set values are safe too. Repeating other
+//! requests could undo newer changes, or report a success as an error. The broker then closes the
+//! connection, and the client decides whether to retry.
 
 use std::{iter, net::IpAddr, time::Duration};
 
@@ -27,15 +29,15 @@ use super::{
 };
 use crate::{error_chain::ErrorChain, random::Random};
 
-/// How long a cluster may be without a controller before a client is turned away. An election takes
-/// a fraction of a second.
+/// How long a request waits for an active controller before it fails. An election takes a fraction
+/// of a second.
 const CONTROLLER_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// How long to wait for another controller before the same one is asked again.
 const RETRY_AFTER: Duration = Duration::from_millis(50);
 
-/// How long the answer waits for this broker to learn what the controller has committed. It takes
-/// some milliseconds, and forever if the others cannot reach this broker.
+/// How long the response waits for this broker to apply the controller's change. That normally
+/// takes a few milliseconds, but never ends if the other nodes cannot reach this broker.
 const LEARNING_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// Whether only the active controller carries out requests of this API.
@@ -61,7 +63,8 @@ pub(super) const fn is_for_controller(key: ApiKey) -> bool {
     )
 }
 
-/// Whether another controller goes on if the active one is deposed in the middle.
+/// Whether the next controller continues the request if the active controller loses its leadership
+/// meanwhile.
 pub(super) const fn may_outlast_controller(key: ApiKey) -> bool {
     matches!(
         key,
@@ -69,7 +72,7 @@ pub(super) const fn may_outlast_controller(key: ApiKey) -> bool {
     )
 }
 
-/// Whether a repetition of the request has the same effect and the same answer.
+/// Whether a retry of the request has the same effect and the same response.
 const fn is_repeatable(key: ApiKey) -> bool {
     matches!(
         key,
@@ -82,7 +85,7 @@ const fn is_repeatable(key: ApiKey) -> bool {
     )
 }
 
-/// Has the active controller carry out the request in `frame`, and gives its answer.
+/// Forwards the request in `frame` to the active controller, and returns its response.
 pub(super) async fn forward(ctx: &RequestContext, key: ApiKey, frame: Bytes) -> Outcome {
     let client_host_address = match ctx.connection.peer.ip() {
         IpAddr::V4(ip) => Bytes::copy_from_slice(&ip.octets()),
@@ -97,7 +100,8 @@ pub(super) async fn forward(ctx: &RequestContext, key: ApiKey, frame: Bytes) -> 
     let controller = &ctx.services.forwarding;
     let deadline = Instant::now() + CONTROLLER_WAIT_MAX;
     let reason = loop {
-        // Never twice the same: the topic may have been created, and deleted by somebody else.
+        // Each attempt gets a new id: an earlier attempt may have created the topic, and another
+        // client may have deleted it.
         envelope.topic_ids.push(topic_id(&ctx.services.random));
         let asked = if ctx.services.metadata.is_active_controller() {
             carry_out(ctx, &envelope).await
@@ -117,16 +121,16 @@ pub(super) async fn forward(ctx: &RequestContext, key: ApiKey, frame: Bytes) -> 
     Err(CloseConnection::NotForwarded { key, reason })
 }
 
-/// What came of asking once.
+/// The result of one attempt.
 enum Asked {
     Done(Outcome),
-    /// Nothing was done, or doing it again does no harm. With the reason.
+    /// A retry is safe: nothing was done, or repeating it does no harm. Holds the reason.
     MayAskAgain(String),
-    /// Something may have been done that cannot be done twice.
+    /// The request may have been executed, and must not be repeated.
     Unknown(String),
 }
 
-/// This broker has become the active controller, or was it from the beginning.
+/// Executes the request locally, because this broker is the active controller.
 async fn carry_out(ctx: &RequestContext, envelope: &EnvelopeRequest) -> Asked {
     let answer = Request::parse(&envelope.request_data).and_then(|mut request| {
         request.topic_ids.clone_from(&envelope.topic_ids);
@@ -182,7 +186,7 @@ async fn ask(ctx: &RequestContext, key: ApiKey, envelope: &EnvelopeRequest) -> A
     }
 }
 
-/// An id that new topics can have.
+/// Returns a random id that is valid for a new topic.
 fn topic_id(random: &Random) -> Uuid {
     let mut drawn = iter::repeat_with(|| random.uuid());
     let usable = drawn.find(|id| create_topics::is_usable(*id));

@@ -17,7 +17,7 @@ use super::{
     context::RequestContext,
 };
 
-/// Changes each resource by itself, or checks whether it could be changed.
+/// Changes each resource independently, or only validates the changes.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: IncrementalAlterConfigsRequest,

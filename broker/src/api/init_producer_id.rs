@@ -1,8 +1,8 @@
 //! InitProducerId: the id and epoch of an idempotent or transactional producer.
 //!
-//! An id is all that idempotence needs: a producer without transactional id gets a new one whenever
-//! it asks, and raises its epoch by itself (KIP-360). For a transactional id its coordinator
-//! decides.
+//! Idempotence needs only an id. A producer without a transactional id gets a new id with every
+//! request, and bumps its epoch itself (KIP-360). For a transactional id, the transaction
+//! coordinator decides the id and epoch.
 
 use odradek_protocol::{
     ErrorCode,
@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{coordinator::transaction::state::ProducerIdentity, error_chain::ErrorChain};
 
-/// In place of a producer id or epoch: none.
+/// Means "no producer id" or "no epoch".
 const NONE: i16 = -1;
 
 /// From this version on clients know `ProducerFenced` here.
@@ -68,7 +68,7 @@ async fn producer(
     let next = ctx.services.metadata.next_producer_id().await;
     let id = next.map_err(|error| {
         tracing::warn!(error = %ErrorChain(&error), "no producer id can be given out");
-        // Every client simply asks again, as for the metadata log being slow it should.
+        // Every client retries after this code, which is right if the metadata log is slow.
         ErrorCode::CoordinatorLoadInProgress
     })?;
     Ok(ProducerIdentity { id, epoch: 0 })

@@ -15,14 +15,15 @@ use crate::coordinator::group::{
     JoinRefusal, JoinRequest, Joined, JoinedMember, Protocol, RequestId,
 };
 
-/// From this version on a new dynamic member must come again with its id (KIP-394).
+/// From this version on, a new dynamic member must join a second time, with its member id
+/// (KIP-394).
 const MEMBER_ID_REQUIRED_FROM: i16 = 4;
-/// From this version on an answer after an error has no protocol name instead of an empty one.
+/// From this version on, an error response has a null protocol name instead of an empty one.
 const NULL_PROTOCOL_FROM: i16 = 7;
-/// From this version on a leader can be told not to assign (KIP-814).
+/// From this version on, the group leader can be told to skip the assignment (KIP-814).
 const SKIP_ASSIGNMENT_FROM: i16 = 9;
 
-/// Joins, and answers when everybody has.
+/// Joins the group, and responds when all members have joined.
 pub(super) async fn handle(ctx: &RequestContext, request: JoinGroupRequest) -> JoinGroupResponse {
     let group = request.group_id.clone();
     let request = join_request(ctx, request);
@@ -44,7 +45,7 @@ fn join_request(ctx: &RequestContext, request: JoinGroupRequest) -> JoinRequest 
         timeout_ms => timeout_ms,
     };
     JoinRequest {
-        // The coordinator gives it one.
+        // The coordinator assigns the real request id.
         id: RequestId(0),
         member_id: request.member_id,
         new_member_id,
@@ -64,12 +65,12 @@ fn join_request(ctx: &RequestContext, request: JoinGroupRequest) -> JoinRequest 
 fn protocol(protocol: JoinGroupRequestProtocol) -> Protocol {
     Protocol {
         name: protocol.name,
-        // A copy: the group keeps it, and must not keep the whole frame with it.
+        // Copy the bytes: the group stores them, and a slice would keep the whole frame in memory.
         metadata: Bytes::copy_from_slice(&protocol.metadata),
     }
 }
 
-/// A negative time is none.
+/// A negative value counts as zero.
 fn milliseconds(milliseconds: i32) -> Duration {
     Duration::from_millis(u64::try_from(milliseconds).unwrap_or(0))
 }

@@ -1,5 +1,5 @@
-//! Where the leader is, beside the error that it is not here: saves the client a Metadata request
-//! (KIP-951).
+//! Leader hints: an error response names the current leader, which saves the client a Metadata
+//! request (KIP-951).
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -12,7 +12,7 @@ use uuid::Uuid;
 
 use super::context::RequestContext;
 
-/// The hints of one answer, and how to reach the brokers that they name.
+/// The leader hints of one response, and the endpoints of the brokers that they name.
 #[derive(Debug)]
 pub(super) struct LeaderHints<'a> {
     ctx: &'a RequestContext,
@@ -21,7 +21,7 @@ pub(super) struct LeaderHints<'a> {
 }
 
 impl<'a> LeaderHints<'a> {
-    /// No hint yet. Takes the newest image: it is asked for because the client's is out of date.
+    /// Starts without hints. Uses the newest image, because the client's metadata is out of date.
     pub(super) fn new(ctx: &'a RequestContext) -> Self {
         Self {
             ctx,
@@ -30,13 +30,13 @@ impl<'a> LeaderHints<'a> {
         }
     }
 
-    /// The leader of a partition; the default when nobody knows.
+    /// The leader of a partition, or the default value if it is unknown.
     pub(super) fn leader(&mut self, topic: &str, index: i32) -> LeaderIdAndEpoch {
         let image = Arc::clone(&self.image);
         self.leader_in(image.topic(topic), index)
     }
 
-    /// The leader of a partition of the topic with that id; the default when nobody knows.
+    /// Like [`Self::leader`], for a topic that is named by its id.
     pub(super) fn leader_by_id(&mut self, topic_id: Uuid, index: i32) -> LeaderIdAndEpoch {
         let image = Arc::clone(&self.image);
         self.leader_in(image.topic_by_id(topic_id), index)
@@ -64,7 +64,7 @@ impl<'a> LeaderHints<'a> {
         }
     }
 
-    /// How to reach the leaders that were named.
+    /// The endpoints of the leaders in the hints.
     pub(super) fn into_endpoints(self) -> Vec<NodeEndpoint> {
         self.endpoints.into_values().collect()
     }

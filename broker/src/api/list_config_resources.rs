@@ -1,7 +1,7 @@
-//! ListConfigResources: what this broker can describe the configuration of (KIP-1142).
+//! ListConfigResources: the resources whose configuration this broker can describe (KIP-1142).
 //!
-//! Of clients' metrics and of groups it keeps no configuration, and of its loggers none that could
-//! be described: of those there is nothing to list.
+//! The broker has no configuration to describe for client metrics, groups or loggers. These
+//! resource types list nothing.
 
 use odradek_metadata::{MetadataImage, ResourceKind};
 use odradek_protocol::{
@@ -13,13 +13,13 @@ use odradek_protocol::{
 
 use super::context::RequestContext;
 
-/// Kafka's numbers of kinds of which there is nothing here: loggers, client metrics, groups.
+/// Kafka's resource types that are always empty here: loggers, client metrics, groups.
 const EMPTY_KINDS: [i8; 3] = [8, 16, 32];
 
-/// The first version that asks for anything but client metrics.
+/// The first version that can ask for other resource types than client metrics.
 const KINDS_VERSION: i16 = 1;
 
-/// Lists what the request asks for, or nothing if it asks for a kind that is not known.
+/// Lists the resources of the requested types. Returns an error if a type is unknown.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: ListConfigResourcesRequest,

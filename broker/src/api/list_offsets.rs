@@ -1,9 +1,9 @@
-//! ListOffsets: offsets by timestamp, and the ends of partitions.
+//! ListOffsets: offsets by timestamp, and the start and end offsets of partitions.
 //!
-//! All lookups of a request are one job on the disk pool. What is found is bounded by what the
-//! asker may see: the high watermark, or the last stable offset under `read_committed` (KIP-98).
-//! A new leader does not tell where that is before it knows as much as its predecessor (KIP-207):
-//! offsets would go back.
+//! All lookups of a request are one job on the disk pool. Results are limited to the high
+//! watermark, or to the last stable offset under `read_committed` (KIP-98). A new leader does not
+//! report this limit until it has caught up with its predecessor (KIP-207). Otherwise offsets could
+//! go backwards.
 
 use std::sync::Arc;
 
@@ -21,13 +21,13 @@ use odradek_storage::timestamps::{TimestampOffset, TimestampQuery};
 use super::{context::RequestContext, error_code};
 use crate::{error_chain::ErrorChain, fetch::reading::stale_epoch, replica::Partition};
 
-/// From this version on, clients know the error that says "ask again soon" (KIP-207).
+/// From this version on, clients know the retriable error `OffsetNotAvailable` (KIP-207).
 const OFFSET_NOT_AVAILABLE_FROM: i16 = 5;
 
-/// Where what the asker may see of a partition ends.
+/// Returns the offset up to which the client may see a partition.
 type VisibleEnd = fn(&Partition) -> i64;
 
-/// Answers every partition of the request, in its order.
+/// Answers each partition, in the order of the request.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: ListOffsetsRequest,
@@ -58,7 +58,7 @@ pub(super) async fn handle(
             .map(|(name, lookups)| find(name, lookups))
             .collect()
     };
-    // The pool loses a job only when the broker stops, and then nobody hears the answer.
+    // The pool loses a job only when the broker stops, and then no client gets the response.
     let topics = ctx.services.disk.run(find_all).await.unwrap_or_default();
     ListOffsetsResponse {
         throttle_time_ms: 0,
@@ -66,10 +66,10 @@ pub(super) async fn handle(
     }
 }
 
-/// A question about one partition that may be asked.
+/// A validated lookup in one partition.
 struct Lookup {
     partition: Arc<Partition>,
-    /// `None`: of what tiered storage has, which is nothing.
+    /// `None` asks about tiered storage, which this broker does not have.
     query: Option<TimestampQuery>,
     visible_end: VisibleEnd,
     /// The error while the leader does not know the end yet.
@@ -106,7 +106,7 @@ fn prepare(
     }
 }
 
-/// What a timestamp of the request means; the special ones came with later versions.
+/// Converts a request's timestamp to a query. Some special values need a newer API version.
 fn query(timestamp: i64, api_version: i16) -> Result<Option<TimestampQuery>, ErrorCode> {
     match timestamp {
         0.. => Ok(Some(TimestampQuery::AtOrAfter(timestamp))),
@@ -171,7 +171,8 @@ impl Lookup {
                 );
                 error_code::of_read(&error)
             })?;
-        // The start of a log may be seen even when it is empty; a record only once committed.
+        // The log start offset is visible even if the log is empty. A record is visible only after
+        // it is committed.
         let is_start = matches!(
             query,
             TimestampQuery::Earliest | TimestampQuery::EarliestLocal

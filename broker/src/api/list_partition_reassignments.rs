@@ -1,4 +1,4 @@
-//! ListPartitionReassignments: the partitions on their way to other brokers (KIP-455).
+//! ListPartitionReassignments: the partitions that are moving to other brokers (KIP-455).
 
 use odradek_metadata::{PartitionImage, TopicImage};
 use odradek_protocol::{
@@ -11,8 +11,8 @@ use odradek_protocol::{
 
 use super::context::RequestContext;
 
-/// Lists the moves that were asked about, or all. What does not move or exist is left out, as Kafka
-/// does.
+/// Lists the requested reassignments, or all of them. As in Kafka, partitions that do not move or
+/// do not exist are omitted.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: ListPartitionReassignmentsRequest,
@@ -59,7 +59,7 @@ fn ongoing(
     let removing = partition.replicas.iter();
     let removing = removing.filter(|id| !moving.to.contains(id)).copied();
     let removing: Vec<_> = removing.collect();
-    // Tools take those that do not go for the goal, in its order.
+    // Tools read the target replicas, in order, as `replicas` without `removing_replicas`.
     let replicas = moving.to.iter().chain(&removing);
     Some(OngoingPartitionReassignment {
         partition_index,

@@ -14,8 +14,8 @@ use super::{context::RequestContext, error_code};
 /// The most memory for a compiled pattern. It limits the time that a client can make us spend.
 const PATTERN_BYTES_MAX: usize = 1 << 20;
 
-/// Lists those that pass every filter, and names the filters that are no state, so that a typing
-/// error is seen.
+/// Lists the transactions that pass every filter. Also returns the unknown state names in the
+/// filter, so that the user notices a typo.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: ListTransactionsRequest,

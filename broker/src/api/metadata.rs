@@ -1,10 +1,10 @@
-//! Metadata: the brokers, and for topics who leads which partition.
+//! Metadata: the brokers, the topics, and the leader of each partition.
 //!
-//! The first question of every client about a topic, and the one that creates it where that is
-//! configured. Kafka answers such a first question with `UnknownTopicOrPartition` and lets the
-//! client ask again; here the answer waits for the new topic, which takes milliseconds.
+//! This is every client's first request about a topic. It creates the topic if auto-creation is
+//! enabled. Kafka answers that first request with `UnknownTopicOrPartition`, and the client
+//! retries. Here the response waits for the new topic, which takes milliseconds.
 //!
-//! The answer also waits if the leader of a named topic has just failed (ADR 0018).
+//! The response also waits if the leader of a named topic has just failed (ADR 0018).
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -37,10 +37,10 @@ const TOPIC_IDS_VERSION: i16 = 12;
 /// The first version that knows `ListenerNotFound`.
 const LISTENER_NOT_FOUND_VERSION: i16 = 6;
 
-/// How long an answer waits for a topic that it creates. Beyond it the client asks again.
+/// How long the response waits for an auto-created topic. After that, the client has to retry.
 const AUTO_CREATION_WAIT: Duration = Duration::from_secs(5);
 
-/// Describes the cluster as seen from the listener that the request came in by.
+/// Describes the cluster as seen from the listener that received the request.
 pub(super) async fn handle(ctx: &RequestContext, request: MetadataRequest) -> MetadataResponse {
     let services = &ctx.services;
     let wanted = wanted(&request, ctx.api_version);
@@ -54,7 +54,7 @@ pub(super) async fn handle(ctx: &RequestContext, request: MetadataRequest) -> Me
         for (leader, lost_at) in lost_leaders.lost() {
             let mut images = services.metadata.watch();
             let elected = images.wait_for(|image| !leads_any(image, leader, names, ids));
-            // Without an election the answer names the old leader, and the client asks again.
+            // Without an election the response names the old leader, and the client retries.
             election_wait::wait(elected, lost_at, &ctx.connection.has_waiting_request).await;
         }
     }
@@ -104,12 +104,12 @@ fn leads_any(
 #[derive(Debug, PartialEq, Eq)]
 enum Wanted {
     All,
-    /// Each once, in a fixed order.
+    /// The named topics, sorted and without duplicates.
     Some {
         names: BTreeSet<String>,
         ids: BTreeSet<Uuid>,
     },
-    /// It names topics in a way that its version does not know.
+    /// The request names topics in a way that its version does not allow.
     Malformed(Vec<MetadataRequestTopic>),
 }
 
@@ -140,15 +140,14 @@ fn wanted(request: &MetadataRequest, version: i16) -> Wanted {
     Wanted::Some { names, ids }
 }
 
-/// Tries to create the topics that are not there; returns what to tell the client of those that
-/// cannot be.
+/// Tries to create the missing topics. Returns the error code for each topic that was refused.
 async fn create_missing(
     ctx: &RequestContext,
     names: &BTreeSet<String>,
 ) -> BTreeMap<String, ErrorCode> {
     let services = &ctx.services;
     let image = services.metadata.image();
-    // The broker's own topics need their own settings; whoever needs them creates them.
+    // Internal topics need special settings, so the code that uses them creates them.
     let is_missing = |name: &&String| !topic_name::is_internal(name) && image.topic(name).is_none();
     let names: Vec<_> = names.iter().filter(is_missing).cloned().collect();
     if names.is_empty() {
@@ -164,7 +163,7 @@ async fn create_missing(
     let metadata = &services.metadata;
     let create = |topics| metadata.create_topics(topics, settings, AUTO_CREATION_WAIT);
     let created = throttle::mutate(ctx, Excess::Accept, topics.collect(), create).await;
-    // Without an answer from the controller the topic is unknown for now; the client asks again.
+    // If the controller does not respond, the topic is reported as unknown, and the client retries.
     let outcomes = created.unwrap_or_default();
     let errors = names
         .into_iter()
@@ -232,7 +231,7 @@ impl View<'_> {
             .collect()
     }
 
-    /// The topics asked for. `errors` says more of those that are not there.
+    /// Describes the requested topics. `errors` has the auto-creation errors of missing topics.
     fn topics(
         &self,
         names: BTreeSet<String>,
@@ -293,10 +292,10 @@ impl View<'_> {
     }
 }
 
-/// A topic that is not there, with the error of its creation where that was tried.
+/// The entry for a missing topic. `error` is the error of its auto-creation, if that was tried.
 fn unknown_name(error: Option<ErrorCode>, name: String) -> MetadataResponseTopic {
     let error_code = match error {
-        // Somebody else created it meanwhile, and it is gone again.
+        // Another client created the topic in the meantime, and it was deleted again.
         Some(ErrorCode::TopicAlreadyExists) => ErrorCode::UnknownTopicOrPartition,
         Some(error) => error,
         None if topic_name::check(&name).is_err() => ErrorCode::InvalidTopicException,
@@ -310,11 +309,11 @@ fn unknown_name(error: Option<ErrorCode>, name: String) -> MetadataResponseTopic
     }
 }
 
-/// A topic of a malformed request.
+/// The error entry for a topic in a malformed request.
 fn refused(topic: &MetadataRequestTopic) -> MetadataResponseTopic {
     MetadataResponseTopic {
         error_code: ErrorCode::InvalidRequest,
-        // These versions have no null for it.
+        // These versions do not allow a null name.
         name: Some(topic.name.clone().unwrap_or_default()),
         topic_id: topic.topic_id,
         ..Default::default()

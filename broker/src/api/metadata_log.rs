@@ -1,11 +1,11 @@
-//! MetadataLog: a broker that does not vote reads what the controllers have committed.
+//! MetadataLog: a broker that does not vote reads the committed metadata log.
 
 use odradek_protocol::messages::metadata_log::{MetadataLogRequest, MetadataLogResponse};
 
 use super::context::RequestContext;
 use crate::metadata::log_answer;
 
-/// Answers with what this broker's voter has.
+/// Responds from the log of the voter on this node.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: MetadataLogRequest,

@@ -232,7 +232,8 @@ fn what_is_not_there_says_why() {
         (Some("a"), none),
         (None, ErrorCode::UnknownTopicId),
     ];
-    // By name first, then by id: which id is smaller is no promise.
+    // Topics named by name come first, then topics named by id. The order of the ids is not
+    // guaranteed.
     assert_eq!(found.len(), expected.len());
     assert_eq!(found[..4], expected[..4]);
     assert!(expected[4..].iter().all(|known| found[4..].contains(known)));

@@ -1,24 +1,25 @@
-//! From a request's bytes to its answer: the only match on the API key.
+//! Turns a request's bytes into its response. This module has the only match on the API key.
 //!
-//! - [`context`]: what a handler may use, and who asks.
+//! - [`context`]: the services and the connection that a handler may use.
 //! - [`request`]: a request whose header was read.
-//! - [`api_versions`]: what is served; every client's first question.
-//! - [`authorize`]: who may do what; judges every request of a client before its handler sees it.
-//! - [`throttle`]: what a request costs of its client's quotas.
-//! - [`error_code`]: every internal error as Kafka's number.
+//! - [`api_versions`]: the supported APIs. This is every client's first request.
+//! - [`authorize`]: checks the ACLs for every client request before its handler runs.
+//! - [`throttle`]: charges a request to its client's quotas.
+//! - [`error_code`]: maps internal errors to Kafka's error codes.
 //!
-//! and one file per API with its handler. Handlers know neither sockets nor encodings. Their shape:
+//! Each API has a file with its handler. Handlers know neither sockets nor encodings. Their
+//! signature:
 //!
 //! ```text
 //! pub(crate) async fn handle(ctx: &RequestContext, request: XRequest) -> XResponse
 //! ```
 //!
-//! Two differ. Fetch returns the file ranges beside its response, in the order of the response's
-//! gaps. Produce puts its records into the partitions' queues before it returns a future, so that
-//! several produces of one connection are under way together and still append in order.
+//! Two handlers differ. Fetch also returns file ranges, in the order of the gaps in its response.
+//! Produce puts its records into the partitions' queues before it returns a future. So several
+//! Produce requests of one connection can be in flight, and still append in order.
 //!
-//! A handler is cancelled by dropping its future: when the client has gone, or when the broker
-//! stops. So whatever must run to its end is handed to another owner before the first `.await`.
+//! A handler is cancelled by dropping its future, when the client disconnects or the broker stops.
+//! So a handler passes work that must finish to another owner before the first `.await`.
 
 mod acls;
 mod add_offsets_to_txn;
@@ -116,7 +117,7 @@ use authorize::Verdict;
 use context::{ConnectionInfo, RequestContext, Services};
 pub(crate) use request::{Kind, Request, request_bytes_max};
 
-/// The answer to one request, once it is there; `None` for a request that wants none.
+/// The future response to one request. It yields `None` if the request expects no response.
 pub(crate) type Answer = Pin<Box<dyn Future<Output = Outcome> + Send>>;
 
 type Outcome = Result<Option<EncodedResponse>, CloseConnection>;
@@ -126,11 +127,11 @@ type Outcome = Result<Option<EncodedResponse>, CloseConnection>;
 pub(crate) struct EncodedResponse {
     /// The frame with its gaps.
     pub(crate) frame: EncodedFrame,
-    /// What goes into the gaps, in their order. Several ranges may fill one gap.
+    /// The file ranges that fill the gaps, in order. Several ranges may fill one gap.
     pub(crate) ranges: Vec<LogSlice>,
 }
 
-/// There is no answer that could tell the client what is wrong: its connection is closed instead.
+/// An error that no response can report. The broker closes the connection instead.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CloseConnection {
     /// The header cannot be read, or names an API that we do not know.
@@ -141,7 +142,7 @@ pub(crate) enum CloseConnection {
     VersionNotServed {
         key: ApiKey,
         version: i16,
-        /// What the client calls itself: without it nobody finds the program that is too old.
+        /// The client id, which helps to find the program that is too old.
         client_id: String,
     },
     /// The body cannot be read.
@@ -151,7 +152,7 @@ pub(crate) enum CloseConnection {
         version: i16,
         source: DecodeError,
     },
-    /// The client has to log in first, or says something at the wrong time.
+    /// The client has not logged in yet, or sent a request at the wrong step of the login.
     #[error("{key} does not belong there: the client has not logged in, or is in the middle of it")]
     NotLoggedIn { key: ApiKey },
     /// The client should have logged in again.
@@ -160,25 +161,26 @@ pub(crate) enum CloseConnection {
     /// The peer has not introduced itself as a broker, or uses a listener for clients.
     #[error("{key} is only for brokers of this cluster, on the listener of the controllers")]
     NotABroker { key: ApiKey },
-    /// The active controller did not answer; it may have done what was asked.
+    /// The active controller did not respond. It may have executed the request.
     #[error("{key} was not answered by the controller: {reason}")]
     NotForwarded { key: ApiKey, reason: String },
     /// The request has to go to another controller, and may be repeated there. No client sees this.
     #[error("this broker is no longer the controller")]
     Deposed,
-    /// A produce with acks=0 failed; there is no answer to put the error into.
+    /// A Produce request with acks=0 failed. It has no response that could carry the error.
     #[error("a produce with acks=0 failed: {reason}")]
     UnacknowledgedProduce { reason: String },
-    /// A mistake of ours.
+    /// The response cannot be encoded. This is a bug in the broker.
     #[error("encode the answer to {key}: {source}")]
     Encode { key: ApiKey, source: EncodeError },
 }
 
-/// Starts a request and returns the future of its answer. What has to happen in the order of
-/// requests has happened when this returns.
+/// Starts a request, and returns the future of its response. All steps that must run in request
+/// order are done when this returns.
 ///
-/// What only the active controller can do is passed on to it. Some requests go the same way even if
-/// that is this broker: it may be deposed in the middle.
+/// Requests that need the active controller are forwarded to it. Some requests take the forwarding
+/// path even if this broker is the controller, because it may lose its leadership during the
+/// request.
 pub(crate) fn start(
     services: &Arc<Services>,
     connection: &Arc<ConnectionInfo>,
@@ -200,7 +202,7 @@ pub(crate) fn start(
     if is_for_controllers && !connection.is_privileged(&services.config) {
         return Err(CloseConnection::NotABroker { key });
     }
-    // What a broker asks for itself is meant for this one, whoever is the controller.
+    // A broker's own request is never forwarded, even if this broker is not the controller.
     let is_for_others =
         !services.metadata.is_active_controller() || forward::may_outlast_controller(key);
     if !is_broker && forward::is_for_controller(key) && is_for_others {
@@ -237,7 +239,7 @@ fn context(
     }
 }
 
-/// As [`start`], for what this broker does itself.
+/// Like [`start`], but never forwards the request.
 fn start_here(
     services: &Arc<Services>,
     connection: &Arc<ConnectionInfo>,
@@ -364,15 +366,16 @@ fn answer(ctx: RequestContext, reply: Reply, request: &Request) -> Result<Answer
         ApiKey::BrokerRegistration => answer_broker!(broker_registration::handle),
         ApiKey::AllocateProducerIds => answer_broker!(allocate_producer_ids::handle),
         ApiKey::Envelope => answer_broker!(envelope::handle),
-        // For other brokers than this version; whoever asks was refused when the header was read.
+        // This broker does not serve this API. The request was already refused when its header was
+        // read.
         ApiKey::ConsumerGroupDescribe => {
             return Err(request.version_not_served());
         }
     })
 }
 
-/// Enqueues what may be written, see [`produce::start`]. With `acks=0` nobody can be told of a
-/// denial but by a closed connection.
+/// Enqueues the authorized writes, see [`produce::start`]. With `acks=0` there is no response, so a
+/// denial closes the connection.
 fn start_produce(ctx: RequestContext, reply: Reply, mut body: ProduceRequest) -> Answer {
     let verdict = authorize::guard(&ctx, &mut body);
     let wants_answer = body.acks != 0;
@@ -402,7 +405,7 @@ fn start_produce(ctx: RequestContext, reply: Reply, mut body: ProduceRequest) ->
     })
 }
 
-/// Reads what the client's rights and its quota allow.
+/// Starts a fetch, limited by the client's ACLs and quota.
 fn start_fetch(ctx: RequestContext, reply: Reply, mut body: FetchRequest) -> Answer {
     Box::pin(async move {
         if let Some(empty) = throttle::before_fetch(&ctx, &mut body) {
@@ -415,7 +418,7 @@ fn start_fetch(ctx: RequestContext, reply: Reply, mut body: FetchRequest) -> Ans
     })
 }
 
-/// How to encode the answer to one request.
+/// The data needed to encode the response to one request.
 #[derive(Debug)]
 struct Reply {
     key: ApiKey,
@@ -426,7 +429,7 @@ struct Reply {
 }
 
 impl Reply {
-    /// The same answer in the version that every client reads.
+    /// Switches the response to version 0, which every client can read.
     fn in_version_0(self) -> Self {
         Self { version: 0, ..self }
     }

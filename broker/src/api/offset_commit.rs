@@ -1,4 +1,4 @@
-//! OffsetCommit: hands a group's positions to its coordinator.
+//! OffsetCommit: passes a group's offsets to its coordinator.
 
 use odradek_protocol::{
     ErrorCode, LeaderEpoch,
@@ -11,7 +11,7 @@ use odradek_protocol::{
 use super::{context::RequestContext, error_code};
 use crate::coordinator::offsets::commit::{Commit, NewPosition};
 
-/// Stores positions. An error of the group is told for each of them.
+/// Commits the offsets. A group-level error is reported for each partition.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: OffsetCommitRequest,

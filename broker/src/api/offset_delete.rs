@@ -1,4 +1,4 @@
-//! OffsetDelete: lets a group's coordinator forget single positions (KIP-496).
+//! OffsetDelete: deletes individual committed offsets of a group (KIP-496).
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use odradek_protocol::{
 
 use super::{context::RequestContext, error_code};
 
-/// Deletes positions. An error of the group leaves no answer for single ones.
+/// Deletes committed offsets. After a group-level error the response has no partition results.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: OffsetDeleteRequest,

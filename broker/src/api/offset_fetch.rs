@@ -1,8 +1,8 @@
-//! OffsetFetch: reads a group's positions from its coordinator.
+//! OffsetFetch: reads a group's committed offsets from its coordinator.
 //!
-//! Whoever asks with `require_stable` is told to ask again where an open transaction will decide
-//! about the position (KIP-447). Members of the newer group protocol change nothing here: there are
-//! no such groups.
+//! With `require_stable`, a partition gets a retriable error while an open transaction has a
+//! pending offset for it (KIP-447). The member fields of the newer group protocol are ignored,
+//! because this broker has no such groups.
 
 use odradek_protocol::{
     ErrorCode, LeaderEpoch,
@@ -20,10 +20,10 @@ use crate::coordinator::{
 
 /// From this version on, a request asks about several groups (KIP-709).
 const GROUPS_FROM: i16 = 8;
-/// From this version on, an error of the group has a place of its own.
+/// From this version on, the response has a field for a group-level error.
 const GROUP_ERROR_FROM: i16 = 2;
 
-/// Answers positions. A group that does not exist has none, which is no error.
+/// Returns committed offsets. A group that does not exist has none. That is not an error.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: OffsetFetchRequest,
@@ -96,7 +96,7 @@ fn read(
     Ok(found)
 }
 
-/// Takes back the positions about which an open transaction will decide.
+/// Reports `UnstableOffsetCommit` for partitions with a pending offset in an open transaction.
 fn refuse_unstable(offsets: &GroupOffsets, topics: &mut [OffsetFetchResponseTopic]) {
     for topic in topics {
         for partition in &mut topic.partitions {
@@ -108,7 +108,7 @@ fn refuse_unstable(offsets: &GroupOffsets, topics: &mut [OffsetFetchResponseTopi
     }
 }
 
-/// The positions in the partitions that were asked for.
+/// The committed offsets of the requested partitions.
 fn named(
     offsets: Option<&GroupOffsets>,
     topic: &OffsetFetchRequestTopic,
@@ -126,7 +126,7 @@ fn named(
     }
 }
 
-/// Every position that there is.
+/// All committed offsets of the group.
 fn all(offsets: &GroupOffsets) -> Vec<OffsetFetchResponseTopic> {
     let mut topics: Vec<OffsetFetchResponseTopic> = Vec::new();
     for (name, index, committed) in offsets.iter() {
@@ -161,7 +161,7 @@ fn position(partition_index: i32, committed: &CommittedOffset) -> OffsetFetchRes
     }
 }
 
-/// As Kafka says that there is no position, or none that can be told.
+/// The entry that Kafka uses for a partition with no committed offset, or with an error.
 fn nothing(partition_index: i32, error_code: ErrorCode) -> OffsetFetchResponsePartition {
     OffsetFetchResponsePartition {
         partition_index,

@@ -1,7 +1,7 @@
 //! OffsetForLeaderEpoch: where a leader epoch ends in this leader's log (KIP-101, KIP-320).
 //!
-//! A follower learns from it how much to truncate, a consumer whether its position was truncated
-//! away. Answered from memory.
+//! A follower uses it to learn where to truncate its log. A consumer uses it to learn whether its
+//! position was truncated. The response needs no disk access.
 
 use odradek_protocol::{
     ErrorCode, LeaderEpoch,
@@ -14,7 +14,7 @@ use odradek_protocol::{
 use super::{context::RequestContext, error_code};
 use crate::fetch::reading::stale_epoch;
 
-/// Answers every partition of the request, in its order.
+/// Answers each partition, in the order of the request.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: OffsetForLeaderEpochRequest,

@@ -9,11 +9,11 @@ use odradek_protocol::{
 use super::{authorize, context::RequestContext};
 use crate::peer::identity::PeerIdentity;
 
-/// Says who this broker is, and remembers who asks if it belongs to the same cluster.
+/// Responds with this broker's identity. Remembers the peer if it belongs to the same cluster.
 pub(super) async fn handle(ctx: &RequestContext, hello: PeerHelloRequest) -> PeerHelloResponse {
     let (me, peer) = (&ctx.services.identity, PeerIdentity::of(&hello));
     let error_code = if !authorize::may_be_broker(ctx) {
-        // The denial is in the log.
+        // The authorizer has already logged the denial.
         ErrorCode::ClusterAuthorizationFailed
     } else if peer.cluster_id != me.cluster_id {
         if let Some(left_out) = ctx.services.refused_peers.permit() {
@@ -39,7 +39,7 @@ pub(super) async fn handle(ctx: &RequestContext, hello: PeerHelloRequest) -> Pee
     } else {
         if hello.purpose == LIFECYCLE && ctx.connection.is_privileged(&ctx.services.config) {
             let line = ctx.services.observer.life_line(PeerIdentity::of(&hello));
-            // Empty until now, because the connection had no broker either.
+            // This cannot fail: `life_line` is unset, because `broker` was unset until now.
             let _ = ctx.connection.life_line.set(line);
         }
         ErrorCode::None

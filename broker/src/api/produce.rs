@@ -1,14 +1,16 @@
-//! Produce: check, enqueue at once, wait for what the client wants to be certain of, answer.
+//! Produce: checks the request, enqueues the records at once, waits as `acks` requires, and
+//! responds.
 //!
-//! [`start`] puts every record set into its partition's queue before it returns, so requests of one
-//! connection are appended in the order in which they came while several are under way. Records
-//! are slices of the request's frame from here down to the write.
+//! [`start`] puts every record set into its partition's queue before it returns. So the requests of
+//! one connection are appended in arrival order, even when several are in flight. Records stay
+//! slices of the request's frame until they are written.
 //!
-//! Inside a transaction the queue may have to wait: see
+//! In a transaction, records may have to wait before they are enqueued: see
 //! [`transactional_produce`](super::transactional_produce).
 //!
-//! What does not reach a queue is refused on the spot; each partition succeeds or fails alone.
-//! With `acks=0` there is no answer; an error then closes the connection, as in Kafka.
+//! Records that cannot be enqueued are refused at once. Each partition succeeds or fails
+//! independently. With `acks=0` there is no response, so an error closes the connection, as in
+//! Kafka.
 
 use std::{sync::Arc, time::Duration};
 
@@ -44,14 +46,14 @@ use crate::{
     telemetry::metrics::Metrics,
 };
 
-/// From this version on, topics go by id (KIP-516).
+/// From this version on, topics are named by id (KIP-516).
 const TOPIC_IDS_FROM: i16 = 13;
 /// From this version on, clients may send zstd (KIP-110).
 const ZSTD_FROM: i16 = 7;
 
-/// Enqueues the records and returns the future of the answer.
+/// Enqueues the records and returns the future of the response.
 ///
-/// The future may be dropped: what was enqueued is appended all the same.
+/// The future may be dropped. Enqueued records are still appended.
 pub(super) fn start(
     ctx: RequestContext,
     request: ProduceRequest,
@@ -74,7 +76,7 @@ pub(super) fn start(
             Ok(RequiredAcks::None) => match first_error(&response) {
                 None => Ok(None),
                 Some(failed) => {
-                    // No answer is sent with which the error would be counted.
+                    // Count the error here, because no response is sent.
                     let metrics = &ctx.services.metrics;
                     metrics.error(ApiKey::Produce, failed.error_code);
                     Err(unacknowledged(failed))
@@ -85,7 +87,7 @@ pub(super) fn start(
     }
 }
 
-/// What is refused for the request as a whole.
+/// Validates `acks`. An error applies to the whole request.
 fn check_request(request: &ProduceRequest) -> Result<RequiredAcks, ErrorCode> {
     match request.acks {
         0 => Ok(RequiredAcks::None),
@@ -95,7 +97,7 @@ fn check_request(request: &ProduceRequest) -> Result<RequiredAcks, ErrorCode> {
     }
 }
 
-/// Counts a request that failed, and says where the leader is to whom asked the wrong broker.
+/// Counts a failed request, and adds leader hints where the client asked the wrong broker.
 fn attend_to_errors(ctx: &RequestContext, response: &mut ProduceResponse) {
     let mut failed = false;
     let mut hints = None;
@@ -134,7 +136,7 @@ fn first_error(response: &ProduceResponse) -> Option<&PartitionProduceResponse> 
     partitions.find(|partition| partition.error_code.is_error())
 }
 
-/// With `acks=0` an error has nowhere to go but into the connection's end.
+/// With `acks=0`, closing the connection is the only way to report an error.
 fn unacknowledged(failed: &PartitionProduceResponse) -> CloseConnection {
     let reason = failed.error_message.clone();
     CloseConnection::UnacknowledgedProduce {
@@ -205,14 +207,14 @@ fn enqueue_all(
         .collect()
 }
 
-/// A topic's part of a request under way.
+/// One topic of a request in flight.
 struct StartedTopic {
     name: String,
     topic_id: Uuid,
     partitions: Vec<StartedPartition>,
 }
 
-/// A partition's part of a request under way.
+/// One partition of a request in flight.
 struct StartedPartition {
     index: i32,
     /// The sequence numbers of the batch, if its producer is idempotent.
@@ -232,7 +234,7 @@ struct Enqueued {
 struct Refusal {
     code: ErrorCode,
     message: Option<String>,
-    /// Place in the batch of the record to blame, if it is a single one.
+    /// The index in the batch of the invalid record, if a single record caused the error.
     record: Option<i32>,
 }
 
@@ -315,7 +317,7 @@ fn enqueue(
 ) -> Result<Enqueued, Refusal> {
     let acks = acks?;
     let partition = partition.map_err(error_code::of_partition)?;
-    // What the broker itself remembers is not a client's to write.
+    // Clients may not write to the broker's internal topics.
     if topic_name::is_internal(partition.topic()) {
         return Err(ErrorCode::InvalidTopicException.into());
     }
@@ -332,22 +334,22 @@ fn enqueue(
     })
 }
 
-/// Whether a batch that can be read at all says so; the log judges the others.
+/// Whether the batch header says zstd. False for an unreadable header, which the log refuses later.
 fn is_zstd(records: &Bytes) -> bool {
     BatchHeader::parse(records)
         .is_ok_and(|header| header.attributes.compression() == Compression::Zstd)
 }
 
 impl Enqueued {
-    /// Waits until the records are where the client wants them to be.
+    /// Waits until the records are stored as `acks` requires.
     async fn finish(
         self,
         metrics: &Metrics,
         acks: Result<RequiredAcks, ErrorCode>,
         deadline: Instant,
     ) -> Result<Appended, Refusal> {
-        // The sender vanishes only when the broker stops or the append panicked; a client finds
-        // out where the partition is now.
+        // The sender is dropped only if the broker stops or the append panicked. This error makes
+        // the client look for the new leader.
         let in_log = self
             .reply
             .await
@@ -365,7 +367,7 @@ impl Enqueued {
             match timeout_at(deadline, committed).await {
                 Ok(Ok(())) => {}
                 Ok(Err(_)) => return Err(ErrorCode::NotLeaderOrFollower.into()),
-                // The records are in the log, and perhaps never on as many replicas as demanded.
+                // The records are in the log, but may never reach the required number of replicas.
                 Err(_) if self.partition.is_under_min_isr() => {
                     return Err(ErrorCode::NotEnoughReplicasAfterAppend.into());
                 }

@@ -1,4 +1,4 @@
-//! QuorumMessage: another voter of the metadata log says something.
+//! QuorumMessage: a message from another voter of the metadata quorum.
 
 use odradek_protocol::messages::quorum_message::{QuorumMessageRequest, QuorumMessageResponse};
 use odradek_quorum::{PeerRefusal, PeerResponse};

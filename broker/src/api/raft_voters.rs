@@ -1,8 +1,8 @@
-//! AddRaftVoter and RemoveRaftVoter: who keeps the cluster's metadata (KIP-853).
+//! AddRaftVoter and RemoveRaftVoter: change the voters of the metadata quorum (KIP-853).
 //!
-//! Only the active controller gets here. One voter changes at a time, and what cannot be done
-//! changes nothing. A controller that is to be removed itself hands over first; whoever has brought
-//! the request then takes it to the next one.
+//! Only the active controller handles these requests. One voter changes at a time, and a refused
+//! request changes nothing. To remove itself, the active controller first hands over its
+//! leadership. The broker that received the request then retries with the next controller.
 
 use std::time::Duration;
 
@@ -20,15 +20,15 @@ use tokio::time::{Instant, sleep};
 
 use super::{CloseConnection, context::RequestContext, error_code};
 
-/// The longest time for which a new voter is waited for: a broker that has forwarded the request
-/// waits for a minute.
+/// The longest wait for a new voter to catch up. It is below the one minute that a forwarding
+/// broker waits.
 const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(45);
 
-/// How long a request waits for the change before it. A new controller finishes what the last one
-/// has begun.
+/// How long a request waits for the previous voter change to end. A new controller finishes a
+/// change that its predecessor began.
 const TURN_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// How long to wait before the next look at whether that change has ended.
+/// The pause between two checks whether the previous change has ended.
 const TURN_PAUSE: Duration = Duration::from_millis(50);
 
 /// Adds a voter once it has received the metadata log.
@@ -57,7 +57,8 @@ pub(super) async fn remove(
     })
 }
 
-/// What the client is told, unless another controller has to do it.
+/// The error code and message for the client. Fails if another controller has to handle the
+/// request.
 fn outcome(done: Result<(), Refusal>) -> Result<(ErrorCode, Option<String>), CloseConnection> {
     match done {
         Ok(()) => Ok((ErrorCode::None, None)),
@@ -76,7 +77,8 @@ async fn try_to_add(ctx: &RequestContext, request: AddRaftVoterRequest) -> Resul
         return Err(invalid("a voter has a node id and a directory id"));
     }
     let address = address(ctx, &request.listeners)?;
-    // The client stops waiting then, and should have got the answer before.
+    // Use only part of the request's timeout, so that the response arrives before the client gives
+    // up.
     let timeout = Duration::from_millis(request.timeout_ms.max(0).unsigned_abs().into()) * 4 / 5;
     warn_if_even(ctx, 1);
     let quorum = own_voter(ctx)?;
@@ -114,7 +116,7 @@ fn own_voter(ctx: &RequestContext) -> Result<&Quorum, Refusal> {
     voter.ok_or_else(|| Refusal::new(ErrorCode::NotController, "this broker does not vote"))
 }
 
-/// Makes a change once no other is on its way.
+/// Makes a voter change. Retries while another change is in progress.
 async fn in_turn<F>(change: impl Fn() -> F) -> Result<(), ChangeVotersError>
 where
     F: Future<Output = Result<(), ChangeVotersError>>,
@@ -139,7 +141,7 @@ fn check_cluster(ctx: &RequestContext, wanted: Option<&str>) -> Result<(), Refus
     Err(Refusal::new(ErrorCode::InconsistentClusterId, message))
 }
 
-/// Where the new voter is reached. All controllers give the listener the same name.
+/// The address of the new voter. The controller listener has the same name on all controllers.
 fn address(ctx: &RequestContext, listeners: &[Listener]) -> Result<Address, Refusal> {
     let services = &ctx.services;
     let Some(own) = &services.config.listeners.controller else {
@@ -159,7 +161,7 @@ fn address(ctx: &RequestContext, listeners: &[Listener]) -> Result<Address, Refu
     Ok(Address::new(listener.host.clone(), listener.port))
 }
 
-/// An even number of voters survives no more failures than one less.
+/// Warns about an even number of voters, which survives no more failures than one voter fewer.
 fn warn_if_even(ctx: &RequestContext, more: isize) {
     let members = ctx.services.metadata.quorum().status().members;
     let voters = members.iter().filter(|member| member.is_voter).count();

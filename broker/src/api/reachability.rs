@@ -1,9 +1,9 @@
-//! Who leads a partition and which of its replicas are down, as one client can tell.
+//! The leader and the offline replicas of a partition, as one client sees them.
 //!
-//! The image says who should lead. A client can go there only if that broker is not fenced and has
-//! the listener by which the client came. And a broker whose log of the partition cannot be opened
-//! serves nobody, so here it does not count as leader either: the client is told to ask again, as
-//! by an Apache Kafka whose log directory failed, and not sent around in a circle.
+//! The image names the leader. A client can reach it only if that broker is not fenced and has the
+//! listener that the client uses. This broker also does not report itself as leader if it cannot
+//! open the partition's log. The client then gets a retriable error, as from an Apache Kafka broker
+//! whose log directory failed, and is not sent back to this broker in a loop.
 
 use std::ops::Range;
 
@@ -20,10 +20,10 @@ pub(super) fn controller_for_clients(image: &MetadataImage, me: BrokerId) -> Bro
     others.find(|it| it.is_active()).map_or(me, |it| it.id)
 }
 
-/// The cluster from where one client looks at it.
+/// The cluster as one client sees it.
 pub(super) struct Reachability<'a> {
     pub(super) image: &'a MetadataImage,
-    /// The listener by which the client came.
+    /// The listener that the client connected to.
     pub(super) listener: &'a str,
     /// This broker.
     pub(super) node_id: BrokerId,
@@ -35,15 +35,15 @@ pub(super) struct Reachability<'a> {
 pub(super) struct SeenPartition<'a> {
     pub(super) index: i32,
     pub(super) image: &'a PartitionImage,
-    /// Why it cannot be reached.
+    /// The reason why the partition cannot be reached, if any.
     pub(super) error_code: ErrorCode,
-    /// `None` if the client can reach none.
+    /// `None` if the client cannot reach a leader.
     pub(super) leader: Option<BrokerId>,
     pub(super) offline_replicas: Vec<BrokerId>,
 }
 
 impl<'a> Reachability<'a> {
-    /// The partitions of `topic` with these numbers, as far as they exist.
+    /// The partitions of `topic` in the range `numbers`. Numbers that do not exist are skipped.
     pub(super) fn partitions(
         &self,
         topic: &'a TopicImage,

@@ -1,4 +1,4 @@
-//! A request whose header was read: what it is, and whether we serve it at all.
+//! A request whose header was read, with its size limits and the check that its version is served.
 
 use bytes::Bytes;
 use odradek_protocol::{ApiKey, Decoder, Message, RequestHeader};
@@ -6,26 +6,26 @@ use uuid::Uuid;
 
 use super::{CloseConnection, api_versions};
 
-/// Requests that are mostly structures may be no longer than this, whatever
-/// `socket.request.max.bytes`.
+/// The size limit for requests that consist mostly of structures, even if
+/// `socket.request.max.bytes` is higher.
 ///
-/// They become structures of many times their size, so a hostile one of 100 MB would cost far more
-/// than the memory budget knows of. A fetch of fifty thousand partitions fits.
+/// Decoding multiplies their size, so a hostile request of 100 MB would use far more memory than
+/// the budget counts. A fetch of fifty thousand partitions fits in the limit.
 const STRUCTURED_REQUEST_BYTES_MAX: usize = 2 * 1024 * 1024;
 
-/// SyncGroup may be longer: a leader brings everybody's assignment at once, which are bytes and not
-/// structures.
+/// SyncGroup may be larger. The group leader sends the assignments of all members at once, and
+/// these are plain bytes, not structures.
 const SYNC_GROUP_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// The structures of one request may take no more than this. For a Produce, whose length is mostly
-/// records, which are not copied, that is far less than its length would allow.
+/// The memory limit for the decoded structures of one request. For a Produce request this is far
+/// less than its size would allow: it consists mostly of records, which are not copied.
 const STRUCTURE_BYTES_MAX: usize =
     STRUCTURED_REQUEST_BYTES_MAX * Decoder::ELEMENT_BYTES_PER_FRAME_BYTE;
 
-/// Requests up to this length cost less than the connection that brings them.
+/// A request up to this size needs less memory than its connection.
 const SMALL_REQUEST_BYTES: usize = 4 * 1024;
 
-/// How long a request of the API with this number may be, in bytes.
+/// The size limit in bytes for a request with this API key.
 pub(crate) fn request_bytes_max(api_key: i16, configured_max: usize) -> usize {
     if [ApiKey::Produce, ApiKey::QuorumMessage]
         .map(ApiKey::number)
@@ -43,32 +43,33 @@ pub(crate) fn request_bytes_max(api_key: i16, configured_max: usize) -> usize {
 #[derive(Debug, Clone)]
 pub(crate) struct Request {
     pub(super) header: RequestHeader,
-    /// Header and body, without the length in front.
+    /// Header and body, without the length prefix.
     pub(super) frame: Bytes,
     /// Where the body begins.
     body_at: usize,
-    /// See [`odradek_protocol::messages::envelope::EnvelopeRequest::topic_ids`]. Empty if nobody
-    /// repeats the request.
+    /// See [`odradek_protocol::messages::envelope::EnvelopeRequest::topic_ids`]. Empty if no broker
+    /// will retry the request.
     pub(super) topic_ids: Vec<Uuid>,
 }
 
-/// How a request goes together with others of its connection, and with a peer that has left.
+/// Decides whether a request may overlap with others on its connection, and how it is treated when
+/// the peer disconnects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// Several may be under way; what they do is done whether or not the peer hears of it.
+    /// Several may be in flight. They are completed even if the peer disconnects.
     Produce,
-    /// Changes nothing and may wait for long: pointless once nobody listens.
+    /// Changes nothing and may wait for a long time. Can be dropped when the peer disconnects.
     Fetch,
-    /// JoinGroup and SyncGroup: hands itself over to the group at once, and then waits for other
-    /// clients, perhaps for minutes. Pointless to wait for once nobody listens.
+    /// JoinGroup and SyncGroup. The request is passed to the group at once, and then waits for
+    /// other clients, perhaps for minutes. The wait can be dropped when the peer disconnects.
     Membership,
     /// Everything else.
     Other,
 }
 
 impl Request {
-    /// Reads the header. An API or a version that is not advertised closes the connection, as Kafka
-    /// does; only ApiVersions is answered in any version.
+    /// Reads the header. As in Kafka, an API or a version that is not advertised closes the
+    /// connection. Only ApiVersions gets a response in any version.
     pub(crate) fn parse(frame: &Bytes) -> Result<Self, CloseConnection> {
         let mut decoder = Decoder::new(frame);
         let header = RequestHeader::decode(&mut decoder)?;
@@ -111,12 +112,12 @@ impl Request {
         }
     }
 
-    /// What is asked.
+    /// The API key from the header.
     pub(crate) fn api_key(&self) -> ApiKey {
         self.header.api_key
     }
 
-    /// How the request goes together with others.
+    /// How the connection schedules this request. See [`Kind`].
     pub(crate) fn kind(&self) -> Kind {
         match self.header.api_key {
             ApiKey::Produce => Kind::Produce,
@@ -126,14 +127,14 @@ impl Request {
         }
     }
 
-    /// Its length in bytes, as long as it is under way.
+    /// The size of the request body in bytes.
     pub(crate) fn bytes(&self) -> usize {
         self.frame.len() - self.body_at
     }
 
-    /// Memory that its structures may take while it is under way. A Produce is mostly records,
-    /// which are counted where they arrived, and a Fetch or JoinGroup forgets its request before it
-    /// waits.
+    /// The memory that the decoded request may use while it is in flight. It is 0 for Produce,
+    /// whose records were counted on arrival. It is also 0 for Fetch and JoinGroup, which drop the
+    /// request before they wait.
     pub(crate) fn structure_bytes(&self) -> usize {
         if self.kind() == Kind::Other && SMALL_REQUEST_BYTES < self.bytes() {
             self.bytes() * Decoder::ELEMENT_BYTES_PER_FRAME_BYTE
@@ -142,7 +143,7 @@ impl Request {
         }
     }
 
-    /// Reads the body. Bytes behind its end are ignored, as Kafka does.
+    /// Decodes the body. Trailing bytes are ignored, as in Kafka.
     pub(super) fn decode_body<R: Message>(&self) -> Result<R, CloseConnection> {
         let (key, version) = (self.header.api_key, self.header.api_version);
         let body = self.frame.slice(self.body_at..);

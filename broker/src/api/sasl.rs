@@ -88,7 +88,7 @@ pub(super) async fn handshake(
     }
 }
 
-/// Takes the client's message, and answers with the broker's.
+/// Processes the client's SASL message, and responds with the broker's next message.
 pub(super) async fn authenticate(
     ctx: &RequestContext,
     request: SaslAuthenticateRequest,
@@ -121,8 +121,8 @@ pub(super) async fn authenticate(
     }
 }
 
-/// The same for a message without Kafka's headers. A failure has no response, only a closed
-/// connection.
+/// Like [`authenticate`], for a message without Kafka's headers. A failure has no response: the
+/// connection is closed.
 pub(super) async fn authenticate_bare(ctx: RequestContext, auth_bytes: Bytes) -> Outcome {
     let response = authenticate(&ctx, SaslAuthenticateRequest { auth_bytes }).await;
     let length = (response.auth_bytes.len() as u32).to_be_bytes();
@@ -134,7 +134,8 @@ pub(super) async fn authenticate_bare(ctx: RequestContext, auth_bytes: Bytes) ->
     Ok((!response.error_code.is_error()).then_some(EncodedResponse { frame, ranges }))
 }
 
-/// Returns the broker's message, and the lifetime of the session if it begins now and has one.
+/// Returns the broker's SASL message. After a completed login, also returns the session's lifetime,
+/// if it has one.
 async fn advance(
     ctx: &RequestContext,
     session: &SaslSession,
@@ -160,7 +161,8 @@ async fn advance(
     let (step, reply) = exchange.advance(message, &nonce, &users)?;
     match step {
         Step::Continue(exchange) => {
-            // Reported now, because many clients leave without a last message.
+            // Report the refusal now, because many clients disconnect without sending their last
+            // message.
             if let Some(error) = exchange.refused_token() {
                 report(ctx, &error.to_string());
             }

@@ -10,8 +10,8 @@ use tokio::{sync::watch, time::Instant};
 use super::CloseConnection;
 use crate::{config::security::ListenerSasl, token_keys::TokenKeys};
 
-/// The most ApiVersions requests before the login. A client needs a second one if it is newer than
-/// the broker.
+/// The maximum number of ApiVersions requests before the login. A client needs a second one if it
+/// is newer than the broker.
 const EARLY_API_VERSIONS_MAX: u8 = 8;
 
 /// How the clients of one listener log in.
@@ -57,7 +57,7 @@ impl SaslSession {
         Self { rules, state }
     }
 
-    /// The present rules of the listener: a removed user cannot log in on an old connection.
+    /// The listener's current rules, so that a removed user cannot log in on an old connection.
     pub(super) fn rules(&self) -> Arc<SaslRules> {
         Arc::clone(&self.rules.borrow())
     }

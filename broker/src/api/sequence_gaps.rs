@@ -10,8 +10,8 @@
 //!   all unacknowledged batches under new numbers, so those in a log are stored twice. Here the
 //!   second batch gets the error of the first, and the producer repeats both.
 //!
-//! Invariant: each refusal changes the outcome of the next batch only once. So a producer learns of
-//! a real gap at its next attempt.
+//! Invariant: each refusal changes the outcome of the next batch only once. So a producer learns
+//! about a real gap when it retries.
 
 use std::{
     collections::BTreeMap,
@@ -25,7 +25,7 @@ use uuid::Uuid;
 /// When a connection remembers this many batches, it forgets the refused ones.
 const BATCHES_MAX: usize = 16_384;
 
-/// The batches of one connection that are under way or were refused. The key is the start of the
+/// The batches of one connection that are in flight or were refused. The key is the start of the
 /// next batch. The value is the error of a refused batch.
 #[derive(Debug, Default)]
 pub(crate) struct SequenceGaps(Mutex<BTreeMap<Position, Option<ErrorCode>>>);
@@ -63,7 +63,7 @@ impl Span {
 }
 
 impl SequenceGaps {
-    /// Notes a batch before it is enqueued. Returns whether the batch before it is under way or was
+    /// Notes a batch before it is enqueued. Returns whether the previous batch is in flight or was
     /// refused.
     pub(super) fn begin(&self, batch: Span) -> bool {
         let mut batches = self.0.lock();
@@ -84,7 +84,7 @@ impl SequenceGaps {
             }
             None => code,
         };
-        // Some clients never repeat a damaged batch, so its gap stays.
+        // Some clients never retry a damaged batch, so its gap stays.
         if code.retriable() && code != ErrorCode::CorruptMessage {
             if BATCHES_MAX <= batches.len() {
                 batches.retain(|_, refusal| refusal.is_none());

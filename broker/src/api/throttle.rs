@@ -1,4 +1,4 @@
-//! What each request costs of its client's quotas. [`crate::quota`] keeps the accounts.
+//! Charges each request to its client's quotas. [`crate::quota`] tracks the usage.
 //!
 //! No response is delayed. The response tells the client how long to wait, and the connection is
 //! muted for that time (KIP-219).
@@ -34,7 +34,7 @@ pub(super) fn metered(
     };
     ctx.meter = Some(Arc::clone(&meter));
     if request.api_key() == ApiKey::Produce {
-        // Before the append, so that the requests behind this one do not start.
+        // Charge before the append, so that the requests behind this one do not start.
         meter.charge(QuotaKind::Produce, request.frame.len() as f64);
         meter.enforce(QuotaKind::Produce);
     }
@@ -50,7 +50,8 @@ pub(super) fn metered(
     })))
 }
 
-/// Brokers are exempt, and so are the requests before which nobody knows who the client is.
+/// The client's quota meter. Brokers are exempt, and so are the handshake requests that come before
+/// the client is identified.
 fn meter(ctx: &RequestContext, key: ApiKey) -> Option<Arc<Meter>> {
     let connection = &ctx.connection;
     let is_handshake = matches!(
@@ -75,10 +76,11 @@ fn timed<T>(meter: &Meter, work: impl FnOnce() -> T) -> T {
 
 /// Limits a fetch to the client's burst. Returns an empty response if the fetch must not be served.
 ///
-/// A connection pays for its records afterwards, by waiting. A fetch that has not waited gets
-/// nothing while the quota is exceeded. Otherwise a client could avoid the wait by connecting
-/// again, or by sending ahead. No fetch is served while the debt is more than the longest wait.
-/// Otherwise each further connection would raise the rate of the client.
+/// A connection is throttled after it has received its records. While the quota is exceeded, a
+/// fetch that has not waited for that throttle time gets nothing. Otherwise a client could avoid
+/// the wait by reconnecting or by pipelining. No fetch is served while the excess is more than the
+/// longest throttle time covers. Otherwise each additional connection would raise the client's
+/// rate.
 pub(super) fn before_fetch(
     ctx: &RequestContext,
     request: &mut FetchRequest,
@@ -112,7 +114,7 @@ pub(super) trait Mutation {
     fn partitions(&self, image: &MetadataImage, default_partitions: i32) -> usize;
 }
 
-/// What happens to mutations while `controller_mutation_rate` is exceeded (KIP-599).
+/// How mutations are treated while `controller_mutation_rate` is exceeded (KIP-599).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Excess {
     /// The request changes nothing, and costs nothing.
@@ -125,7 +127,7 @@ pub(super) enum Excess {
 }
 
 impl Excess {
-    /// This choice for a request that is carried out.
+    /// Returns `self`, or [`Excess::Ignore`] if the request only validates.
     pub(super) const fn unless(self, validate_only: bool) -> Self {
         if validate_only { Self::Ignore } else { self }
     }
@@ -154,7 +156,8 @@ where
         if may_refuse && 0.0 < cost && meter.is_exceeded(ControllerMutation) {
             costs.push(None);
         } else {
-            // In advance, so that other connections of the client cannot use the same tokens.
+            // Charge in advance, so that other connections of the client cannot use the same
+            // tokens.
             meter.charge(ControllerMutation, cost);
             costs.push(Some(cost));
             admitted.push(topic);

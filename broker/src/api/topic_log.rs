@@ -1,8 +1,8 @@
-//! One line in the log for each topic that a request creates, changes or deletes: which topic, what
-//! happened to it, and who asked.
+//! Logs one line for each topic that a request creates, changes or deletes: the topic, the change,
+//! and the client.
 //!
-//! The line is written with the answer. It is missing if the client has left and the change takes
-//! longer than its connection is kept for the answers under way.
+//! The line is written together with the response. It is missing if the client disconnects, and the
+//! change takes longer than the connection waits for its pending responses.
 
 use std::fmt;
 
@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use super::context::RequestContext;
 
-/// Writes the line. `what` happened to the topic, such as `deleted`.
+/// Writes the line. `what` describes the change, such as `deleted`.
 pub(super) fn log(ctx: &RequestContext, topic: &str, id: Uuid, what: impl fmt::Display) {
     tracing::info!(
         topic,
@@ -22,7 +22,7 @@ pub(super) fn log(ctx: &RequestContext, topic: &str, id: Uuid, what: impl fmt::D
     );
 }
 
-/// The same of a topic that is known by its name alone.
+/// Like [`log`], when only the topic's name is known.
 pub(super) fn log_by_name(ctx: &RequestContext, topic: &str, what: impl fmt::Display) {
     let image = ctx.services.metadata.image();
     // Another request may have deleted it meanwhile.

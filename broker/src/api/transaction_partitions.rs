@@ -1,8 +1,8 @@
-//! Whether partitions belong to a transaction: asked by their leaders before the first batch goes
-//! in, and answered by the transaction's coordinator, which is mostly another broker.
+//! Checks that partitions belong to a transaction. A partition leader asks the transaction
+//! coordinator before it appends the first batch. The coordinator is usually another broker.
 //!
-//! For a client of the older protocol, which has named the partitions itself, the leader only asks.
-//! For one of the newer protocol it adds them (KIP-890).
+//! A client of the older protocol has added the partitions itself, so the leader only verifies
+//! them. For a client of the newer protocol, the leader adds them (KIP-890).
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -24,11 +24,11 @@ use crate::{
     error_chain::ErrorChain,
 };
 
-/// The pause before the coordinator is asked again, which grows from the first to the second. The
-/// end of the last transaction takes some milliseconds to reach every partition.
+/// The first and the longest pause between retries. The markers of the previous transaction take a
+/// few milliseconds to reach every partition.
 const PAUSES: [Duration; 2] = [Duration::from_millis(5), Duration::from_millis(200)];
 
-/// A question about partitions.
+/// Asks whether partitions belong to a producer's transaction.
 #[derive(Debug, Clone)]
 pub(super) struct Question {
     pub(super) transactional_id: String,
@@ -38,11 +38,11 @@ pub(super) struct Question {
     pub(super) version: TransactionVersion,
 }
 
-/// The answer for each partition: `None` where it belongs to the transaction.
+/// The result for each partition. `ErrorCode::None` means that it belongs to the transaction.
 pub(super) type Answers = BTreeMap<TopicPartition, ErrorCode>;
 
-/// Asks the coordinator, and again until `deadline` while it is moving, loading, or still busy with
-/// the last transaction.
+/// Asks the coordinator. Retries until `deadline` while the coordinator is moving, loading, or
+/// still ending the previous transaction.
 pub(super) async fn confirm(services: &Services, question: Question, deadline: Instant) -> Answers {
     let [mut pause, pause_max] = PAUSES;
     let mut answers = Answers::new();
@@ -59,8 +59,7 @@ pub(super) async fn confirm(services: &Services, question: Question, deadline: I
     }
 }
 
-/// Whether the same question may get another answer soon. A topic that the coordinator does not
-/// know may be new.
+/// Whether a retry may succeed soon. A topic that the coordinator does not know may be new.
 fn may_pass(code: ErrorCode) -> bool {
     matches!(
         code,
@@ -136,7 +135,7 @@ fn request(question: &Question) -> AddPartitionsToTxnRequest {
     }
 }
 
-/// Refuses partitions if one of them is not known: then none may be added.
+/// Fails for all partitions if one of them is unknown, because then none may be added.
 pub(super) fn check_known(
     services: &Services,
     partitions: &[TopicPartition],
@@ -159,7 +158,7 @@ pub(super) fn check_known(
     if are_known { Ok(()) } else { Err(answers) }
 }
 
-/// Answers as the coordinator, if this broker is it.
+/// Answers the question locally. Fails for each partition if this broker is not the coordinator.
 pub(super) async fn answer(services: &Services, question: &Question) -> Answers {
     let Question {
         transactional_id,

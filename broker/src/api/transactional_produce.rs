@@ -1,9 +1,9 @@
-//! What a produce inside a transaction needs before its records may enter the partitions' queues.
+//! Checks a transactional Produce request before its records enter the partitions' queues.
 //!
-//! The first batch that a transaction writes to a partition waits until the transaction's
-//! coordinator has confirmed the partition. The produces behind it on the same connection wait with
-//! it, so that records stay in the order in which they were sent. Once the transaction is open in
-//! every partition of a request, nothing is asked, and nothing waits.
+//! The first batch that a transaction writes to a partition waits until the transaction coordinator
+//! has confirmed the partition. Later Produce requests on the same connection wait too, so that
+//! records stay in order. If the transaction is already open in every partition of a request, the
+//! coordinator is not asked and nothing waits.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -22,11 +22,11 @@ use crate::{
     replica::{Partition, PartitionError, Replicas},
 };
 
-/// From this version on the partitions' leaders add them to the transaction (KIP-890).
+/// From this version on, a partition's leader adds the partition to the transaction (KIP-890).
 const ADDS_PARTITIONS_FROM: i16 = 12;
 /// From this version on clients know `TransactionAbortable`.
 const ABORTABLE_FROM: i16 = 11;
-/// From this version on, topics go by id (KIP-516).
+/// From this version on, topics are named by id (KIP-516).
 const TOPIC_IDS_FROM: i16 = 13;
 
 /// How long the transaction's coordinator may take to confirm partitions. Then the client sends its
@@ -36,20 +36,21 @@ const CONFIRMATION_TIME_MAX: Duration = Duration::from_secs(5);
 /// After this code every client sends the batch again, without asking for metadata.
 const SEND_AGAIN: ErrorCode = ErrorCode::NotEnoughReplicas;
 
-/// How the batches of a request may enter their partitions. One that is not here enters as it says.
+/// The admission or error for each partition of a request. A partition without an entry gets
+/// [`Admission::AsItSays`].
 #[derive(Debug, Default)]
 pub(super) struct Admissions(BTreeMap<TopicPartition, Result<Admission, ErrorCode>>);
 
 impl Admissions {
-    /// How the batch for this partition may enter it.
+    /// The admission or error for the batch of this partition.
     pub(super) fn of(&self, partition: &Partition) -> Result<Admission, ErrorCode> {
         let key = TopicPartition::new(Arc::clone(partition.topic()), partition.index());
         self.0.get(&key).copied().unwrap_or(Ok(Admission::AsItSays))
     }
 }
 
-/// Partitions in which the transaction of the request is not open, each with the producer of its
-/// batch and with the end of its log.
+/// The partitions in which the request's transaction is not open yet. Each comes with the producer
+/// of its batch and with its log end offset.
 pub(super) fn unconfirmed(ctx: &RequestContext, request: &ProduceRequest) -> Vec<Unconfirmed> {
     let replicas = &ctx.services.replicas;
     let topics = request.topic_data.iter();
@@ -145,7 +146,7 @@ pub(super) async fn admissions(
     Admissions(admissions)
 }
 
-/// What the producer is told when its partition was not confirmed.
+/// The error code for the producer when its partition was not confirmed.
 fn told(code: ErrorCode, api_version: i16) -> ErrorCode {
     match code {
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,

@@ -1,30 +1,29 @@
-//! Requests of one connection that do their work one after the other, although several are under
-//! way.
+//! Makes requests of one connection do their work one at a time, although several are in flight.
 
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
-/// The order of such requests.
+/// The queue of turns of one connection.
 #[derive(Debug, Default)]
 pub(crate) struct Turns {
-    /// Ends with the turn of the last one.
+    /// Closes when the newest turn ends.
     last: Mutex<Option<oneshot::Receiver<()>>>,
 }
 
 /// The turn of one request, which ends when this is dropped.
 #[derive(Debug)]
 pub(super) struct Turn {
-    /// The one before has not had its turn yet.
+    /// Closes when the previous turn ends. `None` if it has already ended.
     before: Option<oneshot::Receiver<()>>,
     _done: oneshot::Sender<()>,
 }
 
 impl Turns {
-    /// A turn behind all earlier ones.
+    /// Takes a turn after all earlier turns.
     pub(super) fn take(&self) -> Turn {
         let (done, next) = oneshot::channel();
         let before = self.last.lock().replace(next);
-        // Nothing is ever sent: the other end is there, or it is gone.
+        // Nothing is ever sent. A turn ends by dropping its sender.
         let is_waiting = |it: &mut oneshot::Receiver<()>| {
             matches!(it.try_recv(), Err(oneshot::error::TryRecvError::Empty))
         };
@@ -37,12 +36,12 @@ impl Turns {
 }
 
 impl Turn {
-    /// Whether nobody has to be waited for.
+    /// Whether no earlier turn has to be waited for.
     pub(super) fn has_come(&self) -> bool {
         self.before.is_none()
     }
 
-    /// Waits for those before.
+    /// Waits until the previous turn has ended.
     pub(super) async fn comes(&mut self) {
         if let Some(before) = self.before.take() {
             let _ = before.await;

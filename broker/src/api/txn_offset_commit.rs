@@ -1,4 +1,4 @@
-//! TxnOffsetCommit: positions that count once a transaction is committed.
+//! TxnOffsetCommit: offsets that take effect when a transaction commits.
 //!
 //! The group's coordinator makes sure that its partition of `__consumer_offsets` belongs to the
 //! transaction, as the leader of any other partition does.
@@ -34,10 +34,10 @@ const ABORTABLE_FROM: i16 = 4;
 /// From this version on, requests use topic ids, and clients know `GroupIdNotFound` (KIP-1319).
 const TOPIC_IDS_FROM: i16 = 6;
 
-/// How long the coordinator of the transaction may take for its answer.
+/// How long the transaction coordinator may take to respond.
 const CONFIRMATION_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// Stages positions. An error of the group or of the transaction is told for each of them.
+/// Stages the offsets. An error of the group or of the transaction is reported for each partition.
 pub(super) async fn handle(
     ctx: &RequestContext,
     mut request: TxnOffsetCommitRequest,
@@ -51,7 +51,7 @@ pub(super) async fn handle(
     }
 }
 
-/// Fills in the names of topics. Removes the topics with unknown ids, and returns their answers.
+/// Fills in the topic names. Removes the topics with unknown ids, and returns their error entries.
 fn resolve_topic_ids(
     ctx: &RequestContext,
     topics: &mut Vec<TxnOffsetCommitRequestTopic>,
@@ -99,7 +99,7 @@ async fn stage(
     topics
 }
 
-/// The same code for each partition of the topic.
+/// A response entry with the same error code for each partition of the topic.
 fn answer(
     topic: &TxnOffsetCommitRequestTopic,
     error_code: ErrorCode,
@@ -116,7 +116,7 @@ fn answer(
     }
 }
 
-/// Makes sure that the positions belong to the transaction.
+/// Makes sure that the group's partition of `__consumer_offsets` belongs to the transaction.
 async fn transaction(
     ctx: &RequestContext,
     request: &TxnOffsetCommitRequest,
@@ -159,7 +159,7 @@ async fn transaction(
         Some(ErrorCode::TransactionAbortable) if ctx.api_version < ABORTABLE_FROM => {
             Err(ErrorCode::InvalidTxnState)
         }
-        // Every client asks again after this one.
+        // Every client retries after this error code.
         Some(code) if code.retriable() => Err(ErrorCode::CoordinatorLoadInProgress),
         Some(code) => Err(*code),
     }

@@ -1,4 +1,4 @@
-//! UnregisterBroker: a broker that is gone for good is forgotten (KIP-631).
+//! UnregisterBroker: removes a broker that is permanently gone from the metadata (KIP-631).
 
 use odradek_protocol::{
     BrokerId,
@@ -7,7 +7,7 @@ use odradek_protocol::{
 
 use super::{context::RequestContext, error_code};
 
-/// Forgets the broker unless it is needed.
+/// Unregisters the broker, unless the cluster still needs it.
 pub(super) async fn handle(
     ctx: &RequestContext,
     request: UnregisterBrokerRequest,

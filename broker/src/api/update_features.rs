@@ -1,4 +1,4 @@
-//! UpdateFeatures: the cluster agrees on other levels of its features (KIP-584, KIP-778).
+//! UpdateFeatures: changes the cluster's feature levels (KIP-584, KIP-778).
 
 use odradek_metadata::decide::update_features::{Direction, FeatureUpdate};
 use odradek_protocol::{
@@ -41,7 +41,7 @@ pub(super) async fn handle(
 
 fn update(wanted: &FeatureUpdateKey) -> Option<FeatureUpdate> {
     let direction = match wanted.upgrade_type {
-        // How version 0 says it.
+        // Version 0 asks for a downgrade with `allow_downgrade`.
         UPGRADE if wanted.allow_downgrade => Direction::SafeDowngrade,
         UPGRADE => Direction::Upgrade,
         SAFE_DOWNGRADE => Direction::SafeDowngrade,

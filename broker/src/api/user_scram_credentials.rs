@@ -1,4 +1,5 @@
-//! DescribeUserScramCredentials and AlterUserScramCredentials: who can log in by SCRAM (KIP-554).
+//! DescribeUserScramCredentials and AlterUserScramCredentials: the users' SCRAM credentials
+//! (KIP-554).
 
 use std::collections::BTreeMap;
 
@@ -21,8 +22,8 @@ use odradek_security::scram::{Credential, Hash};
 
 use super::{context::RequestContext, error_code};
 
-/// Says which mechanisms users have, without anything secret. The message for the whole request is
-/// empty and not null, as in Kafka.
+/// Lists each user's mechanisms, without secrets. The top-level error message is empty and not
+/// null, as in Kafka.
 pub(super) async fn describe(
     ctx: &RequestContext,
     request: DescribeUserScramCredentialsRequest,
@@ -84,7 +85,7 @@ fn describe_user(
     }
 }
 
-/// Changes what users log in with.
+/// Sets and deletes SCRAM credentials.
 pub(super) async fn alter(
     ctx: &RequestContext,
     request: AlterUserScramCredentialsRequest,
@@ -139,7 +140,7 @@ fn deletion(wanted: ScramCredentialDeletion) -> ScramChange {
     }
 }
 
-/// Makes the keys of the hashed password. One of an unknown mechanism is refused later.
+/// Derives the keys from the salted password. An unknown mechanism is refused later.
 fn upsertion(wanted: &ScramCredentialUpsertion) -> ScramChange {
     let hash = Hash::from_number(wanted.mechanism).unwrap_or(Hash::Sha256);
     let iterations = wanted.iterations.max(0).cast_unsigned();

@@ -1,5 +1,5 @@
-//! WriteTxnMarkers: a coordinator, or an administrator with a hanging transaction, tells the
-//! leaders of partitions how transactions ended.
+//! WriteTxnMarkers: tells partition leaders how transactions ended. The sender is a transaction
+//! coordinator, or an administrator who ends a hanging transaction.
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ pub(super) async fn handle(
     request: WriteTxnMarkersRequest,
 ) -> WriteTxnMarkersResponse {
     let writer = ctx.services.transactions.marker_writer();
-    // All are on their way before the first is waited for.
+    // Start all writes before waiting for the first one.
     let started = request.markers.into_iter().map(|marker| {
         let end = end_of(&marker);
         let topics = marker.topics.into_iter().map(|topic| {

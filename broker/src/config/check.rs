@@ -1,9 +1,9 @@
-//! From what was written to what it means, key by key: unknown keys, bad values, duplicates, and
-//! the value of every key that was not written.
+//! Checks the configuration key by key: unknown keys, bad values and duplicates. Keys that are not
+//! set get their defaults.
 //!
-//! Rules that tie several keys together stand in [`listeners`](super::listeners) and in
-//! [`Config`](super::Config). All of them add to one list of problems, so that a user repairs a
-//! file once and not line by line.
+//! Rules that involve several keys are in [`listeners`](super::listeners) and in
+//! [`Config`](super::Config). All checks add to one list of problems, so that a user can repair the
+//! whole file at once.
 
 use std::borrow::Cow;
 
@@ -16,18 +16,18 @@ use super::{
     topic::nearest_broker_key,
 };
 
-/// What came of checking the written entries one by one.
+/// The result of checking the entries one by one.
 #[derive(Debug)]
 pub struct Checked {
-    /// Every key with its value; the default stands in for a bad one.
+    /// Every key with its value. A bad value is replaced by the default.
     pub settings: Settings,
-    /// What stops the start.
+    /// Errors that prevent the start.
     pub problems: Vec<Problem>,
-    /// What does not.
+    /// Findings that do not prevent the start.
     pub warnings: Vec<Warning>,
 }
 
-/// Checks entries in the order of their authority: later ones win.
+/// Checks the entries in order. A later entry overrides an earlier one.
 pub fn check(entries: Vec<Entry>) -> Checked {
     let mut checked = Checked {
         settings: Settings::defaults(),
@@ -86,7 +86,8 @@ impl Checked {
         self.settings.set(key, entry);
     }
 
-    /// A setting of a single listener. `rest` is what follows the prefix: its name, a dot, the key.
+    /// A setting of a single listener. `rest` is the part after `listener.name.`: the listener's
+    /// name, a dot, and the key.
     fn of_listener(&mut self, rest: &str, entry: &Entry, place: String) {
         let Some((listener, key, general)) = rest
             .split_once('.')

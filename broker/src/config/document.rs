@@ -158,7 +158,7 @@ mod tests {
 
     use super::*;
 
-    /// Where `cargo xtask docs` asks for the file to be written anew.
+    /// The environment variable with which `cargo xtask docs` asks to rewrite the file.
     const UPDATE: &str = "ODRADEK_UPDATE_DOCS";
 
     #[test]

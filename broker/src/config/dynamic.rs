@@ -1,9 +1,9 @@
-//! Configuration that changes while the broker runs: what clients have set, over what it started
-//! with.
+//! Dynamic configuration: values that clients set while the broker runs. They override the values
+//! from startup.
 //!
-//! A key's value is the one set for this broker, else the one set for all brokers, else the one of
-//! the file, else the table's default. Only keys of [`Update::WhileRunning`] are looked for,
-//! and the keys of TLS and SASL behind `listener.name.NAME.`.
+//! A key's value is the first of: the value for this broker, the value for all brokers, the value
+//! in the file, the default. Only the keys marked [`Update::WhileRunning`] are dynamic, and the TLS
+//! and SASL keys with the prefix `listener.name.NAME.`.
 //!
 //! [`Update::WhileRunning`]: super::table::Update::WhileRunning
 
@@ -35,7 +35,7 @@ fn restart_problem(place: String) -> Problem {
 }
 
 impl Config {
-    /// This configuration with what `configs` says over it.
+    /// This configuration, overridden by the dynamic values in `configs`.
     pub(crate) fn overlaid(&self, configs: &ConfigsImage) -> Self {
         let mut settings = self.settings.clone();
         for (resource, origin) in [
@@ -84,8 +84,8 @@ impl Config {
         problems.into_iter().next().map_or(Ok(config), Err)
     }
 
-    /// Refuses a change that stores another login between brokers than the file has. A login that
-    /// is already stored may differ, because the file can change later.
+    /// Refuses a change that would store an inter-broker login that differs from the file. A login
+    /// that is already stored may differ, because the file can change later.
     pub(crate) fn check_own_login(&self, old: &Self, new: &Self) -> Result<(), Problem> {
         let name = &self.listeners.inter_broker;
         let [before, after] = [old, new].map(|it| it.settings.of_listener(name, PLAIN_JAAS));
@@ -186,7 +186,7 @@ impl Config {
     }
 }
 
-/// The configuration in force now.
+/// The current configuration, including dynamic values.
 #[derive(Debug)]
 pub(crate) struct LiveConfig {
     at_start: Arc<Config>,
@@ -194,18 +194,18 @@ pub(crate) struct LiveConfig {
 }
 
 impl LiveConfig {
-    /// Nobody has set anything yet.
+    /// Starts with no dynamic values.
     pub(crate) fn new(at_start: Arc<Config>) -> Arc<Self> {
         let now = RwLock::new(Arc::clone(&at_start));
         Arc::new(Self { at_start, now })
     }
 
-    /// What counts now.
+    /// The current configuration.
     pub(crate) fn now(&self) -> Arc<Config> {
         Arc::clone(&self.now.read())
     }
 
-    /// Takes over what clients have set.
+    /// Applies the dynamic values in `configs`.
     pub(crate) fn update(&self, configs: &ConfigsImage) {
         *self.now.write() = Arc::new(self.at_start.overlaid(configs));
     }
@@ -220,7 +220,7 @@ mod tests {
 
     use super::*;
 
-    /// What is configured when these are set: resource name, key, value.
+    /// An image with these dynamic values: resource name, key, value.
     fn configs(set: &[(&str, &str, &str)]) -> ConfigsImage {
         let mut image = MetadataImage::default();
         for (name, key, value) in set {

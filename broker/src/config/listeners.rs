@@ -1,10 +1,10 @@
-//! Listeners: where the broker listens, what it tells clients to dial, and which name means what.
+//! Listeners: their bind addresses, advertised addresses and roles.
 //!
-//! Kafka's rules, tied over six keys: every listener has a name; a map gives the name a security
-//! protocol; some names belong to the controllers; one of the others carries the traffic between
-//! brokers; clients are told the advertised address of the name they came in by. An address that
-//! means "every interface" is good for listening and useless for telling, so it needs an advertised
-//! one beside it.
+//! These are Kafka's rules, which involve six keys. Every listener has a name. A map gives each
+//! name a security protocol. Some names belong to the controllers. One of the other listeners
+//! carries the traffic between brokers. A client gets the advertised address of the listener that
+//! it connected to. Clients cannot connect to an address that means "every interface", so such a
+//! listener also needs an advertised address.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -44,14 +44,14 @@ pub struct Listener {
     pub name: String,
     /// Where it listens.
     pub bind: Address,
-    /// What clients are told to dial. On port `0` it is the port that was bound.
+    /// The address that clients connect to. Port `0` stands for the port that was bound.
     pub advertised: Address,
     /// How it is protected.
     pub protocol: SecurityProtocol,
 }
 
 impl Listener {
-    /// What clients are told to dial, once the listening port is known.
+    /// The advertised address, with port `0` replaced by `bound_port`.
     pub fn advertised_on(&self, bound_port: u16) -> Address {
         let port = if self.advertised.port == 0 {
             bound_port
@@ -68,13 +68,13 @@ impl Listener {
 /// The listeners of this node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Listeners {
-    /// The ones for clients; never empty.
+    /// The listeners for clients. Never empty.
     pub open: Vec<Listener>,
-    /// The one on which controllers talk, if `listeners` has it.
+    /// The controller listener, if `listeners` has it.
     pub controller: Option<Listener>,
-    /// Name and protocol of that listener, also where this node has none.
+    /// The name and protocol of the controller listener, even if this node has none.
     pub of_controllers: (String, SecurityProtocol),
-    /// The name of the one that brokers use among themselves.
+    /// The name of the inter-broker listener.
     pub inter_broker: String,
 }
 
@@ -85,7 +85,7 @@ impl Listeners {
         self.controller.as_ref().is_none_or(|it| it.name != name)
     }
 
-    /// Whether other nodes reach this one in the same way with `other`.
+    /// Whether `other` has the same controller listener and inter-broker listener.
     pub(super) fn is_same_for_peers(&self, other: &Self) -> bool {
         let mut of_brokers = self.open.iter().filter(|it| it.name == self.inter_broker);
         self.controller == other.controller
@@ -115,7 +115,7 @@ impl Address {
         })
     }
 
-    /// Whether it names no machine in particular.
+    /// Whether the host is a wildcard address.
     fn is_every_interface(&self) -> bool {
         matches!(
             self.host.as_str(),
@@ -164,7 +164,7 @@ pub(super) fn resolve(settings: &Settings, problems: &mut Vec<Problem>) -> Optio
             protocol: protocol.unwrap_or(SecurityProtocol::Plaintext),
         };
         if controllers.contains(name) {
-            // Kafka uses the first as well.
+            // Kafka also uses the first controller listener.
             controller.get_or_insert(listener);
         } else {
             open.push(listener);
@@ -194,7 +194,7 @@ pub(super) fn resolve(settings: &Settings, problems: &mut Vec<Problem>) -> Optio
     })
 }
 
-/// The listener of the controllers, as other nodes have it: its name and its protocol.
+/// The name and protocol of the controller listener on other nodes.
 fn elsewhere(
     controllers: &[String],
     protocols: &BTreeMap<String, SecurityProtocol>,

@@ -1,6 +1,7 @@
-//! Loading: the file and the flags in, a [`Config`] or every problem at once out.
+//! Loads the configuration file and the flags. The result is a [`Config`], or a list of all
+//! problems.
 //!
-//! The only reads of the file system are the configuration file itself; nothing is created.
+//! Loading reads only the configuration file, and creates nothing.
 
 use std::{
     collections::BTreeMap,
@@ -24,7 +25,7 @@ use super::{
     topic::TopicDefaults,
 };
 
-/// Reads and checks a configuration: the file if there is one, then the overrides over it.
+/// Reads and checks a configuration: first the file, if there is one, then the overrides.
 pub fn load(
     file: Option<&Path>,
     overrides: &[String],
@@ -63,7 +64,7 @@ fn unreadable(name: String, error: &io::Error) -> Problem {
     }
 }
 
-/// Checks entries that were read already.
+/// Checks entries that are already parsed, and builds the configuration from them.
 pub(super) fn build(
     entries: Vec<raw::Entry>,
     mut problems: Vec<Problem>,
@@ -103,7 +104,7 @@ pub(super) fn build(
     })
 }
 
-/// What several keys together say of this node. It does not change while the broker runs.
+/// Node settings that are derived from several keys. They do not change while the broker runs.
 struct Node {
     id: BrokerId,
     quorum: QuorumRole,
@@ -116,7 +117,7 @@ struct Node {
 }
 
 impl Config {
-    /// All parts from the settings and what was resolved before.
+    /// Builds the configuration from the settings and the resolved node settings.
     fn assemble(node: Node, settings: Settings) -> Self {
         let Node {
             id,
@@ -155,7 +156,7 @@ impl Config {
         }
     }
 
-    /// This configuration with keys changed that may change while the broker runs.
+    /// A copy of this configuration with new values for the dynamic keys.
     pub(super) fn with_settings(&self, settings: Settings) -> Self {
         let node = Node {
             id: self.node_id,
@@ -187,7 +188,7 @@ fn node_id(settings: &Settings, problems: &mut Vec<Problem>) -> BrokerId {
     BrokerId(broker_id)
 }
 
-/// With the shortest above the longest no member could join any group.
+/// If the minimum session timeout is above the maximum, no member can join any group.
 fn check_session_timeouts(settings: &Settings, problems: &mut Vec<Problem>) {
     let min: i32 = settings.number("group.min.session.timeout.ms");
     let max: i32 = settings.number("group.max.session.timeout.ms");
@@ -200,7 +201,7 @@ fn check_session_timeouts(settings: &Settings, problems: &mut Vec<Problem>) {
     }
 }
 
-/// What each listener demands, and how this broker meets the demands of others.
+/// Resolves the TLS and SASL settings of each listener, and those for connections to other nodes.
 fn security(
     settings: &Settings,
     listeners: Option<&Listeners>,
@@ -242,7 +243,8 @@ fn admin_listener(settings: &Settings, problems: &mut Vec<Problem>) -> Option<Ad
     address
 }
 
-/// Who waits to be told its cluster must be reachable for somebody who may tell it.
+/// With `admin.bootstrap`, the node needs an admin port and a token to receive its cluster id and
+/// voters. A voter also needs a controller listener.
 fn check_bootstrap(
     settings: &Settings,
     quorum: &QuorumRole,
@@ -324,7 +326,7 @@ impl Network {
             newcomer_request_bytes_max: settings.number("sasl.server.max.receive.size"),
             failed_login_delay: settings.milliseconds("connection.failed.authentication.delay.ms"),
             request_bytes_budget: settings.text("queued.max.request.bytes").and_then(|text| {
-                // "-1" is the one legal value that is no usize.
+                // "-1" is the only legal value that does not parse as `usize`. It means no limit.
                 text.parse().ok()
             }),
             send_buffer_bytes: buffer("socket.send.buffer.bytes"),

@@ -1,22 +1,22 @@
 //! Configuration: from `server.properties` and `--override` flags to a checked, typed [`Config`].
 //!
-//! In the order a value passes:
+//! The modules, in the order in which a value passes through them:
 //!
 //! - [`raw`]: the text as written, with file and line.
-//! - [`table`]: the one table of keys, from which checks and documentation come.
-//! - [`check`]: each key by itself; collects [`problem`]s and warnings.
+//! - [`table`]: the table of all keys. The checks and the documentation are derived from it.
+//! - [`check`]: checks each key on its own, and collects [`problem`]s and warnings.
 //! - [`settings`]: the value of every key, and where it came from.
-//! - [`load`]: the whole: reads the file, applies the rules between keys, fills [`Config`].
+//! - [`load`]: reads the file, applies the rules between keys, and fills [`Config`].
 //! - [`listeners`]: the rules that tie the listener keys together.
-//! - [`security`]: what each listener demands of its clients.
+//! - [`security`]: the TLS and SASL settings of each listener.
 //! - [`quorum`]: whether this node votes on the metadata, and with whom.
 //! - [`topic`]: topic keys, their fallbacks, the typed settings of a log.
-//! - [`schema`]: what clients may set while the broker runs.
-//! - [`dynamic`]: what they have set, over what the broker started with.
+//! - [`schema`]: validates the values that clients set while the broker runs.
+//! - [`dynamic`]: applies these values on top of the configuration from startup.
 //! - [`document`]: writes `docs/configuration.md` from the table.
 //!
-//! **Invariant:** nothing is opened, bound or created before the whole configuration was checked,
-//! and the rest of the broker sees only [`Config`], never text.
+//! **Invariant:** nothing is opened, bound or created until the whole configuration is checked. The
+//! rest of the broker sees only [`Config`], never text.
 
 pub mod check;
 pub mod document;
@@ -46,7 +46,7 @@ use security::{Authorization, ListenerSecurity, Peers};
 use settings::Settings;
 use topic::TopicDefaults;
 
-/// The configuration of one broker, as of one moment; see [`dynamic`].
+/// A snapshot of one broker's configuration. See [`dynamic`] for changes at run time.
 #[derive(Debug, Clone)]
 pub struct Config {
     /// `node.id`.
@@ -57,11 +57,11 @@ pub struct Config {
     pub rack: Option<String>,
     /// Where clients reach the broker.
     pub listeners: Listeners,
-    /// What each listener demands of its clients, by its name.
+    /// The TLS and SASL settings of each listener, by listener name.
     pub security: BTreeMap<String, ListenerSecurity>,
-    /// How this broker shows others who it is.
+    /// The TLS and SASL settings for connections to other nodes.
     pub peers: Peers,
-    /// Whose requests are judged; `None` if everybody may do everything.
+    /// The authorizer's settings. `None` if authorization is disabled.
     pub authorization: Option<Authorization>,
     /// `admin.listener`; `None` when switched off.
     pub admin_listener: Option<Address>,
@@ -69,21 +69,22 @@ pub struct Config {
     pub admin_tls: Option<TlsSettings>,
     /// `admin.token.file`.
     pub admin_token_file: Option<PathBuf>,
-    /// `admin.bootstrap`: whether the admin port is where an unformatted node learns its cluster.
+    /// `admin.bootstrap`: whether an unformatted node gets its cluster id and voters through the
+    /// admin port.
     pub admin_bootstrap: bool,
-    /// Sockets, threads and memory in flight.
+    /// Sockets, threads, and memory for requests in flight.
     pub network: Network,
-    /// How topics come and go.
+    /// Creation and deletion of topics.
     pub topics: Topics,
-    /// What a topic gets that overrides nothing.
+    /// The default values of topic configs.
     pub topic_defaults: TopicDefaults,
     /// The data folder and the work done on it in the background.
     pub storage: Storage,
-    /// How brokers of one cluster notice each other's end.
+    /// Broker heartbeats and failure detection.
     pub liveness: Liveness,
     /// Limits of fetches.
     pub fetch: Fetch,
-    /// Copies of partitions on several brokers.
+    /// Replication between brokers.
     pub replication: Replication,
     /// Consumer groups.
     pub groups: Groups,
@@ -97,7 +98,7 @@ pub struct Config {
     pub settings: Settings,
 }
 
-/// Sockets, threads and memory in flight.
+/// Sockets, threads, and memory for requests in flight.
 #[derive(Debug, Clone)]
 pub struct Network {
     /// `num.network.threads`: threads of the data runtime.
@@ -106,7 +107,7 @@ pub struct Network {
     pub disk_threads: usize,
     /// `socket.request.max.bytes`.
     pub request_bytes_max: usize,
-    /// `sasl.server.max.receive.size`: the same before a client has logged in.
+    /// `sasl.server.max.receive.size`: the request size limit before a client has logged in.
     pub newcomer_request_bytes_max: usize,
     /// `connection.failed.authentication.delay.ms`.
     pub failed_login_delay: Duration,
@@ -131,7 +132,7 @@ pub struct Network {
     pub stall_timeout: Duration,
 }
 
-/// How topics come and go.
+/// Creation and deletion of topics.
 #[derive(Debug, Clone)]
 pub struct Topics {
     /// `auto.create.topics.enable`.
@@ -151,7 +152,7 @@ pub struct Topics {
 pub struct Storage {
     /// `log.dirs`.
     pub directory: PathBuf,
-    /// `storage.min.free.bytes`; `None`: what fits the disk.
+    /// `storage.min.free.bytes`. `None` means a default that depends on the size of the disk.
     pub min_free_bytes: Option<u64>,
     /// `num.recovery.threads.per.data.dir`.
     pub recovery_threads: usize,
@@ -186,7 +187,7 @@ pub struct Cleaner {
     pub bytes_per_second_max: f64,
 }
 
-/// How brokers of one cluster notice each other's end.
+/// Broker heartbeats and failure detection.
 #[derive(Debug, Clone)]
 pub struct Liveness {
     /// `broker.heartbeat.interval.ms`.
@@ -206,7 +207,7 @@ pub struct Fetch {
     pub sessions_max: usize,
 }
 
-/// Copies of partitions on several brokers.
+/// Replication between brokers.
 #[derive(Debug, Clone)]
 pub struct Replication {
     /// `replica.lag.time.max.ms`.
@@ -270,7 +271,7 @@ pub struct Offsets {
 pub struct QuotaWindows {
     /// `quota.window.size.seconds`.
     pub window: Duration,
-    /// The window times `quota.window.num`: a client may use the quota of this time at once.
+    /// The window times `quota.window.num`. A client may use this much time's quota in one burst.
     pub burst: Duration,
     /// The same for controller mutations, from `controller.quota.window.*`.
     pub mutation_burst: Duration,
@@ -299,16 +300,16 @@ pub struct Transactions {
     pub load_bytes: u32,
 }
 
-/// A configuration that can be started, with what its author should be told.
+/// A valid configuration, with its warnings.
 #[derive(Debug, Clone)]
 pub struct Loaded {
     /// The configuration.
     pub config: Config,
-    /// Written keys without effect, and the like. To be logged once.
+    /// Warnings, for example about keys that have no effect. The caller logs them once.
     pub warnings: Vec<Warning>,
 }
 
-/// What the process's surroundings contribute to defaults.
+/// The environment variables that affect defaults.
 #[derive(Debug, Clone, Default)]
 pub struct Surroundings {
     /// `$XDG_DATA_HOME`.
@@ -318,7 +319,7 @@ pub struct Surroundings {
 }
 
 impl Surroundings {
-    /// Those of this process.
+    /// Reads the variables of this process.
     pub fn of_this_process() -> Self {
         Self {
             data_home: std::env::var_os("XDG_DATA_HOME"),
@@ -326,8 +327,8 @@ impl Surroundings {
         }
     }
 
-    /// The data folder of a broker that was not told one. A relative `$XDG_DATA_HOME` is ignored,
-    /// as its specification demands.
+    /// The default data folder. A relative `$XDG_DATA_HOME` is ignored, as its specification
+    /// demands.
     fn data_folder(&self) -> Option<PathBuf> {
         let data_home = self
             .data_home
@@ -343,8 +344,8 @@ impl Surroundings {
 }
 
 impl Config {
-    /// The configuration that these lines give, as a file would, with the data in `directory`. For
-    /// tests of other parts.
+    /// Builds a configuration from the properties in `text`, with `directory` as the data folder.
+    /// For tests of other modules.
     #[cfg(test)]
     pub(crate) fn for_test(directory: &std::path::Path, text: &str) -> Self {
         let mut entries = raw::parse_properties("test", text).expect("the test's own text");

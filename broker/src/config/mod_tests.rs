@@ -1,4 +1,4 @@
-//! What a user writes, and the configuration or the messages that come of it.
+//! Tests from configuration text to the resulting configuration or error messages.
 #![allow(clippy::unwrap_used)]
 
 use super::{problem::Problems, *};
@@ -294,7 +294,8 @@ fn a_node_of_a_quorum_has_both_roles_and_a_listener_for_the_others() {
     assert_eq!(controller.advertised.to_string(), "a:1");
 }
 
-/// A node that takes itself for the only one founds a cluster on an empty disk.
+/// A node that wrongly believes it is the only controller would create a new cluster on an empty
+/// disk.
 #[test]
 fn whoever_names_another_controller_is_not_alone() {
     let role = |key: &str, value: &str| {

@@ -1,18 +1,18 @@
-//! What is wrong with a configuration, and what only a user should know of it.
+//! Errors and warnings about a configuration.
 
 use std::fmt;
 
 use super::raw::{Origin, SyntaxError};
 
-/// Something the broker cannot start with.
+/// A configuration error that prevents the start.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{place}: {what}; {remedy}")]
 pub struct Problem {
-    /// Where it is: file and line, flag, or the key when nobody wrote it.
+    /// The location: file and line, or flag. Only the key if it is not set.
     pub place: String,
-    /// What is wrong, without a full stop.
+    /// A description of the error, without a full stop.
     pub what: String,
-    /// What to do about it, without a full stop.
+    /// The fix, without a full stop.
     pub remedy: String,
 }
 
@@ -58,12 +58,12 @@ impl fmt::Display for Problems {
 
 impl std::error::Error for Problems {}
 
-/// Something a user should know that does not stop the start.
+/// A configuration warning. It does not prevent the start.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Warning {
     /// Where it was written.
     pub place: String,
-    /// What has no effect and why.
+    /// The warning's text, for example why a key has no effect.
     pub what: String,
 }
 
@@ -73,7 +73,7 @@ impl fmt::Display for Warning {
     }
 }
 
-/// `server.properties:12: num.partitions`, or only the key when nobody wrote it.
+/// `server.properties:12: num.partitions`, or only the key if it is not set.
 pub(super) fn place(origin: &Origin, key: &str) -> String {
     match origin {
         Origin::Default => key.to_owned(),

@@ -1,7 +1,7 @@
-//! What this node has to do with the metadata quorum: it votes, or it follows those who do.
+//! This node's role in the metadata quorum: it votes, or it follows the voters.
 //!
-//! Kafka's rules: `process.roles` says which; a broker that does not vote needs the addresses of
-//! controllers, and has no listener of that kind itself.
+//! As in Kafka, `process.roles` decides the role. A broker that does not vote needs the addresses
+//! of controllers, and has no controller listener itself.
 
 use odradek_protocol::BrokerId;
 
@@ -15,15 +15,16 @@ const ROLES: &str = "process.roles";
 const SERVERS: &str = "controller.quorum.bootstrap.servers";
 const VOTERS: &str = "controller.quorum.voters";
 
-/// This node's place beside or in the metadata quorum.
+/// This node's role in the metadata quorum.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum QuorumRole {
-    /// It votes and begins a cluster of its own, unless it was formatted for another.
+    /// The only voter. It creates a new cluster, unless its data folder was formatted for another
+    /// one.
     Alone,
-    /// It votes, and has others beside it: it founds no cluster of its own.
+    /// One of several voters. It never creates a cluster by itself.
     WithPeers,
-    /// It does not vote (`process.roles=broker`): it follows the controllers at these addresses, of
-    /// which there is at least one.
+    /// Not a voter (`process.roles=broker`). It follows the controllers at these addresses. The
+    /// list is never empty.
     Follower(Vec<Address>),
 }
 
@@ -64,9 +65,8 @@ pub(super) fn resolve(
     QuorumRole::WithPeers
 }
 
-/// Whether a controller, written as `host:port` or `id@host:port`, is this node. A name that could
-/// be that of another machine is taken for one: a node that is wrong about this founds a cluster of
-/// its own.
+/// Whether a controller, written as `host:port` or `id@host:port`, is this node. In case of doubt
+/// the answer is no: a node that wrongly believes it is the only controller creates a new cluster.
 fn is_this_node(controller: &str, node_id: BrokerId, listeners: Option<&Listeners>) -> bool {
     if let Some((id, _)) = controller.split_once('@') {
         return id == node_id.to_string();
@@ -83,7 +83,7 @@ fn is_this_node(controller: &str, node_id: BrokerId, listeners: Option<&Listener
     }
 }
 
-/// For a broker that does not vote. `key` names the controllers.
+/// Resolves the role of a broker that does not vote. `key` is the key that lists the controllers.
 fn follow(
     settings: &Settings,
     key: Option<&str>,

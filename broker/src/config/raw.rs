@@ -1,4 +1,4 @@
-//! Configuration as written: the `.properties` text and the `--override` flags, not yet understood.
+//! Parses the `.properties` text and the `--override` flags into unchecked keys and values.
 //!
 //! The text follows the rules of Java's `Properties`: `#` and `!` begin a comment line; a line
 //! that ends in an odd number of backslashes continues on the next; the first unescaped `=`, `:`
@@ -23,7 +23,7 @@ pub struct Entry {
 /// Where a value came from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Origin {
-    /// Nobody wrote it.
+    /// The key is not set, so it has its default.
     Default,
     /// Line `line` of the properties file, counted from 1.
     File {
@@ -34,9 +34,9 @@ pub enum Origin {
     },
     /// An `--override key=value` flag.
     Override,
-    /// A client, for all brokers, while they run.
+    /// A dynamic config that a client set for all brokers.
     AllBrokers,
-    /// A client, for this broker, while it runs.
+    /// A dynamic config that a client set for this broker.
     ThisBroker,
 }
 
@@ -52,19 +52,19 @@ impl fmt::Display for Origin {
     }
 }
 
-/// A place in the text that no rule explains.
+/// A syntax error in the file or in a flag.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SyntaxError {
-    /// `\u` without four hexadecimal digits after it, or naming half of a pair.
+    /// `\u` without four hexadecimal digits after it, or with only half of a surrogate pair.
     #[error("{origin}: \\u must be followed by the four hexadecimal digits of a character")]
     Unicode {
-        /// The line it stands on.
+        /// The line with the error.
         origin: Origin,
     },
     /// An override without `=`.
     #[error("--override {text}: write it as --override key=value")]
     Override {
-        /// What was written.
+        /// The text of the override.
         text: String,
     },
 }
@@ -97,7 +97,8 @@ pub fn parse_properties(name: &str, text: &str) -> Result<Vec<Entry>, Vec<Syntax
     }
 }
 
-/// Reads one `key=value` of the command line. Nothing is escaped there: the shell did that.
+/// Reads one `key=value` of the command line. Escapes are not resolved, because the shell has done
+/// that.
 pub fn parse_override(text: &str) -> Result<Entry, SyntaxError> {
     match text.split_once('=') {
         Some((key, value)) if !key.trim().is_empty() => Ok(Entry {
@@ -152,7 +153,8 @@ fn split_entry(line: &str) -> (&str, &str) {
     (key, value.trim_start())
 }
 
-/// Resolves escapes. `None` when a `\u` is broken. Two `\u` may name one character, as in Java.
+/// Resolves escapes. `None` if a `\u` is invalid. Two `\u` escapes may form a surrogate pair, as in
+/// Java.
 fn unescape(text: &str) -> Option<String> {
     let mut units: Vec<u16> = Vec::with_capacity(text.len());
     let mut chars = text.chars();

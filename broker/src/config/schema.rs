@@ -1,9 +1,8 @@
-//! What may be configured while the broker runs: the rules of the table as the metadata's
-//! decisions ask for them.
+//! Validates dynamic config changes against the table of keys, for the metadata controller.
 //!
-//! Topics may have every topic key; brokers those keys of the table that the broker takes over
-//! without a restart. What is refused, and with which code, follows Kafka: a topic's bad value is
-//! INVALID_CONFIG, a broker's is INVALID_REQUEST.
+//! Topics may set every topic key. Brokers may set only the keys that take effect without a
+//! restart. The refusals and their error codes follow Kafka: a bad topic value is INVALID_CONFIG,
+//! and a bad broker value is INVALID_REQUEST.
 
 use odradek_metadata::{
     ConfigMap, ConfigResource, ResourceKind,
@@ -64,7 +63,7 @@ impl ConfigSchema for Schema {
     }
 }
 
-/// Checks a value that a broker, or all of them, shall have.
+/// Checks a dynamic value for one broker or for all brokers.
 fn check_broker_key(name: &str, value: &str) -> Result<String, Refusal> {
     let refuse = |message| Err(Refusal::new(ErrorCode::InvalidRequest, message));
     if let Some(key) = ListenerKey::parse(name) {
@@ -102,7 +101,8 @@ fn check_broker_key(name: &str, value: &str) -> Result<String, Refusal> {
     canonical(key, name, value)
 }
 
-/// The refusal never quotes a secret, because any text is a legal password.
+/// Checks and normalises a value. The error never quotes a secret, because any text is a legal
+/// password.
 fn canonical(key: &Key, name: &str, value: &str) -> Result<String, Refusal> {
     key.kind.canonical(value).map_err(|expected| {
         let message = format!("Invalid value {value:?} for {name}: it must be {expected}.");

@@ -1,9 +1,9 @@
-//! Who may connect to which listener, and how: the `ssl.*` and `sasl.*` keys, for all listeners or,
-//! behind `listener.name.NAME.`, for one.
+//! The security of listeners: the `ssl.*` and `sasl.*` keys. They apply to all listeners, or to one
+//! listener with the prefix `listener.name.NAME.`.
 //!
-//! Only what the keys say is checked here. The files that they name are read when the ports are
-//! bound, and again when they change. Only the trusted certificates for an identity provider are
-//! read here.
+//! This module checks only the values of the keys. The files that they name are read when the ports
+//! are bound, and again when they change. Only the trusted certificates for an identity provider
+//! are read here.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -46,7 +46,7 @@ const SUBJECT_CLAIM: &str = "sasl.oauthbearer.sub.claim.name";
 /// The name of the admin port in `listener.name.NAME.` and in metrics.
 pub const ADMIN_LISTENER: &str = "ADMIN";
 
-/// Whose requests are judged, and how.
+/// The authorizer's settings.
 #[derive(Debug, Clone)]
 pub struct Authorization {
     /// `super.users`: principals that may do everything, such as `User:admin`.
@@ -55,7 +55,7 @@ pub struct Authorization {
     pub allow_without_rules: bool,
 }
 
-/// What a listener demands of its clients.
+/// The TLS and SASL settings of a listener.
 #[derive(Debug, Clone)]
 pub struct ListenerSecurity {
     /// `None` without encryption.
@@ -77,16 +77,16 @@ pub struct ListenerTls {
     pub accepts_plaintext: bool,
 }
 
-/// How this broker shows others who it is.
+/// The TLS and SASL settings for this broker's connections to other nodes.
 #[derive(Debug, Clone, Default)]
 pub struct Peers {
-    /// On the listener that brokers use among themselves.
+    /// For the inter-broker listener.
     pub brokers: Peer,
-    /// On the listener of the controllers.
+    /// For the controller listener.
     pub controllers: Peer,
 }
 
-/// How this broker is a client of one listener of others.
+/// This broker's client settings for one listener of other nodes.
 #[derive(Debug, Clone, Default)]
 pub struct Peer {
     /// `None` without encryption.
@@ -120,12 +120,12 @@ pub struct ListenerOAuth {
 }
 
 impl Authorization {
-    /// What the keys say; `None` without an authorizer.
+    /// Reads the settings. `None` without an authorizer.
     pub(super) fn read(settings: &Settings) -> Option<Self> {
         settings
             .text("authorizer.class.name")
             .filter(|class| !class.is_empty())?;
-        // Separated by semicolons, because names of certificates have commas.
+        // Separated by semicolons, because the names in certificates contain commas.
         let users = settings.text("super.users").unwrap_or_default().split(';');
         let users = users.map(str::trim).filter(|user| !user.is_empty());
         Some(Self {
@@ -135,8 +135,8 @@ impl Authorization {
     }
 }
 
-/// The general key for what stands behind `listener.name.NAME.`: without the mechanism in front, if
-/// there is one. `None` if the key cannot be set for one listener.
+/// Maps the part after `listener.name.NAME.` to its general key, by removing any mechanism prefix.
+/// `None` if the key cannot be set for a single listener.
 pub(super) fn general_key(key: &str) -> Option<&str> {
     let of_listener = [
         "sasl.enabled.mechanisms",
@@ -167,7 +167,7 @@ pub(super) fn general_key(key: &str) -> Option<&str> {
 /// A key of the form `listener.name.NAME.KEY` that clients may set while the broker runs.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ListenerKey<'a> {
-    /// NAME, in small letters.
+    /// NAME, in lower case.
     pub(super) listener: &'a str,
     /// KEY, which may begin with a mechanism.
     pub(super) key: &'a str,
@@ -203,7 +203,7 @@ pub(super) fn keeps_peer_login(old: &Settings, new: &Settings, name: &str, key: 
     login(old) == login(new)
 }
 
-/// The user of PLAIN as which this broker logs in on the listener of that name.
+/// The PLAIN user name with which this broker logs in on the listener `name`.
 pub(super) fn own_user(settings: &Settings, name: &str) -> Option<String> {
     let jaas: JaasConfig = settings.of_listener(name, PLAIN_JAAS)?.parse().ok()?;
     Some(jaas.option("username")?.reveal().to_owned())
@@ -214,7 +214,7 @@ fn prefixed(mechanism: Mechanism, key: &str) -> String {
     format!("{}.{key}", mechanism.name().to_lowercase())
 }
 
-/// What a listener demands; `None` exactly when a problem was added.
+/// Resolves a listener's TLS and SASL settings. `None` exactly when a problem was added.
 pub(super) fn resolve(
     settings: &Settings,
     listener: &Listener,
@@ -243,8 +243,8 @@ pub(super) fn resolve_admin(
     KeysOfListener { settings, name }.tls_settings(problems)
 }
 
-/// How this broker shows the others who it is. `controllers` is the name of their listener, which
-/// this broker need not have itself, and its protocol.
+/// Resolves the settings for connections to other nodes. `controllers` is the name and protocol of
+/// the controller listener, which this broker need not have itself.
 pub(super) fn resolve_peers(
     settings: &Settings,
     brokers: &Listener,
@@ -279,7 +279,7 @@ pub(super) fn resolve_peers(
 /// way of a second port, as other listeners do.
 const CONTROLLER_PLAINTEXT: &str = "controller.listener.plaintext";
 
-/// The keys as they count for one listener.
+/// Looks up keys for one listener. Its own values override the general ones.
 struct KeysOfListener<'a> {
     settings: &'a Settings,
     /// The listener's name, in capitals.
@@ -306,7 +306,7 @@ impl<'a> KeysOfListener<'a> {
         value.filter(|text| !text.is_empty())
     }
 
-    /// The same for a number that has a default and is not negative.
+    /// Like `value_for`, for a number that has a default and is not negative.
     fn number_for(&self, mechanism: Mechanism, key: &str) -> u64 {
         let number = self
             .value_for(mechanism, key)
@@ -340,7 +340,8 @@ impl<'a> KeysOfListener<'a> {
 
     fn tls(&self, protocol: SecurityProtocol, problems: &mut Vec<Problem>) -> Option<ListenerTls> {
         let settings = self.tls_settings(problems);
-        // Who logs in needs no certificate, unless it is asked of this very listener (KIP-684).
+        // With SASL a client needs no certificate, unless this listener's own key demands one
+        // (KIP-684).
         let client_auth = match protocol {
             SecurityProtocol::SaslSsl => self.own("ssl.client.auth"),
             _ => self.value("ssl.client.auth"),
@@ -406,7 +407,8 @@ impl<'a> KeysOfListener<'a> {
         })
     }
 
-    /// A Java class of the user's own may refuse logins that the built-in check accepts.
+    /// Refuses a custom Java callback handler. It might deny logins that the built-in check
+    /// accepts.
     fn handler_problem(&self, mechanism: Mechanism) -> Option<Problem> {
         let key = prefixed(mechanism, HANDLER);
         let class = self
@@ -421,7 +423,8 @@ impl<'a> KeysOfListener<'a> {
         let mut add = |key: &str, what: &str| {
             problems.push(self.problem(key, what, "see \"Tokens\" in docs/security.md"));
         };
-        // Without issuer and audience, a token for any other service of the provider would do.
+        // Without issuer and audience, a token for any other service of the provider would be
+        // accepted.
         let [url, issuer, audiences, claim] =
             [JWKS_URL, ISSUER, AUDIENCE, SUBJECT_CLAIM].map(|key| {
                 let value = self.value_for(MECHANISM, key);

@@ -5,11 +5,11 @@ use std::fmt;
 /// How a listener is protected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SecurityProtocol {
-    /// Not at all.
+    /// No encryption and no login.
     Plaintext = 0,
     /// Encrypted; clients may have to show a certificate.
     Ssl = 1,
-    /// Clients log in, over a connection that everybody between can read.
+    /// Clients log in. The connection is not encrypted.
     SaslPlaintext = 2,
     /// Encrypted, and clients log in.
     SaslSsl = 3,
@@ -23,7 +23,7 @@ impl SecurityProtocol {
         Self::SaslSsl,
     ];
 
-    /// The protocol of that name, in capitals.
+    /// The protocol with this name, which must be in capitals.
     pub(super) fn named(name: &str) -> Option<Self> {
         let mut all = Self::ALL.into_iter();
         all.find(|protocol| protocol.name() == name)

@@ -10,7 +10,7 @@ use super::{
     table::{Key, Kind, Update, parse_boolean, split_list},
 };
 
-/// What is shown in place of a secret.
+/// The text that is shown in place of a secret.
 pub(super) const HIDDEN: &str = "[hidden]";
 
 /// The value one key has, and where it came from.
@@ -21,8 +21,8 @@ pub struct Setting {
     /// Where the value came from.
     pub origin: Origin,
     value: Option<Cow<'static, str>>,
-    /// What counts without it: origin and value, the next one first. The table's default is left
-    /// out.
+    /// The overridden values with their origins, highest priority first. The table's default is not
+    /// included.
     beneath: Vec<(Origin, Option<Cow<'static, str>>)>,
 }
 
@@ -36,7 +36,8 @@ impl Setting {
         }
     }
 
-    /// Who gave the key a value, the one that counts first. The table's default is left out.
+    /// Each origin that sets the key, with its value, highest priority first. The table's default
+    /// is not included.
     pub fn written(&self) -> impl Iterator<Item = (&Origin, Option<&str>)> {
         let shown = |value| {
             if self.key.kind == Kind::Password {
@@ -71,7 +72,7 @@ impl fmt::Debug for Setting {
 #[derive(Debug, Clone)]
 pub struct Settings {
     by_name: BTreeMap<&'static str, Setting>,
-    /// What stands behind `listener.name.NAME.`, by that name in capitals and the key.
+    /// The `listener.name.NAME.KEY` values, by NAME in capitals and KEY.
     by_listener: BTreeMap<(String, String), Secret>,
 }
 
@@ -103,13 +104,13 @@ impl Settings {
         self.by_listener.insert(place, value.into());
     }
 
-    /// What a key is set to for the listener of that name, in capitals.
+    /// The value of a key for one listener. `listener` must be in capitals.
     pub(super) fn of_listener(&self, listener: &str, key: &str) -> Option<&str> {
         let place = (listener.to_owned(), key.to_owned());
         self.by_listener.get(&place).map(Secret::reveal)
     }
 
-    /// Whether both have the same keys and values behind `listener.name.NAME.` for this listener.
+    /// Whether both have the same `listener.name.NAME.*` keys and values for this listener.
     pub(crate) fn is_same_for_listener(&self, other: &Self, listener: &str) -> bool {
         let [own, other] = [self, other].map(|settings| {
             let all = settings.by_listener.iter();
@@ -133,8 +134,8 @@ impl Settings {
         );
     }
 
-    /// Puts a value over those there are. One that the key cannot take while the broker runs, or
-    /// that is out of its range, counts as absent: another version may have let it in.
+    /// Overrides a key with a dynamic value. The value is ignored if the key is not dynamic or the
+    /// value is out of range. Another broker version may have stored such a value.
     pub(super) fn overlay(&mut self, name: &str, value: &str, origin: Origin) {
         let Some(setting) = self.by_name.get_mut(name) else {
             return;
@@ -155,7 +156,7 @@ impl Settings {
         self.by_name.values()
     }
 
-    /// The setting of a key, by a name that may not exist.
+    /// The setting of a key. `None` if there is no key with this name.
     pub fn find(&self, name: &str) -> Option<&Setting> {
         self.by_name.get(name)
     }
@@ -176,7 +177,7 @@ impl Settings {
         &self.named(name).origin
     }
 
-    /// Whether somebody wrote the key.
+    /// Whether the key is set explicitly.
     pub(super) fn is_written(&self, name: &str) -> bool {
         *self.origin(name) != Origin::Default
     }
@@ -190,30 +191,31 @@ impl Settings {
         }
     }
 
-    /// The number of a key; `None` when unset.
+    /// A key's value as a number. `None` if unset.
     pub(super) fn optional_number<T: FromStr>(&self, name: &str) -> Option<T> {
         let parse = |text: &str| text.parse().ok().expect("the table's range was checked");
         self.text(name).map(parse)
     }
 
-    /// The number of a key that has a default.
+    /// A key's value as a number. The key must have a default.
     pub(super) fn number<T: FromStr>(&self, name: &str) -> T {
         self.optional_number(name).expect("the key has a default")
     }
 
-    /// The time of a key in milliseconds that has a default and cannot be negative.
+    /// A key's value in milliseconds as a duration. The key must have a default, and must not allow
+    /// negative values.
     pub(super) fn milliseconds(&self, name: &str) -> Duration {
         Duration::from_millis(self.number(name))
     }
 
-    /// The switch of a key that has a default.
+    /// A key's value as a boolean. The key must have a default.
     pub(super) fn boolean(&self, name: &str) -> bool {
         self.text(name)
             .and_then(parse_boolean)
             .expect("the key has a default")
     }
 
-    /// The words of a list, none when unset.
+    /// The elements of a list. Empty if the key is unset.
     pub(super) fn list(&self, name: &str) -> impl Iterator<Item = &str> {
         split_list(self.text(name).unwrap_or_default())
     }

@@ -7,7 +7,7 @@
 //!
 //! - [`effective`]: keys the broker obeys.
 //! - [`accepted`]: keys of Kafka that are understood and change nothing here, each with the reason.
-//! - [`refused`]: keys whose silent neglect would be dangerous, above all security.
+//! - [`refused`]: keys that would be dangerous to ignore silently, above all for security.
 
 pub mod accepted;
 pub mod effective;
@@ -28,7 +28,7 @@ pub struct Key {
     pub status: Status,
     /// When a new value takes effect.
     pub update: Update,
-    /// What the value means, with units.
+    /// The meaning of the value, with units.
     pub doc: &'static str,
 }
 
@@ -66,16 +66,16 @@ pub enum Kind {
 pub enum Status {
     /// The broker obeys it.
     Effective,
-    /// Understood, checked, and without effect for this reason. Writing it costs one warning.
+    /// The value is checked, but has no effect for this reason. Setting it logs one warning.
     Accepted(&'static str),
-    /// Writing anything but the default stops the start, for this reason.
+    /// Any value but the default prevents the start, for this reason.
     Refused(&'static str),
 }
 
 /// When a new value of a key takes effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Update {
-    /// When the broker is started; it is written into the file.
+    /// At the next start. The value has to be in the file.
     AtStart,
     /// At once, when a client changes it for this broker or for all of them.
     WhileRunning,
@@ -99,7 +99,7 @@ impl Key {
         }
     }
 
-    /// The same key, taken over while the broker runs.
+    /// Marks the key as dynamic: it can change while the broker runs.
     const fn while_running(self) -> Self {
         Self {
             update: Update::WhileRunning,
@@ -107,7 +107,7 @@ impl Key {
         }
     }
 
-    /// What the key means, or why it has no effect.
+    /// The meaning of the key, or the reason why it has no effect.
     pub fn meaning(&self) -> &'static str {
         match self.status {
             Status::Effective => self.doc,
@@ -125,7 +125,7 @@ impl Key {
         BY_NAME.values()
     }
 
-    /// The known name nearest to a mistyped one, when it is near enough to be what was meant.
+    /// The known key that is closest to a mistyped name, if it is close enough to suggest.
     pub fn nearest(name: &str) -> Option<&'static str> {
         let limit = (name.len() / 4).max(2);
         Self::all()
@@ -153,7 +153,7 @@ static BY_NAME: LazyLock<BTreeMap<&'static str, Key>> = LazyLock::new(|| {
 });
 
 impl Kind {
-    /// Checks one value. The error says what would have been right.
+    /// Checks one value. The error describes the legal values.
     pub fn check(self, text: &str) -> Result<(), String> {
         let ok = match self {
             Self::Boolean => parse_boolean(text).is_some(),
@@ -171,8 +171,8 @@ impl Kind {
         if ok { Ok(()) } else { Err(self.to_string()) }
     }
 
-    /// Checks one value and puts it into the form in which it is stored and shown: without white
-    /// space around it, signs nobody needs, and elements of a list named twice.
+    /// Checks one value, and normalises it for storing and showing. This removes surrounding white
+    /// space, needless signs, and duplicate list elements.
     pub fn canonical(self, text: &str) -> Result<String, String> {
         let text = text.trim();
         self.check(text)?;
@@ -197,7 +197,7 @@ impl Kind {
         })
     }
 
-    /// The range in the short form of the documentation; empty when anything goes.
+    /// The range in the short form of the documentation. Empty if every value is legal.
     pub fn range(self) -> String {
         match self {
             Self::Short(i16::MIN, i16::MAX)
@@ -238,7 +238,7 @@ impl Kind {
 }
 
 impl fmt::Display for Kind {
-    /// What a value must be, as the end of the sentence "it must be …".
+    /// Describes the legal values, as the end of the sentence "it must be …".
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Boolean => f.write_str("true or false"),

@@ -1,9 +1,9 @@
-//! Topic configuration: the keys a topic may override, what each falls back to, and the typed
-//! settings of a partition's log.
+//! Topic configuration: the keys that a topic may override, their fallbacks, and the typed settings
+//! of a partition's log.
 //!
-//! A topic's value comes from the topic's own override, else from the broker's key named beside it,
-//! else from the table's default. `DescribeConfigs` tells the three apart. Overrides are stored and
-//! replicated as text; [`check`] is what keeps bad ones out of the metadata log.
+//! A topic's value is the first of: its own override, the matching broker key, the table's default.
+//! `DescribeConfigs` reports which one applies. Overrides are stored and replicated as text.
+//! [`check`] keeps bad ones out of the metadata log.
 
 use std::collections::BTreeMap;
 
@@ -21,20 +21,20 @@ use super::{
 pub struct TopicKey {
     /// Its name in the topic's configuration.
     pub name: &'static str,
-    /// What a topic without it gets.
+    /// The source of the value if the topic does not set the key.
     pub fallback: Fallback,
 }
 
-/// What a topic gets that does not set a key.
+/// The source of the value if a topic does not set a key.
 #[derive(Debug, Clone, Copy)]
 pub enum Fallback {
-    /// The value of this key of the broker, which also gives type, range and meaning.
+    /// The value of this broker key, which also defines the type, range and meaning.
     Broker(&'static str),
-    /// Nothing of the broker's: this type, and this value.
+    /// No broker key exists. This is the type and the default value.
     Own(Kind, &'static str),
 }
 
-/// An override that a topic cannot have, told as a sentence to whoever asked for it.
+/// An invalid topic override. The client gets the message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TopicConfigError {
     /// No topic key has that name.
@@ -52,18 +52,18 @@ pub enum TopicConfigError {
         name: &'static str,
         /// The value.
         value: String,
-        /// What it should have been.
+        /// A description of the legal values.
         expected: String,
     },
-    /// The key asks for something that is not there.
+    /// The key asks for a feature that this broker does not have.
     #[error("{name} is not supported: {reason}.")]
     Unsupported {
         /// The key.
         name: &'static str,
-        /// Why.
+        /// The reason.
         reason: &'static str,
     },
-    /// Nothing would ever be compacted.
+    /// The minimum lag is above the maximum, so nothing would ever be compacted.
     #[error("min.compaction.lag.ms ({min_ms}) is above max.compaction.lag.ms ({max_ms}).")]
     CompactionLag {
         /// `min.compaction.lag.ms`.
@@ -150,7 +150,7 @@ impl TopicKey {
         }
     }
 
-    /// What the key means, or why it has no effect.
+    /// The meaning of the key, or the reason why it has no effect.
     pub fn documentation(&self) -> &'static str {
         match self.fallback {
             Fallback::Broker(name) => Key::find(name).map_or("", Key::meaning),
@@ -172,7 +172,7 @@ impl TopicKey {
         }
     }
 
-    /// The value of a topic that does not set the key, on a broker that is not configured.
+    /// The default if neither the topic nor the broker sets the key.
     pub fn table_default(&self) -> Option<&'static str> {
         match self.fallback {
             Fallback::Own(_, value) => Some(value),
@@ -180,7 +180,7 @@ impl TopicKey {
         }
     }
 
-    /// The value of a topic that does not set the key.
+    /// The value for a topic that does not set the key.
     pub fn default(&self, settings: &Settings) -> String {
         match self.fallback {
             Fallback::Own(_, value) => value.to_owned(),
@@ -250,7 +250,7 @@ fn in_hours(settings: &Settings, ms: &str, hours: &str) -> i64 {
         .unwrap_or_else(|| settings.number::<i64>(hours) * 3_600_000)
 }
 
-/// Checks an override before it is stored, and puts it into the form in which it is.
+/// Checks an override, and returns it in the form in which it is stored.
 pub fn check(name: &str, value: &str) -> Result<String, TopicConfigError> {
     match TopicKey::find(name) {
         Some(key) => key.check(value),
@@ -261,7 +261,7 @@ pub fn check(name: &str, value: &str) -> Result<String, TopicConfigError> {
     }
 }
 
-/// The topic key that was probably meant: by a typing error, or by the broker's name for it.
+/// Suggests a topic key for `name`, which may have a typo or be the matching broker key.
 fn nearest(name: &str) -> Option<&'static str> {
     const EDITS_MAX: usize = 2;
     let of_broker = |key: &&TopicKey| key.broker_key().is_some_and(|key| key.name == name);
@@ -271,7 +271,7 @@ fn nearest(name: &str) -> Option<&'static str> {
     meant.map(|key| key.name)
 }
 
-/// The broker's key that was probably meant: by a typing error, or by the topic's name for it.
+/// Suggests a broker key for `name`, which may have a typo or be the matching topic key.
 pub(super) fn nearest_broker_key(name: &str) -> Option<&'static str> {
     match TopicKey::find(name) {
         Some(topic_key) => topic_key.broker_key().map(|key| key.name),
@@ -279,7 +279,7 @@ pub(super) fn nearest_broker_key(name: &str) -> Option<&'static str> {
     }
 }
 
-/// Checks whether the overrides of one topic may stand together.
+/// Checks that the overrides of one topic are consistent with each other.
 pub fn check_together(overrides: &ConfigMap) -> Result<(), TopicConfigError> {
     let number = |name: &str| -> Option<i64> {
         let own = overrides.get(name).map(|value| &**value);
@@ -298,7 +298,8 @@ pub fn check_together(overrides: &ConfigMap) -> Result<(), TopicConfigError> {
     }
 }
 
-/// What a topic without any override gets, computed when the broker's configuration changes.
+/// The default values of all topic keys. They are recomputed when the broker's configuration
+/// changes.
 #[derive(Debug, Clone)]
 pub struct TopicDefaults {
     values: BTreeMap<&'static str, String>,
@@ -318,7 +319,7 @@ impl TopicDefaults {
         self.values.get(name).map(String::as_str)
     }
 
-    /// What elections go by where neither a topic nor the cluster is configured.
+    /// The election rules that apply if neither the topic nor the cluster configures them.
     pub(crate) fn election_rules(&self) -> ElectionRules {
         let of_none = ConfigMap::new();
         let merged = Merged {
@@ -331,7 +332,7 @@ impl TopicDefaults {
         }
     }
 
-    /// In-sync replicas a produce with acks=all needs in a topic with these overrides.
+    /// The number of in-sync replicas that acks=all needs in a topic with these overrides.
     pub fn min_insync_replicas(&self, overrides: &ConfigMap) -> usize {
         Merged {
             defaults: self,
@@ -340,8 +341,8 @@ impl TopicDefaults {
         .number("min.insync.replicas")
     }
 
-    /// The log settings of a topic with these overrides. An override that does not parse, which
-    /// [`check`] would have refused, counts as absent: a log must open whatever is stored.
+    /// The log settings of a topic with these overrides. An invalid override, which [`check`] would
+    /// have refused, is ignored, because a log must open with any stored values.
     pub fn log_config(&self, overrides: &ConfigMap) -> LogConfig {
         let topic = Merged {
             defaults: self,
@@ -376,7 +377,7 @@ impl TopicDefaults {
     }
 }
 
-/// The overrides of a topic over the defaults of the broker.
+/// A topic's overrides merged with the broker's defaults.
 struct Merged<'a> {
     defaults: &'a TopicDefaults,
     overrides: &'a ConfigMap,

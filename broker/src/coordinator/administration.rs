@@ -1,4 +1,4 @@
-//! What operators ask: which groups there are, what one looks like, that one be deleted.
+//! Admin operations on groups: list, describe and delete.
 
 use std::sync::Arc;
 
@@ -21,13 +21,13 @@ pub(crate) struct ListedGroup {
 }
 
 impl Coordinator {
-    /// All groups. While some are still being loaded there is no list.
+    /// Lists all groups. Fails while some are still loading.
     pub(crate) fn list_groups(&self) -> Result<Vec<ListedGroup>, GroupError> {
         let mut groups = Vec::new();
         for shard in self.shards() {
             let state = match shard.active() {
                 Ok(state) => state,
-                // What is not here is in somebody else's list.
+                // Another broker coordinates and lists these groups.
                 Err(GroupError::NotCoordinator) => continue,
                 Err(error) => return Err(error),
             };
@@ -48,7 +48,7 @@ impl Coordinator {
             .sum()
     }
 
-    /// What a group looks like now.
+    /// A snapshot of the group's current state.
     pub(crate) fn describe_group(&self, group: &str) -> Result<GroupView, GroupError> {
         let shard = self.shard_of(group)?;
         let state = shard.active()?;
@@ -56,7 +56,8 @@ impl Coordinator {
         Ok(entry.group.view())
     }
 
-    /// Deletes a group that has no members, with its offsets. Resolves when the log knows it.
+    /// Deletes a group that has no members, with its offsets. Returns when the deletion is stored
+    /// in the log.
     pub(crate) async fn delete_group(&self, group: &str) -> Result<(), GroupError> {
         let shard = self.shard_of(group)?;
         let deleted = {

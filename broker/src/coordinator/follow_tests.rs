@@ -1,4 +1,4 @@
-//! Which groups are coordinated here while the metadata changes.
+//! Tests which groups this broker coordinates while the metadata changes.
 #![allow(clippy::unwrap_used)]
 
 use std::{path::Path, time::Duration};
@@ -136,8 +136,8 @@ async fn members_that_wait_are_sent_away_when_leadership_moves_and_served_when_i
     metadata.stop().await;
 }
 
-/// Groups wait for the metadata in a task of their own, and so does everybody who looks for a
-/// coordinator. Whoever is late must not undo what is newer.
+/// The group coordinator follows the metadata in its own task, and so does every request that looks
+/// for a coordinator. A task with older metadata must not undo the effect of newer metadata.
 #[tokio::test]
 async fn older_metadata_gives_up_no_groups() {
     let mut broker = TestBroker::new().await;

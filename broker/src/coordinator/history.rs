@@ -1,6 +1,6 @@
-//! Why groups rebalanced: one record for each time, bounded per group and in total.
+//! The history of rebalances: one record for each, limited per group and in total.
 //!
-//! For people: at `/v1/groups/{id}` on the admin port, and one line in the log for each.
+//! Operators see it at `/v1/groups/{id}` on the admin port. Each rebalance also logs one line.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -17,10 +17,10 @@ const PER_GROUP_MAX: usize = 20;
 /// Records kept for all groups together. A record takes some hundred bytes, a few KiB at most.
 const TOTAL_MAX: usize = 10_000;
 
-/// Members named in one record; the others are counted.
+/// The maximum number of members named in one record. Further members are only counted.
 const CHANGES_MAX: usize = 20;
 
-/// Characters of a reason that a client gives.
+/// The maximum length of a client's reason, in characters.
 const REASON_CHARS_MAX: usize = 255;
 
 /// One rebalance.
@@ -28,19 +28,19 @@ const REASON_CHARS_MAX: usize = 255;
 pub(crate) struct Rebalance {
     /// When it began, in milliseconds since 1970.
     pub(crate) began_ms: i64,
-    /// What caused it.
+    /// The cause of the rebalance.
     pub(crate) reason: String,
-    /// Who came, changed or went since the generation before.
+    /// The membership changes since the previous generation.
     pub(crate) changes: Changes,
     /// How it ended.
     pub(crate) outcome: Outcome,
     /// The generation it led to.
     pub(crate) generation: i32,
-    /// The members of that generation.
+    /// The number of members in that generation.
     pub(crate) members: usize,
-    /// Who assigns; `null` without members.
+    /// The group leader. `null` without members.
     pub(crate) leader: Option<Arc<str>>,
-    /// How; `null` without members.
+    /// The assignment protocol. `null` without members.
     pub(crate) protocol: Option<String>,
     /// How long it waited for members to join, in milliseconds.
     pub(crate) joining_ms: u64,
@@ -52,20 +52,20 @@ pub(crate) struct Rebalance {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Outcome {
-    /// Everybody has its assignment.
+    /// Every member has its assignment.
     Stable,
-    /// Nobody is left.
+    /// No member is left.
     Empty,
-    /// The next one began before there was an assignment.
+    /// The next rebalance began before there was an assignment.
     Interrupted,
 }
 
-/// Who came, changed or went.
+/// The membership changes between two generations.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub(crate) struct Changes {
-    /// The first ones, in their order.
+    /// The first `CHANGES_MAX` changes, in order.
     members: Vec<Change>,
-    /// How many joined, left and so on, whether named or not.
+    /// The counts of all changes by kind, including changes that are not listed.
     joined: usize,
     changed: usize,
     replaced: usize,
@@ -73,39 +73,39 @@ pub(crate) struct Changes {
     died: usize,
 }
 
-/// One of them.
+/// One membership change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct Change {
-    /// What it did.
+    /// The kind of change.
     pub(crate) what: What,
-    /// Its member id.
+    /// The member's id.
     pub(crate) member_id: Arc<str>,
-    /// Its lasting name, if it is a static member.
+    /// The group instance id of a static member.
     pub(crate) instance_id: Option<Arc<str>>,
-    /// Where it came from.
+    /// The member's host.
     pub(crate) client_host: String,
-    /// Why, in its own words or ours.
+    /// The reason, given by the client or by the broker.
     pub(crate) why: String,
 }
 
-/// What a member did.
+/// The kind of a membership change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum What {
-    /// It is new.
+    /// A new member joined.
     Joined,
-    /// It knows or wants something else than before.
+    /// The member rejoined with other metadata, or as the leader.
     Changed,
     /// A static member came back under a new member id.
     Replaced,
-    /// It said so, or an operator did.
+    /// The member left, or an operator removed it.
     Left,
-    /// It was not heard of in time.
+    /// The member timed out.
     Died,
 }
 
 impl Changes {
-    /// Adds one, and cuts its reason to a bearable length.
+    /// Adds a change, and truncates its reason.
     pub(crate) fn push(&mut self, mut change: Change) {
         let count = match change.what {
             What::Joined => &mut self.joined,
@@ -122,7 +122,7 @@ impl Changes {
     }
 }
 
-/// Cuts a text that came from a client.
+/// Truncates a client's text to `REASON_CHARS_MAX` characters.
 pub(crate) fn cut(text: &mut String) {
     if let Some((end, _)) = text.char_indices().nth(REASON_CHARS_MAX) {
         text.truncate(end);
@@ -178,7 +178,7 @@ pub(super) fn members_in_words(count: usize) -> String {
 /// The newest rebalances of all groups.
 #[derive(Debug, Default)]
 pub(crate) struct History {
-    /// In the order of their ends.
+    /// The records with their group ids, in the order in which the rebalances ended.
     records: BTreeMap<u64, (Arc<str>, Arc<Rebalance>)>,
     /// The keys of each group's records, oldest first; never empty.
     by_group: HashMap<Arc<str>, VecDeque<u64>>,
@@ -186,7 +186,7 @@ pub(crate) struct History {
 }
 
 impl History {
-    /// Adds a group's newest, and forgets what is too much.
+    /// Adds a group's newest record, and drops the oldest records above the limits.
     pub(crate) fn push(&mut self, group: &Arc<str>, rebalance: Rebalance) {
         let number = self.next;
         self.next += 1;

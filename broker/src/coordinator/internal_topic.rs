@@ -1,8 +1,8 @@
-//! `__consumer_offsets` and `__transaction_state`: the topics in which groups with their positions,
-//! and transactions are kept.
+//! The internal topics. `__consumer_offsets` stores groups and their committed offsets.
+//! `__transaction_state` stores transactions.
 //!
-//! Each is created when somebody first looks for such a coordinator, by nobody else, and with its
-//! own configuration rather than that of other topics.
+//! Each topic is created only when a client first looks for such a coordinator. It has its own
+//! configuration instead of the topic defaults.
 
 use std::time::Duration;
 
@@ -15,13 +15,13 @@ use crate::{
     metadata::{ChangeError, MetadataHandle, request::TopicSettings},
 };
 
-/// Where groups and their positions are kept.
+/// The topic that stores groups and their committed offsets.
 pub(crate) const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
-/// Where transactions are kept.
+/// The topic that stores transactions.
 pub(crate) const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 
-/// How long whoever asks first waits until the partitions are served here.
+/// How long the first request waits until this broker serves the new topic's partitions.
 const CREATION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Both topics, with the number of replicas that they should have.
@@ -39,7 +39,7 @@ pub(crate) fn all(config: &Config) -> Vec<InternalTopic> {
     ]
 }
 
-/// How the topic of groups is written.
+/// The settings for appends to `__consumer_offsets`.
 pub(super) fn offsets_log(config: &Offsets) -> StateTopic {
     StateTopic {
         name: OFFSETS_TOPIC,
@@ -48,7 +48,7 @@ pub(super) fn offsets_log(config: &Offsets) -> StateTopic {
     }
 }
 
-/// Makes sure that the topic of groups exists, and waits until this broker serves it.
+/// Makes sure that `__consumer_offsets` exists, and waits until this broker serves it.
 ///
 /// # Errors
 /// If it does not exist and cannot be created now.
@@ -66,9 +66,9 @@ pub(super) async fn ensure_offsets_topic(
     ensure(metadata, topic, "groups and their offsets").await
 }
 
-/// The same for the topic of transactions. What it holds decides about records of clients: fewer
-/// replicas than `transaction.state.log.min.isr` take nothing in, and none of them is made leader
-/// that lacks something.
+/// Like [`ensure_offsets_topic`], for `__transaction_state`. This topic decides whether clients'
+/// records are committed. So it accepts no writes with fewer in-sync replicas than
+/// `transaction.state.log.min.isr`, and allows no unclean leader election.
 pub(super) async fn ensure_transactions_topic(
     metadata: &MetadataHandle,
     config: &Transactions,
@@ -87,8 +87,8 @@ pub(super) async fn ensure_transactions_topic(
     ensure(metadata, topic, "transactions").await
 }
 
-/// As Kafka has them: compacted, so that the last word on each key stays, and compressed or not as
-/// the coordinator wrote it.
+/// The topic configs, as in Kafka: compaction keeps the last record of each key, and batches keep
+/// the compression that the coordinator chose.
 fn configs(more: &[(&str, &str)]) -> Vec<(String, Option<String>)> {
     let all = [
         ("cleanup.policy", "compact"),
@@ -99,9 +99,10 @@ fn configs(more: &[(&str, &str)]) -> Vec<(String, Option<String>)> {
         .collect()
 }
 
-/// Creates the topic if it does not exist. If the cluster has fewer brokers than replicas are
-/// configured, each has one: a small cluster has groups, too. Voters that have not registered yet
-/// count as brokers, or a new cluster would begin with a single replica.
+/// Creates the topic if it does not exist. If the cluster has fewer brokers than the replication
+/// factor, each broker gets one replica, so that a small cluster can have groups too. Voters that
+/// have not registered yet count as brokers. Otherwise a new cluster would begin with a single
+/// replica.
 async fn ensure(
     metadata: &MetadataHandle,
     mut topic: NewTopic,
@@ -130,7 +131,7 @@ async fn ensure(
                 partitions = topic.partitions,
                 "created the topic of {what}"
             ),
-            // Somebody else was first.
+            // Another request created the topic first.
             Err(refusal) if refusal.code == ErrorCode::TopicAlreadyExists => {}
             Err(refusal) => return Err(refusal.into()),
         }

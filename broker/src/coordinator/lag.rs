@@ -1,10 +1,10 @@
-//! How far groups are behind the ends of what they read: for Prometheus and for people.
+//! The consumer lag of groups, for Prometheus and for operators.
 //!
-//! Nothing is kept up to date for this: it is computed when somebody asks, from the committed
-//! offsets and the partitions' high watermarks.
+//! The lag is not stored. It is computed on request, from the committed offsets and the partitions'
+//! high watermarks.
 //!
-//! **Bound:** one scrape shows at most [`SERIES_MAX`] partitions of groups, first of those groups
-//! that have members; how many more there are is a metric of its own.
+//! **Bound:** one scrape shows at most [`SERIES_MAX`] partitions of groups. Groups with members
+//! come first. A separate metric counts the omitted partitions.
 
 use std::{fmt, sync::Arc};
 
@@ -20,7 +20,7 @@ use super::{
     shard::Entry,
 };
 
-/// Series of lag in one scrape. A series takes about 100 bytes of the answer.
+/// The maximum number of lag series in one scrape. A series takes about 100 bytes of the response.
 pub(crate) const SERIES_MAX: usize = 10_000;
 
 /// How far a group has read one partition.
@@ -30,8 +30,7 @@ pub(crate) struct PartitionLag {
     pub(crate) partition: i32,
     /// The offset of the next record that the group will read.
     pub(crate) committed: i64,
-    /// The offset behind the last record that it could read; `None` if the partition is not
-    /// served here.
+    /// The partition's high watermark. `None` if the partition is not served here.
     pub(crate) end: Option<i64>,
 }
 
@@ -39,13 +38,13 @@ pub(crate) struct PartitionLag {
 #[derive(Debug, Default)]
 struct Lags {
     shown: Vec<(Arc<str>, PartitionLag)>,
-    /// Committed offsets that are not shown.
+    /// The number of committed offsets that are not shown.
     omitted: usize,
 }
 
 impl PartitionLag {
-    /// Records that the group has not read. A position behind the end, from before records were
-    /// lost, is not behind.
+    /// The number of records that the group has not read. 0 if the committed offset is beyond the
+    /// end, which happens after records were lost.
     pub(crate) fn records(&self) -> Option<i64> {
         self.end
             .map(|end| end.saturating_sub(self.committed).max(0))
@@ -53,7 +52,7 @@ impl PartitionLag {
 }
 
 impl Coordinator {
-    /// How far a group has read, by topic and partition. Nothing of a group that does not exist.
+    /// A group's lag, by topic and partition. Empty if the group does not exist.
     pub(crate) fn lag_of(&self, group: &str) -> Result<Vec<PartitionLag>, GroupError> {
         let shard = self.shard_of(group)?;
         let mut lags: Vec<_> = match shard.active()?.groups.get(group) {
@@ -104,7 +103,7 @@ impl Lags {
     }
 }
 
-/// The positions of a group, without the ends.
+/// The committed offsets of a group, with `end` not filled in yet.
 fn positions(entry: &Entry) -> impl Iterator<Item = PartitionLag> {
     let all = entry.offsets.iter();
     all.map(|(topic, partition, committed)| PartitionLag {

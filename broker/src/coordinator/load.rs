@@ -1,9 +1,9 @@
-//! Loading the shards of an internal topic: what their logs hold, put into memory.
+//! Loads the shards of an internal topic from their logs into memory.
 //!
-//! One partition after the other, in the background: requests about what has not been reached are
-//! answered `CoordinatorLoadInProgress`, and clients ask again.
+//! The partitions load one at a time, in the background. Requests for a shard that is not loaded
+//! yet get `CoordinatorLoadInProgress`, and clients retry.
 //!
-//! **Invariant:** memory grows with what is alive, not with what the log holds.
+//! **Invariant:** memory use depends on the live state, not on the size of the log.
 
 use std::{sync::Arc, time::Duration};
 
@@ -17,22 +17,22 @@ use crate::{disk::DiskPool, error_chain::ErrorChain, replica::PartitionError};
 
 /// A shard that can be loaded.
 pub(super) trait Load: StateShard {
-    /// What it holds, for the log.
+    /// The name of the shard's content, for log messages.
     const WHAT: &'static str;
-    /// Puts records into it.
+    /// The type that applies replayed records to the shard.
     type Loading: Replay;
 
-    /// Its number in the topic.
+    /// The shard's partition in the internal topic.
     fn partition(&self) -> i32;
 
-    /// Takes records from now on.
+    /// Starts loading. The result receives the replayed records.
     fn begin(self: &Arc<Self>) -> Self::Loading;
 
-    /// Every record was taken: opens the shard to requests. Returns how many could not be read.
+    /// Finishes loading, and opens the shard to requests. Returns the number of unreadable records.
     fn end(self: &Arc<Self>, loading: Self::Loading) -> u64;
 }
 
-/// What loading some partitions came to.
+/// Statistics about loading some partitions.
 #[derive(Debug, Clone, Copy, Default)]
 struct Report {
     partitions: u64,
@@ -43,7 +43,7 @@ struct Report {
 
 /// Loads the shards, in their order, and opens each to requests when it is complete.
 ///
-/// A shard whose log cannot be read stays closed, and says so in the log. Ends early when the
+/// A shard whose log cannot be read stays closed, and an error is logged. Loading ends early if the
 /// shards are given up meanwhile.
 pub(super) async fn load<S: Load>(shards: Vec<Arc<S>>, pool: Arc<DiskPool>, chunk_bytes: u32) {
     let began = Instant::now();
@@ -56,7 +56,7 @@ pub(super) async fn load<S: Load>(shards: Vec<Arc<S>>, pool: Arc<DiskPool>, chun
             Err(ReplayError::Ended | ReplayError::Partition(PartitionError::NotLeader)) => {
                 shard.gone();
             }
-            // Whoever found the log broken has said so.
+            // The code that took the log offline has already logged the error.
             Err(ReplayError::Partition(PartitionError::StorageOffline)) => {
                 report.failed += 1;
                 shard.gone();

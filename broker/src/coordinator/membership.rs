@@ -1,4 +1,4 @@
-//! What members ask: join, sync, heartbeat, leave.
+//! The requests of group members: join, sync, heartbeat, leave.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use super::{
     shard::Shard,
 };
 
-/// What became of each member that was to leave.
+/// The result for each member in a LeaveGroup request.
 pub(crate) type Departures = Vec<Result<(), GroupError>>;
 
 impl Coordinator {
@@ -26,7 +26,7 @@ impl Coordinator {
         self.shared.settings.check(&request)?;
         let answer = {
             let mut state = shard.active().map_err(refused)?;
-            // Who knows its id knows a group that is not any more.
+            // The client has a member id of a group that no longer exists.
             if !request.member_id.is_empty() && !state.groups.contains_key(group) {
                 return Err(refused(GroupError::UnknownMember));
             }
@@ -42,12 +42,12 @@ impl Coordinator {
         answer.unwrap_or_else(|_| Err(refused(GroupError::NotCoordinator)))
     }
 
-    /// A member asks for its assignment. Resolves when the leader has brought it, which may take as
+    /// A member asks for its assignment. Resolves when the leader has sent it, which may take as
     /// long as the longest rebalance timeout. Dropping the future does not undo anything.
     pub(crate) async fn sync(&self, group: &str, mut request: SyncRequest) -> SyncAnswer {
         let shard = self.shard_of_members(group)?;
         let answer = {
-            // The client joins again, and so begins anew.
+            // While the shard loads, `RebalanceInProgress` makes the client rejoin.
             let mut state = shard.active().map_err(|error| match error {
                 GroupError::Loading => GroupError::RebalanceInProgress,
                 error => error,
@@ -63,12 +63,13 @@ impl Coordinator {
         answer.await.unwrap_or(Err(GroupError::NotCoordinator))
     }
 
-    /// A member is alive.
+    /// Handles a member's heartbeat.
     pub(crate) fn heartbeat(&self, group: &str, claim: Claim<'_>) -> Result<(), GroupError> {
         let shard = self.shard_of_members(group)?;
         let mut state = match shard.active() {
             Ok(state) => state,
-            // Whether the member exists will be known soon; its session begins then.
+            // Accept the heartbeat while the shard loads. The member's session starts after
+            // loading.
             Err(GroupError::Loading) => return Ok(()),
             Err(error) => return Err(error),
         };
@@ -78,7 +79,7 @@ impl Coordinator {
         alive.unwrap_or(Err(GroupError::UnknownMember))
     }
 
-    /// Members leave; one answer for each.
+    /// Removes members from a group. Returns one result for each.
     pub(crate) fn leave(
         &self,
         group: &str,
@@ -95,7 +96,7 @@ impl Coordinator {
         }))
     }
 
-    /// The shard of a group that has members, and so a name.
+    /// The shard of a group, for a member's request. Such a request needs a non-empty group id.
     fn shard_of_members(&self, group: &str) -> Result<Arc<Shard>, GroupError> {
         if group.is_empty() {
             return Err(GroupError::InvalidGroupId);

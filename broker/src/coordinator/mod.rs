@@ -1,23 +1,24 @@
-//! Consumer groups: who is in them, and how far they have read. [`transaction`] coordinates
-//! transactions in the same way, and shares the state log.
+//! The group coordinator: the members and committed offsets of consumer groups. [`transaction`]
+//! coordinates transactions in the same way, and shares the state log.
 //!
-//! In the order a request passes:
+//! The modules, in the order in which a request passes through them:
 //! - [`Coordinator`], in this file: all groups of this broker.
-//! - [`shards`]: finds the shard of one.
+//! - [`shards`]: finds the shard of a group.
 //! - [`shard`]: the groups of one partition of `__consumer_offsets`, behind one lock.
 //! - [`group`]: one group: the classic protocol as a pure state machine.
-//! - [`state_log`]: one partition of `__consumer_offsets`: append in order.
-//! - [`replay`], [`load`]: read it from the first record to the last, at the start.
-//! - [`restore`]: from these records to groups and positions.
-//! - [`offsets`]: the positions of a group: commit, fetch, delete.
+//! - [`state_log`]: appends to one partition of `__consumer_offsets`, in order.
+//! - [`replay`], [`load`]: read that partition from the first record to the last, when its shard is
+//!   loaded.
+//! - [`restore`]: rebuilds groups and committed offsets from these records.
+//! - [`offsets`]: the committed offsets of a group: commit, fetch, delete.
 //! - [`internal_topic`]: the topic itself.
 //!
-//! and beside it:
-//! - [`membership`], [`administration`]: what members and operators ask.
-//! - [`timers`]: when groups want to be rung.
-//! - [`history`]: why they rebalanced.
-//! - [`report`]: what people are told of a group.
-//! - [`lag`]: how far they are behind.
+//! Other modules:
+//! - [`membership`], [`administration`]: the requests of members and of operators.
+//! - [`timers`]: runs the groups' timers.
+//! - [`history`]: records why groups rebalanced.
+//! - [`report`]: the description of a group on the admin port.
+//! - [`lag`]: consumer lag.
 
 pub(crate) mod administration;
 #[cfg(test)]
@@ -68,15 +69,15 @@ pub(crate) struct Coordinator {
     replicas: Arc<Replicas>,
     disk: Arc<DiskPool>,
     clock: Clock,
-    /// What the shards share.
+    /// The state that all shards share.
     shared: Arc<Shared>,
     shards: Shards<Shard>,
-    /// Replays, and what else must run to its end whoever waits for it.
+    /// Replays, and other tasks that must finish even if no request waits for them.
     tasks: TaskTracker,
 }
 
 impl Coordinator {
-    /// A coordinator of nothing yet; see [`Self::follow`].
+    /// Creates a coordinator without shards. See [`Self::follow`].
     pub(crate) fn new(
         config: Arc<Config>,
         metadata: MetadataHandle,
@@ -111,7 +112,8 @@ impl Coordinator {
         })
     }
 
-    /// Follows the metadata, rings the groups, and lets offsets expire, until `stop` is cancelled.
+    /// Follows the metadata, runs the groups' timers, and expires offsets, until `stop` is
+    /// cancelled.
     pub(crate) async fn run(self: Arc<Self>, stop: CancellationToken) {
         tokio::join!(
             self.follow_metadata(&stop),
@@ -126,7 +128,7 @@ impl Coordinator {
         loop {
             let image = Arc::clone(&images.borrow_and_update());
             let next = async {
-                // The logs of the image's partitions are open from then on.
+                // Wait until the logs of the image's partitions are open.
                 self.metadata.acted().reached(image.applied_index).await;
                 self.follow(&image);
                 if seen.is_none_or(|seen| !Delta::between(&seen, &image).deleted.is_empty()) {
@@ -143,28 +145,28 @@ impl Coordinator {
         }
     }
 
-    /// Ends: whoever waits is told to look elsewhere, and what is under way is waited for.
+    /// Stops the coordinator. Waiting requests are told to find another coordinator. Then waits for
+    /// the running tasks.
     pub(crate) async fn stop(&self) {
         self.shards.give_up();
         self.tasks.close();
         self.tasks.wait().await;
     }
 
-    /// Makes sure that groups have a place: creates `__consumer_offsets` if it does not exist, and
-    /// waits until its shards are there.
+    /// Creates `__consumer_offsets` if it does not exist, and waits until its shards exist.
     pub(crate) async fn ensure_offsets_topic(&self) -> Result<(), ChangeError> {
         internal_topic::ensure_offsets_topic(&self.metadata, &self.config.offsets).await?;
         let image = self.metadata.image();
-        // It may be there because somebody else is just creating it.
+        // Another request may have just created the topic, so wait until its logs are open.
         self.metadata.acted().reached(image.applied_index).await;
         self.follow(&image);
         Ok(())
     }
 
-    /// Makes the shards those that this broker leads, whose logs must be open. Those that are new
-    /// are loaded in the background, as are those that could not be loaded before. Those that
-    /// another broker leads now are given up. Nothing happens if newer metadata was followed
-    /// before.
+    /// Updates the shards to match the partitions that this broker leads. Their logs must be open.
+    /// New shards, and shards that failed to load earlier, are loaded in the background. Shards
+    /// that another broker now leads are given up. Does nothing if a newer image was already
+    /// applied.
     pub(crate) fn follow(&self, image: &Arc<MetadataImage>) {
         let new = self
             .shards
@@ -191,13 +193,12 @@ impl Coordinator {
             .ok_or(GroupError::NotCoordinator)
     }
 
-    /// The broker that coordinates that group, as far as the image tells: the leader of the group's
-    /// partition.
+    /// The group's coordinator according to `image`: the leader of the group's partition.
     pub(crate) fn broker_of(image: &MetadataImage, group: &str) -> Option<BrokerId> {
         shards::broker_of(image, OFFSETS_TOPIC, group)
     }
 
-    /// The partition of `__consumer_offsets` that a group's positions are written to.
+    /// The partition of `__consumer_offsets` that stores a group's committed offsets.
     pub(crate) fn partition_of(image: &MetadataImage, group: &str) -> Option<TopicPartition> {
         shards::place_of(image, OFFSETS_TOPIC, group)
     }

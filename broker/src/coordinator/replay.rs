@@ -1,10 +1,10 @@
 //! Reading a state log from its first record to its last.
 //!
 //! **Invariants:**
-//! - Everything happens on the disk pool, chunk by chunk, so that nothing else waits for long.
-//! - Batches that are broken are left out and counted; they do not hide those behind them.
+//! - All work runs on the disk pool, chunk by chunk, so that other jobs do not wait long.
+//! - Corrupt batches are skipped and counted. Later batches are still read.
 //!
-//! Deliberately absent: what the records mean.
+//! This module deliberately does not interpret the records.
 
 use std::{io, ops::Range, sync::Arc};
 
@@ -24,31 +24,31 @@ use crate::{
     replica::{Partition, PartitionError},
 };
 
-/// Takes the records of a replay, on a thread of the disk pool.
+/// Receives the records of a replay, on a thread of the disk pool.
 pub(crate) trait Replay: Send + 'static {
-    /// Takes the records of one batch. They belong to the open transaction of `producer`, if that
-    /// is given. `false` ends the replay.
+    /// Receives the records of one batch. If `producer` is set, they belong to its open
+    /// transaction. Returning `false` ends the replay.
     fn take(&mut self, batch: &BatchRecords, producer: Option<i64>) -> bool;
 
     /// The transaction of this producer has ended.
     fn end_transaction(&mut self, producer: i64, outcome: Outcome);
 }
 
-/// What a replay found.
+/// Statistics about a replay.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Replayed {
-    /// Records that were taken.
+    /// The number of records that were passed on.
     pub(crate) records: u64,
     /// Bytes that were read.
     pub(crate) bytes: u64,
-    /// Batches that were left out because their bytes are not what was written.
+    /// The number of batches that were skipped because they are corrupt.
     pub(crate) broken_batches: u64,
 }
 
 /// Why a log could not be replayed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ReplayError {
-    /// The partition is not led from here.
+    /// This broker does not lead the partition.
     #[error("the state log is not here")]
     Partition(#[from] PartitionError),
     /// The batches could not be found.
@@ -60,17 +60,16 @@ pub(crate) enum ReplayError {
     /// The broker is stopping, or a job panicked.
     #[error(transparent)]
     Lost(#[from] JobLost),
-    /// Whoever took the records wanted no more.
+    /// The receiver of the records ended the replay.
     #[error("the replay was ended early")]
     Ended,
 }
 
 impl StateLog {
-    /// Gives every record to `replay`, from the first to the one that is the last when this
-    /// begins.
+    /// Passes every record to `replay`, from the log start to the log end at the time of the call.
     ///
-    /// Reads up to `chunk_bytes` at once, or one batch that is larger. Dropped, it ends after the
-    /// present chunk.
+    /// Reads up to `chunk_bytes` at once, or one larger batch. If the future is dropped, the replay
+    /// ends after the current chunk.
     pub(crate) async fn replay<R: Replay>(
         &self,
         mut replay: R,
@@ -105,25 +104,25 @@ impl StateLog {
 /// Batches as they were read from a segment.
 struct Chunk {
     batches: Bytes,
-    /// The offset behind them; `None` where there is nothing more.
+    /// The offset after these batches. `None` if there is nothing more to read.
     next: Option<i64>,
 }
 
-/// What became of a chunk.
+/// The result of replaying one chunk.
 struct Taken {
     next: Option<i64>,
     found: Replayed,
     ended: bool,
 }
 
-/// Reads from the start of a range of offsets, up to its end at most. Blocks.
+/// Reads one chunk from the start of `offsets`, never beyond their end. Blocks the thread.
 fn read_chunk(
     partition: &Partition,
     offsets: Range<i64>,
     chunk_bytes: u32,
 ) -> Result<Chunk, ReplayError> {
     let request = ReadRequest {
-        // Somebody may delete records meanwhile.
+        // The log start offset may have advanced meanwhile.
         offset: offsets.start.max(partition.log_start()),
         upper_offset: offsets.end,
         max_bytes: chunk_bytes,
@@ -155,7 +154,8 @@ impl Chunk {
             ended: false,
         };
         for batch in Batches::new(self.batches) {
-            // What is not even a batch ends the chunk; the next one begins behind it.
+            // Bytes that cannot be parsed as a batch end the chunk. The replay continues with the
+            // next chunk.
             let Ok(batch) = batch else {
                 taken.found.broken_batches += 1;
                 break;
@@ -181,7 +181,7 @@ impl Chunk {
     }
 }
 
-/// How a transaction ended, if that is what a control batch says.
+/// The outcome in a control batch, if it is a transaction marker.
 fn outcome(records: &BatchRecords) -> Option<Outcome> {
     let marker = EndTransactionMarker::parse(&records.iter().next()?.ok()?)?;
     Some(marker.outcome)
@@ -194,7 +194,7 @@ mod tests {
 
     use super::*;
 
-    /// Keys, and for the end of a transaction who ended it.
+    /// Collects the record keys, and the producer of each transaction marker.
     #[derive(Default)]
     struct Keys(Vec<Vec<u8>>);
 

@@ -1,8 +1,8 @@
-//! The document behind `/v1/groups/{id}`: a group as people want to see it. Fields are only ever
+//! The document at `/v1/groups/{id}`: a description of a group for operators. Fields are only ever
 //! added.
 //!
-//! Everything is gathered when somebody asks. Of a large group the first members and positions are
-//! shown, and how many there are.
+//! The data is collected on request. For a large group, the document lists only the first members
+//! and offsets, and gives their totals.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -17,33 +17,34 @@ use super::{
     lag::PartitionLag,
 };
 
-/// Members and positions in one document.
+/// The maximum number of members, and of offsets, in one document.
 const SHOWN_MAX: usize = 1000;
 
 /// The whole document.
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct GroupReport {
-    /// Its name.
+    /// The group id.
     id: String,
     /// `Empty`, `PreparingRebalance`, `CompletingRebalance` or `Stable`.
     state: &'static str,
-    /// Since when, in milliseconds since 1970, if that is known.
+    /// When the group entered this state, in milliseconds since 1970, if known.
     state_since_ms: Option<i64>,
-    /// `consumer`, `connect` or whatever its members said; empty if it never had any.
+    /// The members' protocol type, such as `consumer` or `connect`. Empty if the group never had
+    /// members.
     protocol_type: String,
     /// How often it has rebalanced; 0 for never.
     generation: i32,
-    /// What partitions are assigned by; empty unless it is stable.
+    /// The assignment protocol. Empty unless the group is stable.
     protocol: String,
-    /// The member that assigns.
+    /// The group leader, which computes the assignment.
     leader: Option<Arc<str>>,
     /// How many members there are.
     members_total: usize,
-    /// The first of them.
+    /// The first `SHOWN_MAX` members.
     members: Vec<MemberReport>,
-    /// How many positions are committed.
+    /// The number of committed offsets.
     offsets_total: usize,
-    /// The first of them.
+    /// The first `SHOWN_MAX` committed offsets.
     offsets: Vec<OffsetReport>,
     /// The newest rebalances since the broker started, newest first.
     rebalances: Vec<Arc<Rebalance>>,
@@ -58,25 +59,25 @@ struct MemberReport {
     client_host: String,
     session_timeout_ms: u64,
     rebalance_timeout_ms: u64,
-    /// The partitions by topic; `null` where they cannot be read, or there are none to be read.
+    /// The assigned partitions by topic. `null` if there is no readable consumer assignment.
     assignment: Option<BTreeMap<String, Vec<i32>>>,
 }
 
-/// One committed position.
+/// One committed offset.
 #[derive(Debug, Clone, Serialize)]
 struct OffsetReport {
     topic: Arc<str>,
     partition: i32,
     /// The offset of the next record that the group will read.
     committed: i64,
-    /// The offset behind the last record that it could read; `null` if that is not known here.
+    /// The partition's high watermark. `null` if this broker does not know it.
     end: Option<i64>,
-    /// How many records it has not read; `null` if that is not known here.
+    /// The number of records that the group has not read. `null` if this broker does not know it.
     lag: Option<i64>,
 }
 
 impl Coordinator {
-    /// What there is to tell of a group.
+    /// Builds the document for a group.
     pub(crate) fn report(&self, group: &str) -> Result<GroupReport, GroupError> {
         let view = self.describe_group(group)?;
         let offsets = self.lag_of(group)?;
@@ -132,8 +133,8 @@ impl From<PartitionLag> for OffsetReport {
     }
 }
 
-/// A consumer's assignment begins with its version and the partitions by topic; what newer versions
-/// append is not needed.
+/// A consumer's assignment begins with its version and the partitions by topic. The fields that
+/// newer versions append are not needed.
 fn partitions(assignment: &Bytes) -> Result<BTreeMap<String, Vec<i32>>, DecodeError> {
     let format = Format {
         version: 0,

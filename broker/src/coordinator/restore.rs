@@ -1,9 +1,9 @@
-//! From the records of `__consumer_offsets` to groups and positions in memory.
+//! Rebuilds groups and committed offsets in memory from the records of `__consumer_offsets`.
 //!
 //! **Invariants:**
-//! - The last record of a key counts, whatever compaction left of those before it.
-//! - A record that cannot be read is left out and counted; the others are loaded all the same.
-//! - Positions of a transaction count once its end was read, as when they were committed.
+//! - The last record of a key wins, no matter which earlier records compaction has kept.
+//! - An unreadable record is skipped and counted. The other records are still loaded.
+//! - A transaction's offsets take effect when its marker is read, as they did originally.
 
 use std::sync::Arc;
 
@@ -53,7 +53,7 @@ impl Load for Shard {
 
 impl Replay for Loading {
     fn take(&mut self, batch: &BatchRecords, producer: Option<i64>) -> bool {
-        // One look at the lock for each batch: requests that ask meanwhile do not wait long.
+        // Take the lock once per batch, so that concurrent requests do not wait long.
         let mut state = self.shard.state();
         if !state.is_loading() {
             return false;
@@ -90,7 +90,7 @@ impl Replay for Loading {
                     state.restore_group(&group, value.ok()?, self.now);
                     Some(())
                 }
-                // The records of another protocol's groups: they stay in the log.
+                // Records of another group protocol are ignored, and stay in the log.
                 StateKey::Unknown { .. } => Some(()),
             });
             if restored.is_none() {
@@ -105,10 +105,10 @@ impl Replay for Loading {
     }
 }
 
-/// Each topic's name once in memory, however many positions there are in it.
+/// Interns topic names, so that each name is in memory once, however many offsets use it.
 struct Topics {
     image: Arc<MetadataImage>,
-    /// Those that do not exist any more.
+    /// The names of topics that no longer exist.
     others: HashSet<Arc<str>>,
 }
 

@@ -1,13 +1,13 @@
 //! The groups of one partition of `__consumer_offsets`, behind one lock.
 //!
-//! The place where the pure state machine of [`group`](super::group) meets the world: an event goes
-//! in under the lock, and what follows from it is carried out before the lock is given up.
+//! The shard drives the pure state machine of [`group`](super::group). It passes each event in
+//! under the lock, and carries out the effects before it releases the lock.
 //!
 //! **Invariants:**
-//! - What is appended to the state log is enqueued under the lock, so the log has the order of
-//!   memory.
+//! - Records for the state log are enqueued under the lock, so the log has the same order as the
+//!   changes in memory.
 //! - The lock is never held across an `.await`.
-//! - Whoever waits for an answer gets one: from its group, or by the shard's end.
+//! - Every waiting request gets a response: from its group, or when the shard ends.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -38,14 +38,14 @@ use crate::{
 /// See the module's documentation.
 #[derive(Debug)]
 pub(crate) struct Shard {
-    /// Its number in `__consumer_offsets`.
+    /// The partition index in `__consumer_offsets`.
     partition: i32,
     log: StateLog,
     shared: Arc<Shared>,
     state: Mutex<ShardState>,
 }
 
-/// What all shards of a coordinator share.
+/// The state that all shards of a coordinator share.
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) settings: Arc<Settings>,
@@ -56,20 +56,20 @@ pub(crate) struct Shared {
     pub(crate) metadata: MetadataHandle,
 }
 
-/// What the lock protects.
+/// The state behind the shard's lock.
 #[derive(Debug)]
 pub(crate) struct ShardState {
     phase: Phase,
     /// The groups by their names. Their order decides the order of records in the log, and a
     /// simulation must be able to repeat it.
     pub(crate) groups: BTreeMap<Arc<str>, Entry>,
-    /// The groups that have positions in open transactions, by producer id.
+    /// The groups that have pending offsets in open transactions, by producer id.
     staged: HashMap<i64, Vec<Arc<str>>>,
     waiting: Waiting,
     settings: Arc<Settings>,
 }
 
-/// Requests whose answers are somebody else's doing.
+/// JoinGroup and SyncGroup requests that wait for a response from their group.
 #[derive(Debug, Default)]
 struct Waiting {
     joins: HashMap<RequestId, oneshot::Sender<JoinAnswer>>,
@@ -77,11 +77,11 @@ struct Waiting {
     next: u64,
 }
 
-/// A group with all that is known of it.
+/// A group and its offsets.
 #[derive(Debug)]
 pub(crate) struct Entry {
     pub(crate) group: Group,
-    /// How far it has read.
+    /// The group's committed and pending offsets.
     pub(crate) offsets: GroupOffsets,
 }
 
@@ -91,7 +91,7 @@ enum Phase {
     Loading,
     /// Requests are served.
     Active,
-    /// The log could not be replayed, or is not here any more.
+    /// The replay failed, or this broker no longer leads the partition.
     Gone,
 }
 
@@ -112,12 +112,12 @@ impl Shard {
         })
     }
 
-    /// Its number in `__consumer_offsets`.
+    /// The partition index in `__consumer_offsets`.
     pub(crate) fn partition(&self) -> i32 {
         self.partition
     }
 
-    /// Where its changes are written.
+    /// The log that stores the shard's changes.
     pub(crate) fn log(&self) -> &StateLog {
         &self.log
     }
@@ -127,7 +127,7 @@ impl Shard {
         &self.shared.metadata
     }
 
-    /// The time, on both clocks.
+    /// The current time, on the monotonic clock and on the wall clock.
     pub(crate) fn now(&self) -> Now {
         Now {
             instant: Instant::now(),
@@ -135,7 +135,8 @@ impl Shard {
         }
     }
 
-    /// The groups, once the log was replayed, and while no other leader can have written to it.
+    /// Locks the groups. Fails until the log is replayed, and once another leader may have written
+    /// to it.
     pub(crate) fn active(&self) -> Result<MutexGuard<'_, ShardState>, GroupError> {
         if !self.log.is_led() {
             return Err(GroupError::NotCoordinator);
@@ -148,13 +149,12 @@ impl Shard {
         }
     }
 
-    /// The groups, in whatever phase: for those that bring what the log has.
+    /// Locks the groups in any phase. Use it to apply records that are already in the log.
     pub(crate) fn state(&self) -> MutexGuard<'_, ShardState> {
         self.state.lock()
     }
 
-    /// Lets something happen to a group, and carries out what follows. `None` if there is no such
-    /// group.
+    /// Applies an event to a group, and carries out the effects. `None` if there is no such group.
     pub(crate) fn on_group<T>(
         self: &Arc<Self>,
         state: &mut ShardState,
@@ -172,11 +172,11 @@ impl Shard {
         Some(outcome)
     }
 
-    /// Carries out what follows from an event. Called under the lock, with `state` from it.
+    /// Carries out the effects of an event. Called under the lock; `state` is the locked state.
     fn carry_out(self: &Arc<Self>, state: &mut ShardState, group: &Arc<str>, effects: Effects) {
         for effect in effects {
             match effect {
-                // Whoever asked may have gone meanwhile; it will find out by asking again.
+                // The client may have disconnected. It learns the result when it retries.
                 Effect::Join(request, answer) => {
                     if let Some(waiting) = state.waiting.joins.remove(&request) {
                         let _ = waiting.send(answer);
@@ -194,7 +194,7 @@ impl Shard {
         }
     }
 
-    /// Appends a group's record, and tells the group what came of it.
+    /// Appends a group's record, and reports the result to the group.
     fn store(
         self: &Arc<Self>,
         state: &mut ShardState,
@@ -211,7 +211,7 @@ impl Shard {
             let outcome = appended.as_ref().map(|_| ()).map_err(Clone::clone);
             shard.stored(&mut shard.state(), &id, storing, outcome);
         });
-        // The group hears of it whether or not anybody waits, so nobody does.
+        // The callback reports the result to the group, so there is no need to wait.
         drop(appended);
     }
 
@@ -237,8 +237,8 @@ impl Shard {
         self.shared.history.lock().push(group, rebalance);
     }
 
-    /// The log knows that a group and these offsets of it are gone. Somebody may have come back
-    /// meanwhile.
+    /// Removes a group and these offsets from memory, after their tombstones were written. The
+    /// group stays if it has members or other offsets by now.
     pub(super) fn forget(&self, group: &Arc<str>, offsets: &[TopicPartition]) {
         let mut state = self.state();
         let Some(entry) = state.groups.get_mut(group) else {
@@ -253,7 +253,7 @@ impl Shard {
         }
     }
 
-    /// Somebody ordered this ring.
+    /// Passes an expired timer to its group.
     pub(super) fn on_ring(self: &Arc<Self>, group: &str, timer: &Timer) {
         if let Ok(mut state) = self.active() {
             self.on_group(&mut state, group, |group, now, effects| {
@@ -262,7 +262,7 @@ impl Shard {
         }
     }
 
-    /// The log was replayed: from now on requests are served, and members must show themselves.
+    /// Ends the replay: the shard now serves requests, and members must send heartbeats.
     pub(crate) fn loaded(self: &Arc<Self>) {
         let mut state = self.state.lock();
         if state.phase != Phase::Loading {
@@ -286,7 +286,7 @@ impl StateShard for Shard {
         state.phase = Phase::Gone;
         state.groups.clear();
         state.staged.clear();
-        // The answer to a lost sender is that the coordinator is not here.
+        // Dropping the senders answers the waiting requests with `NOT_COORDINATOR`.
         state.waiting = Waiting::default();
     }
 
@@ -295,7 +295,7 @@ impl StateShard for Shard {
     }
 }
 
-/// A group's record; a tombstone without a value.
+/// Builds a group's record, or a tombstone if `value` is `None`.
 pub(super) fn group_record(
     group: &str,
     value: Option<&GroupValue>,
@@ -307,7 +307,7 @@ pub(super) fn group_record(
 }
 
 impl ShardState {
-    /// A place in the queue for a JoinGroup.
+    /// Registers a JoinGroup request that waits for its response.
     pub(super) fn wait_for_join(&mut self) -> (RequestId, oneshot::Receiver<JoinAnswer>) {
         let (sender, receiver) = oneshot::channel();
         let id = self.waiting.next_id();
@@ -315,7 +315,7 @@ impl ShardState {
         (id, receiver)
     }
 
-    /// A place in the queue for a SyncGroup.
+    /// Registers a SyncGroup request that waits for its response.
     pub(super) fn wait_for_sync(&mut self) -> (RequestId, oneshot::Receiver<SyncAnswer>) {
         let (sender, receiver) = oneshot::channel();
         let id = self.waiting.next_id();
@@ -328,7 +328,7 @@ impl ShardState {
         self.phase == Phase::Loading
     }
 
-    /// A group as its record says; without a value it is gone, unless it has offsets.
+    /// Restores a group from its record. A tombstone removes the group, unless it has offsets.
     pub(crate) fn restore_group(&mut self, id: &str, value: Option<GroupValue>, now: Now) {
         let settings = Arc::clone(&self.settings);
         match value {
@@ -349,7 +349,7 @@ impl ShardState {
         }
     }
 
-    /// A position as its record says; without a value it is gone.
+    /// Restores a committed offset from its record. A tombstone removes the offset.
     pub(crate) fn restore_offset(
         &mut self,
         group: &str,
@@ -374,7 +374,7 @@ impl ShardState {
         }
     }
 
-    /// A position that counts once the transaction of `producer` is committed, as its record says.
+    /// Restores a pending offset, which takes effect when the transaction of `producer` commits.
     pub(crate) fn restore_staged(
         &mut self,
         producer: i64,
@@ -390,7 +390,7 @@ impl ShardState {
         self.has_staged(producer, group);
     }
 
-    /// A group gets positions that belong to the open transaction of `producer`.
+    /// Notes that the group has pending offsets in the open transaction of `producer`.
     pub(crate) fn has_staged(&mut self, producer: i64, group: &str) {
         let groups = self.staged.entry(producer).or_default();
         if groups.iter().all(|known| **known != *group)
@@ -400,7 +400,8 @@ impl ShardState {
         }
     }
 
-    /// The transaction of `producer` has ended: its positions count from now on, or never.
+    /// Ends the transaction of `producer`: a commit applies its pending offsets, an abort drops
+    /// them.
     pub(crate) fn end_transaction(&mut self, producer: i64, outcome: Outcome) {
         for group in self.staged.remove(&producer).unwrap_or_default() {
             let Some(entry) = self.groups.get_mut(&group) else {
@@ -413,7 +414,7 @@ impl ShardState {
         }
     }
 
-    /// The group of that name, made now if there is none.
+    /// Returns the group with that id, and creates it if needed.
     pub(crate) fn get_or_create(&mut self, id: &str, now: Now) -> &mut Entry {
         if !self.groups.contains_key(id) {
             let id: Arc<str> = id.into();

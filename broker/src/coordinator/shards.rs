@@ -1,5 +1,4 @@
-//! The partitions of an internal topic that are led from here, each with what its coordinator
-//! remembers.
+//! The partitions of an internal topic that this broker leads, each with its coordinator state.
 //!
 //! Groups and transactional ids belong to a partition by their name, and the partition's leader
 //! coordinates them.
@@ -16,12 +15,13 @@ use uuid::Uuid;
 
 use super::state_log::StateLog;
 
-/// What is remembered of one partition.
+/// The coordinator state of one partition.
 pub(super) trait StateShard {
-    /// Where its changes are written.
+    /// The log that stores the shard's changes.
     fn log(&self) -> &StateLog;
 
-    /// Its log could not be loaded, or is not here any more: whoever waits is told so.
+    /// Ends the shard and fails its waiting requests. Called when the log failed to load, or this
+    /// broker no longer leads the partition.
     fn gone(&self);
 
     /// Whether [`gone`](Self::gone) was called.
@@ -37,17 +37,17 @@ pub(super) struct Shards<S> {
 
 #[derive(Debug)]
 struct State<S> {
-    /// The last entry in the metadata that the shards correspond to.
+    /// The index of the last metadata entry that the shards reflect.
     applied_index: u64,
-    /// Of the topic they belong to. One that is created again is another one.
+    /// The id of the shards' topic. A recreated topic has a new id.
     topic_id: Uuid,
-    /// How many partitions the topic has, wherever they live.
+    /// The topic's partition count, including partitions on other brokers.
     count: i32,
     by_partition: BTreeMap<i32, Arc<S>>,
 }
 
 impl<S: StateShard> Shards<S> {
-    /// No shard yet of the topic of that name.
+    /// Creates an empty set of shards for that topic.
     pub(super) fn new(topic: &'static str) -> Self {
         let state = State {
             applied_index: 0,
@@ -61,9 +61,9 @@ impl<S: StateShard> Shards<S> {
         }
     }
 
-    /// Makes the shards those that `me` leads, whose logs must be open. Those that another broker
-    /// leads now are given up. Returns the new ones, which `new` makes: they have to be loaded.
-    /// Nothing happens if newer metadata was followed before.
+    /// Keeps one shard for each partition that `me` leads, and drops the others. The logs must be
+    /// open. Returns the shards that `new` has created; the caller must load them. Does nothing if
+    /// a newer image was already applied.
     pub(super) fn follow(
         &self,
         image: &MetadataImage,
@@ -80,8 +80,8 @@ impl<S: StateShard> Shards<S> {
             .collect();
         let mut state = self.state.write();
         if image.applied_index < state.applied_index {
-            // Several tasks follow, and one was slower. A shard that is given up and made again in
-            // the same epoch would miss what is just being appended.
+            // Several tasks call this, and this one is late. A shard that is dropped and recreated
+            // in the same epoch would miss the appends in flight.
             return Vec::new();
         }
         state.applied_index = image.applied_index;
@@ -106,7 +106,7 @@ impl<S: StateShard> Shards<S> {
         made
     }
 
-    /// The shard to which that name belongs, loaded or not; `None` if it is not here.
+    /// The shard for that name, loaded or not. `None` if this broker does not have it.
     pub(super) fn shard_of(&self, name: &str) -> Option<Arc<S>> {
         let state = self.state.read();
         let partition = partition_of(name, state.count)?;
@@ -118,12 +118,12 @@ impl<S: StateShard> Shards<S> {
         self.state.read().by_partition.get(&partition).cloned()
     }
 
-    /// All of them.
+    /// All shards on this broker.
     pub(super) fn all(&self) -> Vec<Arc<S>> {
         self.state.read().by_partition.values().cloned().collect()
     }
 
-    /// Gives all of them up.
+    /// Ends and drops all shards.
     pub(super) fn give_up(&self) {
         let given_up = std::mem::take(&mut self.state.write().by_partition);
         for shard in given_up.values() {
@@ -132,26 +132,26 @@ impl<S: StateShard> Shards<S> {
     }
 }
 
-/// The partition of `topic` to which what has that name belongs, as far as the image tells.
+/// The partition of `topic` for a group id or transactional id, according to the image.
 pub(super) fn place_of(image: &MetadataImage, topic: &str, name: &str) -> Option<TopicPartition> {
     let topic = image.topic(topic)?;
     let partition = partition_of(name, topic.partitions.len() as i32)?;
     Some(TopicPartition::new(Arc::clone(&topic.name), partition))
 }
 
-/// The broker that coordinates what has that name: the leader of its partition.
+/// The coordinator of a group id or transactional id: the leader of its partition.
 pub(super) fn broker_of(image: &MetadataImage, topic: &str, name: &str) -> Option<BrokerId> {
     let TopicPartition { topic, partition } = place_of(image, topic, name)?;
     image.topic(&topic)?.partition(partition)?.leader
 }
 
-/// The partition that a name belongs to, among `count`: Java's hash of the name without its sign.
-/// `None` when there are none.
+/// Maps a name to one of `count` partitions, by the absolute value of Java's string hash. `None` if
+/// `count` is 0.
 fn partition_of(name: &str, count: i32) -> Option<i32> {
     let hash = name.encode_utf16().fold(0_i32, |hash, unit| {
         hash.wrapping_mul(31).wrapping_add(i32::from(unit))
     });
-    // Java's smallest number has no positive counterpart; Kafka makes it zero.
+    // `i32::MIN` has no absolute value. Kafka uses zero.
     hash.checked_abs().unwrap_or(0).checked_rem(count)
 }
 

@@ -1,18 +1,18 @@
-//! One partition of an internal topic as the memory of its coordinator: append in order.
+//! Ordered appends to one partition of an internal topic, which stores a coordinator's state.
 //!
-//! What it holds is read once, at the start: see [`replay`](super::replay).
-//! Appends are group commits of the partition's own queue: many callers share one write.
+//! The log is read once, at the start: see [`replay`](super::replay). Appends go through the
+//! partition's own queue, so many callers share one write (group commit).
 //!
 //! **Invariants:**
-//! - Appends made one after the other, say under the lock of the shard, are in the log in that
-//!   order, and what follows from them ([`StateLog::append_then`]) happens in that order too.
-//! - What follows from an append happens exactly once, whether or not anybody still waits for it:
-//!   memory never lacks what the log has.
+//! - Appends made one after the other, for example under the shard's lock, are in the log in that
+//!   order. Their callbacks ([`StateLog::append_then`]) run in that order too.
+//! - Each callback runs exactly once, even if the caller no longer waits. So the state in memory
+//!   never misses a change that is in the log.
 //! - One append is one batch, so its records are replayed together or not at all.
-//! - Nothing is appended in another leader epoch than that for which the log was made: its
-//!   coordinator would not know what other leaders have written.
+//! - Appends succeed only in the leader epoch for which the log was created. In a later epoch the
+//!   coordinator would not know the records of other leaders.
 //!
-//! Deliberately absent: what the records mean.
+//! This module does not interpret the records.
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
@@ -44,15 +44,15 @@ pub(crate) struct StateRecord {
 /// Which topic a state log belongs to, and how it is written.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct StateTopic {
-    /// Its name.
+    /// The topic's name.
     pub(crate) name: &'static str,
     /// How batches are compressed.
     pub(crate) compression: Compression,
-    /// How long somebody waits for an append.
+    /// How long a caller waits for an append.
     pub(crate) append_timeout: Duration,
 }
 
-/// The transaction that records belong to: they count once it is committed.
+/// The transaction of some records. They take effect when it commits.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct InTransaction {
     pub(crate) producer_id: i64,
@@ -70,19 +70,19 @@ pub(crate) struct Marker {
     pub(crate) raises_epoch: bool,
 }
 
-/// Why state was not appended, or is not known to be.
+/// Why an append failed, or has an unknown result.
 #[derive(Debug, Clone, thiserror::Error)]
 pub(crate) enum StateLogError {
-    /// The partition is not led from here.
+    /// This broker does not lead the partition.
     #[error("the state log cannot be written here")]
     Partition(#[from] PartitionError),
-    /// The log refused it.
+    /// The log refused the append.
     #[error("append to the state log")]
     Append(#[from] AppendError),
     /// A record cannot be written: one of its strings is too long.
     #[error("encode a record for the state log")]
     Encode(#[from] EncodeError),
-    /// It took too long. It may still be appended.
+    /// The append timed out. It may still succeed.
     #[error("the state log did not take the records in time")]
     TimedOut,
     /// The broker is stopping, or the append panicked.
@@ -118,9 +118,9 @@ struct Shared {
     replicas: Arc<Replicas>,
     clock: Clock,
     topic: StateTopic,
-    /// Its number in the topic.
+    /// The partition index.
     partition: i32,
-    /// The leader epoch that the coordinator knows everything of.
+    /// The leader epoch in which the coordinator's state is complete.
     epoch: LeaderEpoch,
     pending: Mutex<Pending>,
 }
@@ -129,7 +129,7 @@ struct Shared {
 #[derive(Debug, Default)]
 struct Pending {
     appends: VecDeque<PendingAppend>,
-    /// A task finishes them: it will see whatever is pushed.
+    /// Whether a task is finishing the appends. That task also sees appends that are pushed later.
     finishing: bool,
 }
 
@@ -139,7 +139,7 @@ struct PendingAppend {
 }
 
 impl StateLog {
-    /// The log in that partition of the topic, while it is led from here in `epoch`.
+    /// The state log in that partition. It works while this broker leads the partition in `epoch`.
     pub(crate) fn new(
         replicas: Arc<Replicas>,
         clock: Clock,
@@ -159,16 +159,16 @@ impl StateLog {
         }
     }
 
-    /// The leader epoch for which it was made.
+    /// The leader epoch for which the log was created.
     pub(super) fn epoch(&self) -> LeaderEpoch {
         self.shared.epoch
     }
 
-    /// Whether the partition is still led from here in that epoch.
+    /// Whether this broker still leads the partition in the log's epoch.
     pub(super) fn is_led(&self) -> bool {
         match self.shared.partition() {
             Ok(partition) => partition.leads_in() == Some(self.shared.epoch),
-            // An append tells what is wrong.
+            // The next append reports the storage error.
             Err(error) => error == PartitionError::StorageOffline,
         }
     }
@@ -183,7 +183,7 @@ impl StateLog {
     }
 
     /// Appends the records and resolves when every in-sync replica has them. They are enqueued
-    /// before this returns; dropping the future changes nothing about that.
+    /// before this returns, so dropping the future does not cancel the append.
     pub(crate) fn append(
         &self,
         records: Vec<StateRecord>,
@@ -191,9 +191,9 @@ impl StateLog {
         self.append_then(records, |_| ()).done()
     }
 
-    /// Appends the records and calls `then` with what became of them: when every in-sync replica
-    /// has them, or when they were refused. They are enqueued before this returns. `then` may take
-    /// the shard's lock, and must not block otherwise.
+    /// Appends the records and calls `then` with the result, when every in-sync replica has them or
+    /// the append has failed. They are enqueued before this returns. `then` may take the shard's
+    /// lock, and must not block otherwise.
     pub(crate) fn append_then(
         &self,
         records: Vec<StateRecord>,
@@ -203,7 +203,7 @@ impl StateLog {
         self.enqueue_then(batch, Admission::AsItSays, then)
     }
 
-    /// The same for records that count once a transaction is committed.
+    /// Like `append_then`, for records that take effect when a transaction commits.
     pub(crate) fn stage_then(
         &self,
         records: Vec<StateRecord>,
@@ -215,7 +215,7 @@ impl StateLog {
             producer_epoch,
             confirmation,
         } = transaction;
-        // Kafka's coordinators count from 0 in every batch.
+        // Kafka's coordinators use base sequence 0 in every batch.
         let batch = self
             .shared
             .batch(records)
@@ -224,7 +224,7 @@ impl StateLog {
         self.enqueue_then(batch, Admission::Staged(confirmation), then)
     }
 
-    /// The same for the end of a transaction.
+    /// Like `append_then`, for a transaction marker.
     pub(crate) fn mark_then(
         &self,
         marker: Marker,
@@ -246,7 +246,7 @@ impl StateLog {
         let (done, outcome) = oneshot::channel();
         self.enqueue(batch, admission, move |appended| {
             then(&appended);
-            // Nobody may be waiting any more.
+            // The caller may have stopped waiting.
             let _ = done.send(appended);
         });
         Appending {
@@ -255,7 +255,7 @@ impl StateLog {
         }
     }
 
-    /// The partition itself, to be read.
+    /// The underlying partition, for reading.
     pub(super) fn led_partition(&self) -> Result<Arc<Partition>, PartitionError> {
         self.shared.partition()
     }
@@ -281,7 +281,7 @@ impl StateLog {
     }
 }
 
-/// An append that somebody may wait for. Dropped, it goes on all the same.
+/// A handle to wait for an append. Dropping it does not cancel the append.
 #[derive(Debug)]
 pub(crate) struct Appending {
     outcome: oneshot::Receiver<Appended>,
@@ -289,7 +289,7 @@ pub(crate) struct Appending {
 }
 
 impl Appending {
-    /// Resolves after what follows from the append, or when the time is up.
+    /// Resolves after the append's callback has run, or at the timeout.
     pub(crate) async fn done(self) -> Result<(), StateLogError> {
         match timeout(self.timeout, self.outcome).await {
             Ok(Ok(appended)) => appended.map(|_offset| ()),
@@ -365,7 +365,7 @@ async fn wait_until_committed(
     let (partition, reply) = enqueued?;
     let in_log = reply.await.map_err(|_| StateLogError::Stopping)??;
     if let Some(committed) = partition.committed(&in_log) {
-        // The leader epoch is over: whoever leads now may not have the records.
+        // Fails if the leader epoch has ended: the new leader may not have the records.
         committed.await.map_err(|_| AppendError::NotLeader)?;
     }
     Ok(in_log.appended.base_offset)

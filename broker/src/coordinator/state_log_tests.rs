@@ -93,7 +93,7 @@ async fn what_was_appended_is_replayed_in_its_order_after_a_crash_too() {
     // It would keep the directory locked.
     drop(log);
     let broker = broker.crash().await;
-    // Less than one batch, some batches, all at once.
+    // Chunk sizes: less than one batch, some batches, the whole log.
     for chunk_bytes in [1, 1000, 1 << 20] {
         let (seen, replayed) = replay(&broker, chunk_bytes).await;
         let expected = (0..50).flat_map(|number| {
@@ -129,7 +129,7 @@ async fn what_follows_from_appends_happens_in_their_order_whoever_waits() {
     let log = log(&broker, TIMEOUT);
     let (sender, finished) = mpsc::channel();
     for number in 0..100 {
-        // Every third is refused by the log.
+        // The log refuses every third record as too large.
         let value = "x".repeat(if number % 3 == 0 { 2000 } else { 10 });
         let sender = sender.clone();
         let appending = log.append_then(vec![record("k", Some(&value))], move |appended| {

@@ -1,8 +1,7 @@
-//! When groups want to be rung: one heap for all of them, and one task that sleeps until the
-//! earliest.
+//! The timers of all groups: one heap, and one task that sleeps until the earliest timer.
 //!
-//! An idle group costs nothing here, and a member one entry, however often it sends heartbeats:
-//! see [`group::alarm`](super::group). Entries of groups that are gone stay until their time.
+//! An idle group has no entry. A member has one, however often it sends heartbeats: see
+//! [`group::alarm`](super::group). Entries of deleted groups stay until they expire.
 
 use std::{
     cmp::Reverse,
@@ -19,21 +18,21 @@ use tokio_util::sync::CancellationToken;
 
 use super::{group::Timer, shard::Shard};
 
-/// Rings before other tasks of the thread get their turn.
+/// How many timers fire before the task yields.
 const RINGS_AT_ONCE: usize = 64;
 
 /// See the module's documentation.
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
     heap: Mutex<Heap>,
-    /// An entry has come that is earlier than all others.
+    /// Notified when a new entry is the earliest.
     earlier: Notify,
 }
 
 #[derive(Debug, Default)]
 struct Heap {
     entries: BinaryHeap<Reverse<Entry>>,
-    /// Tells entries of the same time apart, so that they ring in the order of their coming.
+    /// The next sequence number. Entries with the same time fire in insertion order.
     next: u64,
 }
 
@@ -44,7 +43,7 @@ struct Entry {
     bell: Bell,
 }
 
-/// Whom to ring, and for what.
+/// The group to notify, and the timer that has expired.
 #[derive(Debug)]
 struct Bell {
     shard: Weak<Shard>,
@@ -53,7 +52,7 @@ struct Bell {
 }
 
 impl Timers {
-    /// Rings that group at that time, or soon after.
+    /// Sets a timer for the group. It fires at `at`, or soon after.
     pub(super) fn ring_at(&self, at: Instant, shard: &Arc<Shard>, group: &Arc<str>, timer: Timer) {
         let mut heap = self.heap.lock();
         let number = heap.next;
@@ -74,7 +73,7 @@ impl Timers {
         }
     }
 
-    /// Rings until `stop` is cancelled.
+    /// Fires timers until `stop` is cancelled.
     pub(super) async fn run(&self, stop: &CancellationToken) {
         loop {
             let earliest = self.ring_due();
@@ -94,11 +93,11 @@ impl Timers {
         }
     }
 
-    /// Rings some of what is due, and returns when the next is.
+    /// Fires up to `RINGS_AT_ONCE` expired timers, and returns the time of the next one.
     fn ring_due(&self) -> Option<Instant> {
         let now = Instant::now();
         for _ in 0..RINGS_AT_ONCE {
-            // Not held while ringing: whoever is rung may order the next ring.
+            // Release the lock before firing: the group may set its next timer.
             let due = self.heap.lock().pop_due(now);
             let Some(bell) = due else {
                 break;

@@ -27,8 +27,8 @@ struct State {
     jobs: VecDeque<Job>,
     /// Threads asleep on [`JobQueue::work`]. With none asleep a push needs no system call.
     idle: usize,
-    /// A thread was woken and has not come to the queue yet. It will wake the next one if there is
-    /// more than it can take, so a burst of short jobs does not wake a thread for each of them.
+    /// A thread was woken and has not taken a job yet. It wakes the next thread if more jobs
+    /// remain, so a burst of short jobs does not wake one thread per job.
     waking: bool,
     closed: bool,
 }
@@ -80,7 +80,7 @@ impl JobQueue {
         }
     }
 
-    /// Jobs that wait for a thread.
+    /// The number of jobs that wait for a thread.
     pub(super) fn len(&self) -> usize {
         self.state.lock().jobs.len()
     }

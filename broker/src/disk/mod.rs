@@ -1,6 +1,6 @@
 //! Threads for blocking work. Everything that may wait for a disk runs on them.
 //!
-//! - [`pool`]: a few named threads, and who may use them for what.
+//! - [`pool`]: a few named threads, and the kinds of work that they run.
 //! - `job_queue`: the queue from which these threads take jobs.
 //!
 //! Nothing outside this module starts a thread to call storage, and nothing on a runtime worker

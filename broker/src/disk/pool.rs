@@ -2,9 +2,8 @@
 //!
 //! Each kind of work has its own method:
 //!
-//! - [`DiskPool::spawn`] and [`DiskPool::submit`] are for what appends and the opening of logs
-//!   need.
-//!   They never wait. Their callers bound themselves: a partition has at most one drain scheduled.
+//! - [`DiskPool::spawn`] and [`DiskPool::submit`] are for appends and for opening logs. They never
+//!   wait. Their callers limit their own jobs: a partition has at most one drain scheduled.
 //! - [`DiskPool::run`] is for work that a client's request caused, such as a lookup in an index or
 //!   a cold read. At most *threads - 1* such jobs are queued or running; further callers wait as
 //!   futures, in the order in which they came, and cost no thread. So however many clients read
@@ -17,11 +16,11 @@
 //! **Bound:** the queues hold at most one job per local partition, *threads - 1* jobs of requests,
 //! one job per upkeep duty, and one job per compaction thread.
 //!
-//! **Invariant:** a job that was accepted runs to its end, even when nobody waits for its result
-//! any more and even while the pool is stopping.
+//! **Invariant:** an accepted job runs to its end, even if its caller no longer waits or the pool
+//! is stopping.
 //!
-//! The pool does not know what a log is, and it does not order jobs beyond first in, first out:
-//! whoever needs one writer at a time keeps that order itself.
+//! The pool knows nothing about logs, and only starts jobs first in, first out. A caller that needs
+//! one writer at a time must ensure that itself.
 
 use std::{io, num::NonZeroUsize, sync::Arc, thread, thread::JoinHandle};
 
@@ -103,8 +102,8 @@ impl DiskPool {
         self.jobs.push(Box::new(job));
     }
 
-    /// As [`spawn`](Self::spawn), for a job whose end somebody awaits. The receiver fails when the
-    /// pool is stopping or the job panicked.
+    /// Like [`spawn`](Self::spawn), but returns a receiver for the result. The receiver fails when
+    /// the pool is stopping or the job panicked.
     pub(crate) fn submit<T, F>(&self, job: F) -> oneshot::Receiver<T>
     where
         T: Send + 'static,
@@ -113,8 +112,8 @@ impl DiskPool {
         Self::submit_to(&self.jobs, job)
     }
 
-    /// Runs `job` on the thread for upkeep, where one job runs at a time. The receiver fails as
-    /// that of [`submit`](Self::submit) does.
+    /// Runs `job` on the upkeep thread, one job at a time. The receiver fails like the one from
+    /// [`submit`](Self::submit).
     pub(crate) fn upkeep<T, F>(&self, job: F) -> oneshot::Receiver<T>
     where
         T: Send + 'static,
@@ -123,8 +122,8 @@ impl DiskPool {
         Self::submit_to(&self.upkeep, job)
     }
 
-    /// Runs `job` on a thread for compaction. The receiver fails as that of
-    /// [`submit`](Self::submit) does.
+    /// Runs `job` on a compaction thread. The receiver fails like the one from
+    /// [`submit`](Self::submit).
     pub(crate) fn clean<T, F>(&self, job: F) -> oneshot::Receiver<T>
     where
         T: Send + 'static,
@@ -133,7 +132,7 @@ impl DiskPool {
         Self::submit_to(&self.cleaning, job)
     }
 
-    /// Jobs that wait for a thread at this moment, without those of upkeep and compaction.
+    /// The number of jobs that wait for a thread, not counting upkeep and compaction.
     pub(crate) fn queued(&self) -> usize {
         self.jobs.len()
     }
@@ -144,7 +143,7 @@ impl DiskPool {
     pub(crate) fn stop(&self) {
         self.close();
         for thread in self.threads.lock().drain(..) {
-            // A job's panic is caught inside the thread, so there is nothing to learn from this.
+            // The thread catches its jobs' panics, so the result can be ignored.
             let _ = thread.join();
         }
     }
@@ -156,7 +155,7 @@ impl DiskPool {
     {
         let (sender, receiver) = oneshot::channel();
         queue.push(Box::new(move || {
-            // The caller may have gone away; the work is done all the same.
+            // The caller may have stopped waiting. The job runs anyway.
             let _ = sender.send(job());
         }));
         receiver

@@ -1,8 +1,8 @@
-//! Which of a fetch's partitions are worth a look: the ready queue between appends and long polls.
+//! The ready queue between appends and long polls: it lists the changed partitions of a fetch.
 //!
-//! A partition that changes marks its token here; a fetch takes the marked tokens and looks at
-//! nothing else. So an idle fetch over a thousand partitions costs nothing per poll, and a publish
-//! costs one short lock for each fetch that watches the partition.
+//! A partition that changes marks its token here. A fetch takes the marked tokens and reads only
+//! those partitions. So an idle fetch over a thousand partitions costs nothing per poll, and a
+//! publish costs one short lock for each fetch that watches the partition.
 //!
 //! **Invariant:** a token is taken *before* its partition is read, so a change that comes during
 //! the read marks it again and cannot be missed. A token is in the queue at most once.
@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 
 use crate::replica::Watcher;
 
-/// The marked tokens of one fetch session (or of one sessionless fetch), and the alarm bell.
+/// The marked tokens of one fetch session (or sessionless fetch), and the signal that wakes it.
 #[derive(Debug, Default)]
 pub(crate) struct Interest {
     queue: Mutex<Queue>,
@@ -29,7 +29,8 @@ struct Queue {
 }
 
 impl Interest {
-    /// Marks a token, last in line, and wakes the fetch that waits. Marking twice is marking once.
+    /// Marks a token at the end of the queue, and wakes the waiting fetch. Does nothing if the
+    /// token is already marked.
     pub(crate) fn mark(&self, token: usize) {
         if self.queue.lock().push(token) {
             self.bell.notify_one();
@@ -58,7 +59,7 @@ impl Interest {
         }
     }
 
-    /// Wakes the fetch that waits, or the next one that would, although nothing was marked.
+    /// Wakes the waiting fetch, or the next one to wait, without marking a token.
     pub(crate) fn ring(&self) {
         self.bell.notify_one();
     }
@@ -75,8 +76,8 @@ impl Interest {
         taken
     }
 
-    /// Waits until a token may have been marked since the last `take`. Cancellation safe: a bell
-    /// that rang while nobody listened is kept for the next call.
+    /// Waits until a token may have been marked since the last `take`. Cancellation safe: a wake-up
+    /// without a waiter is kept for the next call.
     pub(crate) async fn marked(&self) {
         self.bell.notified().await;
     }

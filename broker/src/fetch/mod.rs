@@ -1,15 +1,15 @@
-//! Fetching: who follows which partitions, and what they are given.
+//! Serves fetch requests: tracks the partitions of each session, and finds the records to send.
 //!
 //! In the order a request passes through:
 //! - [`session`]: incremental fetch sessions (KIP-227)
 //! - [`subscription`]: the partitions a session follows
-//! - [`interest`]: which of them changed: the place where long polls wait
-//! - [`reading`]: a look at one partition
+//! - [`interest`]: the partitions that changed; long polls wait here
+//! - [`reading`]: reads one partition
 //! - [`nearest`]: whether a consumer should read elsewhere (KIP-392)
-//! - [`pass`]: what one fetch collected, and whether it is enough
+//! - [`pass`]: the results of one fetch, and whether they are enough
 //!
-//! **Invariant:** the cost of a fetch is in proportion to the partitions that changed, not to those
-//! followed. Records never pass through here: an answer names ranges of files.
+//! **Invariant:** the cost of a fetch depends on the number of changed partitions, not on the size
+//! of the session. Records never pass through here: a response refers to file ranges.
 
 pub(crate) mod interest;
 pub(crate) mod nearest;

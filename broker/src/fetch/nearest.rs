@@ -11,7 +11,7 @@ use odradek_protocol::BrokerId;
 pub(crate) struct Nearest {
     /// Whether this broker may answer for partitions that it only follows.
     pub(crate) reads_followers: bool,
-    /// The other brokers in its rack; none if this one is there too.
+    /// The other brokers in the consumer's rack. Empty if this broker is in that rack.
     nearer: Arc<[BrokerId]>,
 }
 
@@ -37,7 +37,7 @@ impl Nearest {
         }
     }
 
-    /// The brokers from which it should read rather than from this one.
+    /// The brokers that the consumer should read from instead of this one.
     pub(crate) fn nearer(&self) -> &[BrokerId] {
         &self.nearer
     }

@@ -1,8 +1,8 @@
-//! One fetch's collection: what was found so far, and whether that is enough to answer.
+//! Collects the results of one fetch, and decides whether they are enough to respond.
 //!
 //! **Invariants:** the bytes found never exceed the request's limit, except for a first batch that
 //! is larger (KIP-74). Every token taken from the session is put back unless the partition had
-//! nothing to tell, also when the client goes away in the middle.
+//! nothing to report, also if the client disconnects during the fetch.
 
 use std::sync::Arc;
 
@@ -21,19 +21,19 @@ use crate::disk::pool::DiskPool;
 /// Checks the client's right to a topic. The error goes into the response.
 pub(crate) type MayRead<'a> = &'a (dyn Fn(&TopicKey) -> Result<(), ErrorCode> + Sync);
 
-/// What bounds one fetch.
+/// The limits of one fetch.
 #[derive(Debug, Clone)]
 pub(crate) struct Limits {
-    /// Wait until there are so many bytes of records, or time is up.
+    /// Wait for this many bytes of records, or until the timeout.
     pub(crate) bytes_min: u32,
-    /// No more record bytes than this, a first batch excepted.
+    /// The maximum record bytes. Only a first batch may exceed it.
     pub(crate) bytes_max: u32,
     pub(crate) reader: Reader,
     /// From which replicas the reader may be served.
     pub(crate) nearest: Nearest,
 }
 
-/// A partition that was looked at.
+/// A partition and the result of reading it.
 #[derive(Debug)]
 pub(crate) struct Looked {
     pub(crate) candidate: Candidate,
@@ -41,7 +41,7 @@ pub(crate) struct Looked {
 }
 
 impl Looked {
-    /// Whether an answer tells something that earlier ones of the session did not.
+    /// Whether the result has anything that the session's earlier responses did not have.
     fn is_news(&self) -> bool {
         self.reading.is_unfinished() || self.reading.told() != self.candidate.told
     }
@@ -52,16 +52,16 @@ impl Looked {
 pub(crate) struct Pass {
     session: Arc<Session>,
     limits: Limits,
-    /// In the order in which the partitions were first looked at.
+    /// In the order in which the partitions were first read.
     looked: Vec<Looked>,
-    /// Token to its place in `looked`.
+    /// Maps a token to its index in `looked`.
     places: HashMap<usize, usize>,
     bytes: u32,
     answered: bool,
 }
 
 impl Pass {
-    /// A fetch that has not looked at anything.
+    /// A fetch that has not read any partition yet.
     pub(crate) fn new(session: Arc<Session>, limits: Limits) -> Self {
         let (looked, places) = (Vec::new(), HashMap::new());
         Self {
@@ -74,9 +74,9 @@ impl Pass {
         }
     }
 
-    /// Looks at every partition that was marked since the last call.
+    /// Reads every partition that was marked since the last call.
     ///
-    /// Cancellation: the tokens being looked at when it is dropped are put back with the pass.
+    /// Cancellation: if the future is dropped, its tokens are put back with the pass.
     pub(crate) async fn look(
         &mut self,
         resolve: Resolve<'_>,
@@ -119,16 +119,16 @@ impl Pass {
                     .insert(looked.candidate.token, self.looked.len());
                 self.looked.push(looked);
             }
-            // Thousands of partitions must not keep others from their turn.
+            // A fetch of thousands of partitions must not starve other tasks.
             coop::consume_budget().await;
         }
         unread.done = tokens.len();
     }
 
-    /// Whether there is enough to answer before time is up.
+    /// Whether there is enough to respond before the timeout.
     ///
-    /// For a follower any news is: if it leads next, what it knows to be committed decides how soon
-    /// consumers can go on.
+    /// A follower gets every change at once. If it becomes the leader, its high watermark decides
+    /// how soon consumers can continue.
     pub(crate) fn is_enough(&self) -> bool {
         let is_follower = matches!(self.limits.reader, Reader::Follower(_));
         let is_urgent =
@@ -138,9 +138,9 @@ impl Pass {
             || self.looked.iter().any(is_urgent)
     }
 
-    /// Ends the collection and notes in the session what the answer tells.
+    /// Ends the collection, and stores the response's offsets in the session.
     ///
-    /// An incremental answer leaves out partitions with nothing new.
+    /// An incremental response leaves out unchanged partitions.
     pub(crate) fn answer(mut self, incremental: bool) -> Vec<Looked> {
         self.answered = true;
         let mut looked = std::mem::take(&mut self.looked);
@@ -155,7 +155,7 @@ impl Pass {
     }
 
     fn put_back(&self, looked: &[Looked]) {
-        // Only the first partition with records may exceed the limits, so each must get that place.
+        // Only the first partition with records may exceed the limits, so starved ones go first.
         let starved = looked.iter().filter(|looked| looked.reading.starved);
         let starved = starved.map(|looked| looked.candidate.token);
         self.session.interest.put_first(starved);
@@ -175,7 +175,7 @@ impl Drop for Pass {
     }
 }
 
-/// Puts tokens back that were taken but not looked at, if the fetch is dropped meanwhile.
+/// Puts back the tokens that were taken but not read, if the fetch is dropped.
 struct Unread<'a> {
     session: &'a Session,
     tokens: &'a [usize],

@@ -1,7 +1,7 @@
-//! A look at one partition for one fetch: the checks, and where the records are.
+//! Reads one partition for one fetch: runs the checks, and locates the records.
 //!
-//! The order of the checks is Kafka's: leader epoch first, then a diverging log, then the offset.
-//! Nothing waits here but a lookup that memory cannot answer, which runs on the disk pool.
+//! The checks run in Kafka's order: leader epoch, diverging log, offset. The only wait is for a
+//! lookup that needs the disk, which runs on the disk pool.
 
 use std::{cmp::Ordering, sync::Arc, time::Duration};
 
@@ -22,50 +22,51 @@ use crate::{
     replica::{FollowerIdentity, FollowerRefused, Partition},
 };
 
-/// Who reads, and so how far: a consumer as it asks for (KIP-98), a follower everything.
+/// The kind of reader, which decides how far it may read. A consumer chooses its isolation level
+/// (KIP-98); a follower reads everything.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Reader {
     /// Up to the high watermark.
     ReadUncommitted,
     /// Up to the last stable offset.
     ReadCommitted,
-    /// Up to the log end. What it asks for tells what it has.
+    /// Up to the log end offset. The follower's fetch offset shows how much it has copied.
     Follower(FollowerIdentity),
 }
 
-/// How much one partition may add to the answer.
+/// How much one partition may add to the response.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Room {
-    /// Bytes left in the whole answer.
+    /// Bytes left in the whole response.
     pub(crate) bytes: u32,
-    /// Nothing is in the answer yet: the first batch goes in whatever its size (KIP-74).
+    /// The response is still empty, so the first batch may have any size (KIP-74).
     pub(crate) empty_answer: bool,
 }
 
-/// What a partition's part of the answer will say.
+/// One partition's part of the fetch response.
 #[derive(Debug)]
 pub(crate) struct Reading {
     pub(crate) error: ErrorCode,
-    /// -1 with an error, as are the other two.
+    /// -1 after an error, like the next two fields.
     pub(crate) high_watermark: i64,
     pub(crate) last_stable: i64,
     pub(crate) log_start: i64,
     /// The records, if there are any to send.
     pub(crate) slice: Option<LogSlice>,
-    /// The aborted transactions that whoever reads committed records only has to skip in them.
+    /// The aborted transactions in those records, which a `read_committed` consumer must skip.
     pub(crate) aborted: Vec<AbortedTransaction>,
-    /// The reader's log parts from ours after this point (KIP-595).
+    /// The reader's log diverges from ours after this point (KIP-595).
     pub(crate) diverging: Option<EpochEnd>,
     /// There are records, but no room for a batch of them.
     pub(crate) starved: bool,
-    /// The reader should ask this broker.
+    /// The preferred read replica: the reader should fetch from that broker.
     pub(crate) nearer: Option<BrokerId>,
-    /// There are records, but a follower that is far behind gets none for so long (KIP-73).
+    /// How long a lagging follower is throttled, although there are records (KIP-73).
     pub(crate) held_back: Duration,
 }
 
 impl Reading {
-    /// An answer without records.
+    /// A result without records.
     fn of(partition: &Partition) -> Self {
         let high_watermark = partition.high_watermark();
         Self {
@@ -82,7 +83,7 @@ impl Reading {
         }
     }
 
-    /// Adds the records that are wanted, as far as there are any.
+    /// Adds the requested records, if there are any.
     async fn find(
         &mut self,
         partition: &Arc<Partition>,
@@ -109,7 +110,7 @@ impl Reading {
         Ok(())
     }
 
-    /// An answer that is an error and nothing else.
+    /// A result with only an error code.
     pub(crate) fn error(error: ErrorCode) -> Self {
         Self {
             error,
@@ -136,12 +137,12 @@ impl Reading {
         self.error != ErrorCode::None || self.diverging.is_some() || self.starved || is_sent_away
     }
 
-    /// Whether the next fetch has to look at the partition even if nothing changes.
+    /// Whether the next fetch must read the partition even if nothing changes.
     pub(crate) fn is_unfinished(&self) -> bool {
         self.is_urgent() || self.slice.is_some() || !self.held_back.is_zero()
     }
 
-    /// The offsets told; `None` with an error.
+    /// The offsets that the response reports. `None` after an error.
     pub(crate) fn told(&self) -> Option<Told> {
         (self.error == ErrorCode::None).then_some(Told {
             high_watermark: self.high_watermark,
@@ -150,9 +151,9 @@ impl Reading {
     }
 }
 
-/// Looks at `candidate`. Cancellation safe.
+/// Reads `candidate`. Cancellation safe.
 ///
-/// A follower that asks for what is not here learns where the log begins.
+/// A follower whose offset is out of range also gets the log start offset.
 pub(crate) async fn read(
     candidate: &Candidate,
     reader: Reader,
@@ -184,7 +185,7 @@ async fn look(
     if let Some(code) = stale_epoch(partition, candidate.wanted.current_leader_epoch) {
         return Reading::error(code);
     }
-    // The partition was found when it was led from here; a long poll may have outlived that.
+    // This broker led the partition at the lookup, but may have lost it during a long poll.
     let is_consumer = !matches!(reader, Reader::Follower(_));
     let is_read_here = partition.is_leader() || (is_consumer && nearest.reads_followers);
     if !is_read_here {
@@ -210,7 +211,7 @@ async fn look(
             Err(code) => return Reading::error(code),
         }
     }
-    // After the follower was counted: that may have committed something.
+    // Read the offsets after `count`, which may have raised the high watermark.
     let mut reading = Reading::of(partition);
     if is_consumer {
         let offset = candidate.wanted.fetch_offset;
@@ -237,8 +238,8 @@ async fn look(
     reading
 }
 
-/// Notes what a follower has, now that its log is known to agree with ours. Returns whether commits
-/// wait for what it lacks.
+/// Records a follower's progress, after its log was found to match ours. Returns whether commits
+/// wait for this follower.
 fn count(
     partition: &Arc<Partition>,
     epoch: LeaderEpoch,
@@ -253,7 +254,7 @@ fn count(
     partition
         .follower_fetched(epoch, follower, log)
         .map_err(|refused| match refused {
-            // The metadata that gives it one has not come here yet: it asks again.
+            // The metadata that assigns its replica has not arrived here yet. It will retry.
             FollowerRefused::NoReplica => ErrorCode::UnknownLeaderEpoch,
             FollowerRefused::OldIncarnation | FollowerRefused::EpochOver => {
                 ErrorCode::NotLeaderOrFollower
@@ -261,7 +262,7 @@ fn count(
         })
 }
 
-/// The error for a reader that believes in another leader epoch than ours (KIP-320).
+/// The error code for a reader whose leader epoch differs from ours (KIP-320).
 pub(crate) fn stale_epoch(
     partition: &Partition,
     believed: Option<LeaderEpoch>,
@@ -273,7 +274,7 @@ pub(crate) fn stale_epoch(
     }
 }
 
-/// Where the reader's log parts from ours, if it told the epoch of its last record.
+/// Where the reader's log diverges from ours, if it sent the epoch of its last record.
 fn divergence(partition: &Partition, wanted: &Wanted) -> Result<Option<EpochEnd>, ErrorCode> {
     let Some(last_fetched_epoch) = wanted.last_fetched_epoch else {
         return Ok(None);

@@ -1,13 +1,13 @@
-//! Incremental fetch sessions (KIP-227): the broker remembers what a client follows, so that
-//! requests name only what changes and answers only what is new.
+//! Incremental fetch sessions (KIP-227): the broker remembers a client's partitions, so that
+//! requests and responses contain only the changes.
 //!
 //! **Invariants:** a session's epoch counts its requests, 1, 2, …, `i32::MAX`, 1, …; a request with
-//! any other epoch changes nothing. No lock of the cache is held while one of a session is taken.
-//! The sessions together follow at most [`PARTITIONS_MAX`] partitions, whoever names how many.
+//! any other epoch changes nothing. A session's lock is never taken while the cache's lock is held.
+//! All sessions together have at most [`PARTITIONS_MAX`] partitions, whatever clients request.
 //!
-//! A follower always gets a session. Slots and the bound on partitions are for clients alone: how
-//! many followers there are, and how much they follow, is for the cluster to say. A follower can
-//! end the wait of its own fetches ([`SessionCache::hurry`]) to add partitions.
+//! A follower always gets a session. The limits on slots and partitions apply only to clients,
+//! because the cluster decides the number of followers and their partitions. A follower can end the
+//! wait of its own fetches ([`SessionCache::hurry`]) to add partitions.
 
 use std::sync::{
     Arc,
@@ -21,20 +21,20 @@ use parking_lot::Mutex;
 use super::{interest::Interest, subscription::Subscription};
 use crate::random::Random;
 
-/// A session that was not used for this long gives way to a new one when the cache is full;
+/// When the cache is full, a session that was idle for this long may be evicted for a new one.
 /// Kafka's `min.incremental.fetch.session.eviction.ms`.
 const EVICTION_IDLE_MS_MIN: i64 = 120_000;
 
-/// The most partitions that all sessions together follow: about 60 MB. A session that would exceed
-/// it is ended; its client then names everything in each request, and is served all the same.
+/// The maximum number of partitions in all sessions: about 60 MB. A session that would exceed it is
+/// closed. Its client then sends full fetch requests, which are still served.
 const PARTITIONS_MAX: usize = 100_000;
 
 /// In a request: "no session", or with an id "end this session and answer in full".
 pub(crate) const FINAL_EPOCH: i32 = -1;
-/// In a request: "start a session", in place of the one named, if one is.
+/// In a request: "start a session". With an id, the new session replaces that one.
 pub(crate) const INITIAL_EPOCH: i32 = 0;
 
-/// One session, or the passing state of a sessionless fetch, which has id 0.
+/// One session, or the temporary state of a sessionless fetch, which has id 0.
 #[derive(Debug)]
 pub(crate) struct Session {
     /// Positive for a session.
@@ -43,13 +43,13 @@ pub(crate) struct Session {
     pub(crate) subscription: Mutex<Subscription>,
     /// Whether its requests name topics by id; a session never mixes the two (KIP-516).
     by_topic_id: bool,
-    /// The follower whose session it is; `None` for a client.
+    /// The follower that owns the session. `None` for a client.
     follower: Option<BrokerId>,
-    /// The fetch that waits, or the next one, is to be answered at once.
+    /// The waiting fetch, or else the next one, must be answered at once.
     hurried: AtomicBool,
     next_epoch: Mutex<i32>,
     used_ms: AtomicI64,
-    /// How many partitions it follows, as the cache counts; changed under the cache's lock only.
+    /// The session's partition count, as the cache knows it. Changed only under the cache's lock.
     partitions: AtomicUsize,
 }
 
@@ -73,7 +73,7 @@ impl Session {
         EVICTION_IDLE_MS_MIN <= now_ms - self.used_ms.load(Ordering::Relaxed)
     }
 
-    /// Whether its follower wants the answer now, however little is in it. Says so once.
+    /// Whether the follower wants the response now, even if it is empty. Resets the flag.
     pub(crate) fn take_hurry(&self) -> bool {
         self.hurried.swap(false, Ordering::AcqRel)
     }
@@ -89,11 +89,11 @@ impl Session {
     }
 }
 
-/// What a fetch works on.
+/// The session of one fetch request.
 #[derive(Debug)]
 pub(crate) struct Opened {
     pub(crate) session: Arc<Session>,
-    /// Whether the request named only changes, so that the answer may leave out what is unchanged.
+    /// Whether the request is incremental, so that the response may omit unchanged partitions.
     pub(crate) incremental: bool,
 }
 
@@ -103,19 +103,19 @@ pub(crate) struct SessionCache {
     sessions: Mutex<Sessions>,
     slots: usize,
     random: Random,
-    /// Fetches that wait for records, with a session or without.
+    /// The number of fetches that wait for records, with or without a session.
     waiting: AtomicUsize,
 }
 
 #[derive(Debug, Default)]
 struct Sessions {
     by_id: HashMap<i32, Arc<Session>>,
-    /// The sum of what they follow.
+    /// The total number of partitions in the sessions.
     partitions: usize,
 }
 
 impl Sessions {
-    /// The caller drops what this returns after the lock: that takes locks of partitions.
+    /// Drop the result after releasing the cache's lock: dropping a session locks its partitions.
     fn remove(&mut self, id: i32) -> Option<Arc<Session>> {
         let removed = self.by_id.remove(&id)?;
         self.partitions -= removed.partitions.load(Ordering::Relaxed);
@@ -129,7 +129,7 @@ impl Sessions {
             .count()
     }
 
-    /// Removes the client's session that was not used for longest, if that is long enough.
+    /// Evicts the least recently used client session, if it has been idle long enough.
     fn remove_unused(&mut self, now_ms: i64) -> Option<Arc<Session>> {
         let sessions = self.by_id.values();
         let of_clients = sessions.filter(|session| session.follower.is_none());
@@ -138,7 +138,7 @@ impl Sessions {
         self.remove(id)
     }
 
-    /// Removes the sessions of followers that broke off and began anew, or never came back.
+    /// Removes idle follower sessions: their followers have started new ones, or are gone.
     fn remove_lost_followers(&mut self, now_ms: i64) -> Vec<Arc<Session>> {
         let sessions = self.by_id.values();
         let lost = sessions.filter(|it| it.follower.is_some() && it.is_unused(now_ms));
@@ -147,7 +147,7 @@ impl Sessions {
     }
 }
 
-/// A fetch that waits for records; counted for as long as this lives, also when it is cancelled.
+/// Counts a fetch as waiting until it is dropped, which includes cancellation.
 #[derive(Debug)]
 pub(crate) struct Waiting<'a> {
     count: &'a AtomicUsize,
@@ -175,7 +175,7 @@ impl SessionCache {
         }
     }
 
-    /// Sessions that exist; for the metrics.
+    /// The number of sessions, for the metrics.
     pub(crate) fn len(&self) -> usize {
         self.sessions.lock().by_id.len()
     }
@@ -188,7 +188,7 @@ impl SessionCache {
         }
     }
 
-    /// Fetches that wait for records; for the metrics.
+    /// The number of fetches that wait for records, for the metrics.
     pub(crate) fn waiting(&self) -> usize {
         self.waiting.load(Ordering::Relaxed)
     }
@@ -236,15 +236,15 @@ impl SessionCache {
         })
     }
 
-    /// Notes how many partitions a session follows by now. If that is too much for all of them
-    /// together, ends it and returns false: the answer must not name it any more.
+    /// Updates a session's partition count. If the total would exceed the limit, closes the session
+    /// and returns false: the response must not contain its id.
     pub(crate) fn keep(&self, session: &Session, partitions: usize) -> bool {
         if session.follower.is_some() || session.partitions.load(Ordering::Relaxed) == partitions {
             return true;
         }
         let mut sessions = self.sessions.lock();
         if !sessions.by_id.contains_key(&session.id) {
-            // Ended meanwhile, or never one.
+            // The session was closed meanwhile, or the fetch is sessionless.
             return true;
         }
         let before = session.partitions.load(Ordering::Relaxed);
@@ -260,7 +260,7 @@ impl SessionCache {
         removed.is_none()
     }
 
-    /// Has the fetches of a follower that wait answered at once, or else its next ones.
+    /// Makes a follower's waiting fetches return at once. If none is waiting, the next ones do.
     pub(crate) fn hurry(&self, follower: BrokerId) {
         let sessions = self.sessions.lock();
         let all = sessions.by_id.values();
@@ -275,7 +275,7 @@ impl SessionCache {
         drop(removed);
     }
 
-    /// A new session, unless it is a client's and the cache is full of ones in use.
+    /// Creates a session. `None` for a client if the cache is full and no session can be evicted.
     fn start(
         &self,
         by_topic_id: bool,
@@ -297,7 +297,7 @@ impl SessionCache {
     }
 }
 
-/// A positive id that nobody can guess and no session has.
+/// A random positive id that no session has.
 fn unused_id(sessions: &HashMap<i32, Arc<Session>>, random: &Random) -> i32 {
     loop {
         let id = (random.uuid().as_u128() & 0x7fff_ffff) as i32;

@@ -1,11 +1,10 @@
-//! The partitions that one fetch session (or one sessionless fetch) follows, and what it knows of
-//! each.
+//! The partitions of one fetch session (or one sessionless fetch), and the state of each.
 //!
-//! **Invariants:** every partition that could be found is watched from the moment it was added, and
-//! no longer once it was forgotten or the subscription dropped. A token stands for one entry; a
-//! token freed by `forget` may stand for another later, so a late mark costs a look and no more.
+//! **Invariants:** every partition that was found is watched from when it is added until it is
+//! forgotten or the subscription is dropped. A token identifies one entry. A token freed by
+//! `forget` may be reused, so a late mark only causes one needless read.
 //!
-//! Nothing is read here.
+//! This module reads no records.
 
 use std::sync::Arc;
 
@@ -22,7 +21,7 @@ use crate::replica::{FollowerLog, Partition, WatcherKey};
 pub(crate) enum TopicKey {
     /// The topic's name.
     Name(Arc<str>),
-    /// The topic's id; names nothing else, ever.
+    /// The topic's id, which is never reused.
     Id(Uuid),
 }
 
@@ -34,23 +33,23 @@ pub(crate) struct PartitionKey {
     pub(crate) index: i32,
 }
 
-/// What a client asks of one partition.
+/// A client's fetch parameters for one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Wanted {
-    /// The first offset the client has not got.
+    /// The first offset that the client does not have.
     pub(crate) fetch_offset: i64,
-    /// Where the log of a follower starts; -1 from a consumer.
+    /// A follower's log start offset; -1 from a consumer.
     pub(crate) log_start: i64,
-    /// The most record bytes for this partition, a first batch excepted (KIP-74).
+    /// The maximum record bytes for this partition. Only a first batch may exceed it (KIP-74).
     pub(crate) max_bytes: u32,
-    /// The leader epoch the client believes in, if it says so (KIP-320).
+    /// The leader epoch that the client knows, if it sent one (KIP-320).
     pub(crate) current_leader_epoch: Option<LeaderEpoch>,
-    /// The epoch of the last record the client has, if it says so (KIP-595).
+    /// The epoch of the client's last record, if it sent one (KIP-595).
     pub(crate) last_fetched_epoch: Option<LeaderEpoch>,
 }
 
 impl Wanted {
-    /// What the log has of whoever asks, if that is a follower.
+    /// The start and end of the sender's log, if the sender is a follower.
     pub(crate) const fn follower_log(&self) -> FollowerLog {
         FollowerLog {
             start: self.log_start,
@@ -59,14 +58,14 @@ impl Wanted {
     }
 }
 
-/// The offsets that a partition's last answer in this session told.
+/// The offsets in the session's last response for a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Told {
     pub(crate) high_watermark: i64,
     pub(crate) log_start: i64,
 }
 
-/// One partition to look at: a copy of its entry, so that reading holds no lock.
+/// One partition to read: a copy of its entry, so that reading holds no lock.
 #[derive(Debug, Clone)]
 pub(crate) struct Candidate {
     pub(crate) token: usize,
@@ -74,7 +73,7 @@ pub(crate) struct Candidate {
     /// The partition, or why there is none.
     pub(crate) partition: Result<Arc<Partition>, ErrorCode>,
     pub(crate) wanted: Wanted,
-    /// `None` until the first answer that named the partition.
+    /// `None` until a response has included the partition.
     pub(crate) told: Option<Told>,
 }
 
@@ -98,7 +97,7 @@ struct Entry {
     watched: Option<Watched>,
 }
 
-/// A registration that ends when it is dropped.
+/// A watcher registration on a partition. Dropping it unregisters the watcher.
 #[derive(Debug)]
 struct Watched {
     partition: Arc<Partition>,
@@ -112,7 +111,7 @@ impl Drop for Watched {
 }
 
 impl Subscription {
-    /// A subscription to nothing that marks its changes in `interest`.
+    /// An empty subscription that marks changed partitions in `interest`.
     pub(crate) fn new(interest: Arc<Interest>) -> Self {
         Self {
             interest,
@@ -121,13 +120,13 @@ impl Subscription {
         }
     }
 
-    /// Adds a partition or changes what is wanted of it, and marks it for a look.
+    /// Adds a partition or updates its fetch parameters, and marks it to be read.
     pub(crate) fn want(&mut self, key: PartitionKey, wanted: Wanted) {
         let token = if let Some(&token) = self.tokens.get(&key) {
             if let Some(entry) = self.entries.get_mut(token) {
                 if entry.wanted.current_leader_epoch != wanted.current_leader_epoch {
-                    // A follower drops an answer that comes after a new epoch has begun, and with
-                    // it the offsets that it told.
+                    // A follower discards a response from before a new leader epoch, so the offsets
+                    // must be sent again.
                     entry.told = None;
                 }
                 entry.wanted = wanted;
@@ -146,7 +145,7 @@ impl Subscription {
         self.interest.put_back([token]);
     }
 
-    /// Stops following a partition; one that is not followed is no error.
+    /// Removes a partition. An unknown partition is ignored.
     pub(crate) fn forget(&mut self, key: &PartitionKey) {
         if let Some(token) = self.tokens.remove(key) {
             self.entries.try_remove(token);
@@ -158,8 +157,8 @@ impl Subscription {
         self.entries.len()
     }
 
-    /// What is to be looked at for these tokens, in their order; tokens of forgotten entries are
-    /// passed over. A partition not found before, or deleted since, is looked up anew.
+    /// The partitions to read for these tokens, in order. Tokens of forgotten entries are skipped.
+    /// A partition that was not found before, or was deleted since, is looked up again.
     pub(crate) fn candidates(&mut self, tokens: &[usize], resolve: Resolve) -> Vec<Candidate> {
         let Self {
             interest, entries, ..
@@ -197,8 +196,8 @@ impl Subscription {
         candidates
     }
 
-    /// Notes what an answer told of a partition; `None` after an error, so that the next answer
-    /// tells its offsets again.
+    /// Stores the offsets that a response reported for a partition. `None` after an error, so that
+    /// the next response reports them again.
     pub(crate) fn note_told(&mut self, token: usize, told: Option<Told>) {
         if let Some(entry) = self.entries.get_mut(token) {
             entry.told = told;

@@ -1,7 +1,7 @@
 //! Sends heartbeats to the active controller, until the logs of this broker are closed.
 //!
-//! Heartbeats have a connection of their own. When it breaks, the controller checks at once whether
-//! this broker is still alive.
+//! Heartbeats use their own connection. When it breaks, the controller checks at once whether this
+//! broker is still alive.
 
 use std::{sync::Arc, time::Duration};
 
@@ -55,7 +55,7 @@ pub(crate) struct Heartbeats {
 }
 
 impl Heartbeats {
-    /// Sends heartbeats through `dialler`, with the identity that it has.
+    /// Sends heartbeats through `dialler`, with the dialler's identity.
     pub(crate) fn new(
         dialler: Dialler,
         metadata: MetadataHandle,
@@ -114,7 +114,8 @@ impl Heartbeats {
         }
     }
 
-    /// Sends heartbeats until `stop`: at every interval, and at once when there is news.
+    /// Sends heartbeats until `stop`: at every interval, and at once when the applied index or the
+    /// requested state changes.
     pub(crate) async fn run(self: Arc<Self>, stop: CancellationToken) {
         let mut ticks = interval(self.interval);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -133,7 +134,7 @@ impl Heartbeats {
             let acted_index = *acted.borrow_and_update();
             let beat = tokio::select! {
                 () = stop.cancelled() => return,
-                // Without most of the controllers, there may never be an answer.
+                // Without a majority of the controllers, there may never be a response.
                 beat = self.beat(wants, acted_index) => beat,
             };
             match beat {
@@ -183,9 +184,9 @@ impl Heartbeats {
     }
 }
 
-/// Whether no other broker serves, or `me` is the only in-sync replica of a partition. Such a
-/// broker stays unfenced when its disk has failed, because its records can still be read. It is
-/// fenced after all if it keeps a healthy eligible replica from becoming the leader.
+/// Whether no other broker is active, or `me` is the only in-sync replica of a partition. Such a
+/// broker stays unfenced when its disk has failed, because its records can still be read.
+/// Exception: it is fenced if it keeps a healthy eligible replica from becoming the leader.
 fn is_needed(image: &MetadataImage, me: BrokerId) -> bool {
     let mut brokers = image.brokers.values();
     let partitions = image.topics.iter().flat_map(|topic| &topic.partitions);

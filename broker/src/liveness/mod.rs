@@ -1,10 +1,10 @@
-//! Finds out which brokers are alive, and fences those that are not.
+//! Finds out which brokers are alive, and fences the others.
 //!
-//! - [`heartbeats`]: on every broker: tells the active controller that this one lives.
-//! - [`observer`]: on the active controller: lets brokers serve, and fences those that are gone.
-//! - [`sessions`]: when each broker was last heard of; the arithmetic of silence.
-//! - [`probe`]: asks a broker whose connection broke whether it is still there.
-//! - [`removals`]: on the active controller: brokers that leave for good.
+//! - [`heartbeats`]: on every broker: sends heartbeats to the active controller.
+//! - [`observer`]: on the active controller: unfences live brokers, and fences dead ones.
+//! - [`sessions`]: each broker's last heartbeat, and the session timeouts.
+//! - [`probe`]: checks whether a broker is still alive after its connection broke.
+//! - [`removals`]: on the active controller: removes brokers permanently.
 //!
 //! **Invariant:** a heartbeat counts from the moment it arrives, before the controller makes any
 //! decision. So a slow controller never fences a broker that sent its heartbeats in time.

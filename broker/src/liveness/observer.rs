@@ -61,7 +61,7 @@ pub(crate) struct Observer {
     life_lines: Arc<LifeLines>,
 }
 
-/// Shows the active controller that a broker is alive, and what it wants.
+/// Tells the active controller that a broker is alive, and which state it requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Heartbeat {
     pub(crate) broker: BrokerId,
@@ -70,7 +70,7 @@ pub(crate) struct Heartbeat {
     /// The last entry of the metadata log that the broker has applied to its partitions.
     pub(crate) acted_index: u64,
     pub(crate) wants: Wish,
-    /// Partitions that got records there lately, by topic id and index.
+    /// Partitions that recently received records on that broker, by topic id and index.
     pub(crate) busy: Vec<(Uuid, i32)>,
 }
 
@@ -85,7 +85,7 @@ pub(crate) enum Wish {
     Stop,
 }
 
-/// Why a heartbeat was ignored, or its wish was not fulfilled.
+/// Why a heartbeat was ignored, or its requested change failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum HeartbeatError {
     /// Another broker is the active controller.
@@ -99,7 +99,7 @@ pub(crate) enum HeartbeatError {
     Change(#[source] ChangeError),
 }
 
-/// The answer to a heartbeat.
+/// The response to a heartbeat.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Standing {
     pub(crate) is_fenced: bool,
@@ -214,8 +214,8 @@ impl Observer {
             _ => None,
         };
         if let Some(change) = change {
-            // The broker sends its next heartbeat only after this answer, so the answer must not
-            // wait for a slow disk. A later answer shows that the change was made.
+            // The broker sends its next heartbeat only after this response, so do not wait for a
+            // slow disk. A later response shows that the change was made.
             let changing = self.metadata.change_life(id, epoch, change);
             if let Ok(changed) = timeout(self.config.heartbeat_interval, changing).await {
                 changed.map_err(HeartbeatError::Change)?;
@@ -345,7 +345,7 @@ impl Observer {
         }
     }
 
-    /// Works for one epoch as the active controller. May be dropped at any time: the next active
+    /// Does the active controller's work for one epoch. May be dropped at any time: the next active
     /// controller starts again.
     async fn reign(self: &Arc<Self>, epoch: u64) {
         let mut probes = self.ask_everybody(epoch);
@@ -391,9 +391,9 @@ impl Observer {
         unfenced.map(|it| (it.id, it.broker_epoch)).collect()
     }
 
-    /// Gives partitions back to the brokers that have served since the last check, and updates
-    /// `serving` for the next one. A client may still be pausing between connections to a broker
-    /// that has just returned: librdkafka pauses for up to 10 s (ADR 0018).
+    /// Restores preferred leaders on the brokers that have been unfenced since the last check, and
+    /// updates `serving` for the next one. Clients may still be in reconnect backoff for a broker
+    /// that has just returned: librdkafka waits up to 10 s (ADR 0018).
     async fn restore_leaders(&self, serving: &mut BTreeSet<(BrokerId, u64)>) {
         let before = mem::replace(serving, self.serving());
         let candidates = before.intersection(serving).map(|(id, _)| *id).collect();
@@ -434,11 +434,11 @@ impl Observer {
         sessions.look(now);
     }
 
-    /// Probes a broker. If there is no result, its session decides.
+    /// Probes a broker. If the probe has no result, the session timeout decides.
     async fn look_after(self: Arc<Self>, broker: Arc<BrokerImage>) {
         let verdict = if broker.id == self.dialler.me.node_id {
-            // The registration of this process, which is in progress, replaces an earlier process
-            // of this broker.
+            // An earlier process of this broker needs no probe: this process is registering, and
+            // replaces it.
             let is_this_process = broker.incarnation_id == self.dialler.me.incarnation_id;
             is_this_process.then_some(Verdict::Lives)
         } else if let Some(address) = directory::address_of(&broker, &self.listener) {
@@ -464,7 +464,8 @@ impl Observer {
         }
         let image = self.metadata.image();
         let brokers = lost.iter().map(|it| (it.broker, it.broker_epoch));
-        // A new controller never heard the dead broker, but other replicas name its partitions too.
+        // A new controller has no heartbeat from the dead broker, but the other replicas report its
+        // busy partitions too.
         let busy: BTreeSet<_> = self.busy.lock().values().flatten().copied().collect();
         if let Err(error) = self.metadata.fence(brokers.collect(), busy).await {
             // The next check tries again.
@@ -487,7 +488,7 @@ impl Observer {
     }
 }
 
-/// The next tick, if there are any.
+/// Waits for the next tick, or forever if `ticks` is `None`.
 async fn next(ticks: &mut Option<Interval>) {
     match ticks {
         Some(ticks) => {

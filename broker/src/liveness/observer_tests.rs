@@ -1,4 +1,4 @@
-//! A controller that is alone in its quorum and watches over brokers that were there before.
+//! Tests with a single-voter controller that monitors brokers registered before it started.
 #![allow(clippy::unwrap_used)]
 
 use std::net::TcpListener;
@@ -27,7 +27,7 @@ struct Controller {
 }
 
 impl Controller {
-    /// Watches over these brokers, and has not joined the cluster itself.
+    /// Starts a controller that monitors these brokers, and is not registered itself.
     async fn start(brokers: &[RegisterBrokerRecord], session_timeout: Duration) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let me = ReplicaKey {
@@ -69,7 +69,7 @@ fn registration(broker: &RegisterBrokerRecord) -> Registration {
     }
 }
 
-/// A start of a broker that had this disk, and whose port refuses connections.
+/// The registration of a broker with this disk, whose port refuses connections.
 fn dead(id: BrokerId, disk: u128) -> RegisterBrokerRecord {
     let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr();
     RegisterBrokerRecord {
@@ -86,7 +86,7 @@ fn dead(id: BrokerId, disk: u128) -> RegisterBrokerRecord {
     }
 }
 
-/// Nobody waits for the session of a process that is gone: the controller asks at its address.
+/// The controller probes a dead process's address, and does not wait for its session timeout.
 #[tokio::test]
 async fn a_controller_that_has_not_joined_fences_who_is_gone_at_once() {
     let brokers = [dead(OTHER, 2)];
@@ -97,8 +97,8 @@ async fn a_controller_that_has_not_joined_fences_who_is_gone_at_once() {
     assert_eq!(fenced.await, Ok(true));
 }
 
-/// The cluster knows this broker with the disk that it has lost. That process may be alive for all
-/// that the controller knows, until its session is over.
+/// This broker is still registered with the disk that it has lost. The controller must assume that
+/// the old process is alive until its session times out.
 #[tokio::test]
 async fn a_controller_with_a_new_disk_can_join_its_own_cluster() {
     let brokers = [dead(ME, 7)];

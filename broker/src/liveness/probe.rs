@@ -25,7 +25,7 @@ pub(super) enum Verdict {
     Gone,
 }
 
-/// Connects again and again until there is a result. The caller limits the time.
+/// Retries the connection until there is a result. The caller sets the timeout.
 pub(super) async fn probe(dialler: &Dialler, address: &Address, incarnation_id: Uuid) -> Verdict {
     loop {
         let answer = dialler.dial(None, address, peer_hello::PROBE, RETRY_AFTER);

@@ -94,8 +94,8 @@ async fn step(metadata: &MetadataHandle, quorum: &Quorum, active_for: Duration) 
     }
 }
 
-/// Whether another voter is in its controlled shutdown. It still answers, so the quorum would count
-/// on it for the smaller majority.
+/// Whether another voter is in controlled shutdown. That voter still responds, so the smaller
+/// quorum would wrongly rely on it for its majority.
 fn is_other_stopping(members: &[Member], image: &MetadataImage, broker: BrokerId) -> bool {
     let voters = members.iter().filter(|it| it.is_voter);
     voters

@@ -28,7 +28,7 @@ pub(super) struct Sessions {
     by_broker: BTreeMap<BrokerId, Session>,
 }
 
-/// What is known about a broker.
+/// The known state of a broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Evidence {
     /// Nothing is known yet.
@@ -47,7 +47,7 @@ pub(super) struct Lost {
     pub(super) broker: BrokerId,
     /// The epoch of its registration.
     pub(super) broker_epoch: u64,
-    /// For the log.
+    /// The reason, for the log message.
     pub(super) reason: &'static str,
 }
 
@@ -265,8 +265,8 @@ mod tests {
         assert_eq!(lost(&sessions), []);
     }
 
-    /// A controller that lost touch with the other voters for a session fenced every broker when it
-    /// was back, itself included.
+    /// Regression: a controller lost contact with the other voters for a session timeout. When it
+    /// was back, it fenced every broker, itself included.
     #[test]
     fn while_heartbeats_are_refused_nobody_is_silent() {
         let mut now = Instant::now();
@@ -295,7 +295,7 @@ mod tests {
         sessions.expect(ONE, 7);
         sessions.expect(TWO, 8);
         sessions.gone(TWO, 8);
-        // The first verdicts wait for each other, though not for long.
+        // A new controller briefly waits for all probe results before it fences.
         assert!(sessions.is_anyone_awaited());
         assert_eq!(lost(&sessions), []);
         sessions.lives(ONE, 7);

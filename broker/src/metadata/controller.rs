@@ -82,14 +82,14 @@ impl Decided {
 pub(super) struct Controller {
     images: Images,
     quorum: Quorum,
-    /// The defaults for elections, for settings that neither the topic nor the cluster has.
+    /// The default election settings, used if neither the topic nor the cluster sets them.
     rules: ElectionRules,
     internal_topics: Vec<InternalTopic>,
     random: Random,
 }
 
 impl Controller {
-    /// `random` draws the ids of new topics.
+    /// `random` generates the ids of new topics.
     pub(super) const fn new(
         images: Images,
         quorum: Quorum,
@@ -144,7 +144,7 @@ impl Controller {
             );
             payloads.push(records::encode_batch(&records));
             short.extend(falling_short(&image, &records, self.rules));
-            // The index matters only for what is committed; nobody else sees this image.
+            // This image is private and not committed, so its exact index does not matter.
             let ahead = image.applied_index + 1;
             for record in records {
                 image
@@ -152,8 +152,8 @@ impl Controller {
                     .expect("decisions fit the image they were made on");
             }
         }
-        // If this broker is not the active controller, its image may be old. Then it may not even
-        // refuse a request.
+        // If this broker is not the active controller, its image may be stale. So even a refusal
+        // needs a confirmation of leadership.
         let index = if let Some(epoch) = epoch.filter(|_| payloads.is_empty()) {
             let confirmed = self.quorum.proposer().confirm(epoch).await;
             confirmed.map(|()| image.applied_index)
@@ -192,7 +192,7 @@ impl Controller {
         Ok(last.index)
     }
 
-    /// Who votes on the metadata.
+    /// The voters of the metadata quorum.
     fn voters(&self) -> Vec<BrokerId> {
         let members = self.quorum.view().status().members.into_iter();
         let voters = members.filter(|member| member.is_voter);

@@ -1,6 +1,6 @@
 //! Changes the duty of a broker, also if another broker is the controller.
 //!
-//! The change can be repeated. So if the controller changes in the middle, the next one is asked.
+//! The change is idempotent. If the controller changes meanwhile, it is retried on the next one.
 
 use std::time::Duration;
 
@@ -16,11 +16,11 @@ use odradek_protocol::{BrokerId, ErrorCode};
 
 use super::{ChangeError, MetadataHandle};
 
-/// How long to wait until this broker knows the change.
+/// How long to wait for the change to reach this broker.
 const IN_FORCE_MAX: Duration = Duration::from_secs(5);
 
 impl MetadataHandle {
-    /// Changes the duty of a broker, and waits until this broker knows it.
+    /// Changes the duty of a broker, and waits until this broker's image has the change.
     pub(crate) async fn change_duty(
         &self,
         broker: BrokerId,
@@ -60,7 +60,7 @@ impl MetadataHandle {
         self.remote().configure_broker(broker, &keys).await?;
         let mut images = self.watch();
         let knows = images.wait_for(|image| change.has_come_true(image.duty(broker)));
-        // If somebody changes it back at once, this broker may never see it.
+        // If the change is reverted at once, this broker may never see it.
         let _ = tokio::time::timeout(IN_FORCE_MAX, knows).await;
         Ok(())
     }

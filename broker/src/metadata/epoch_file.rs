@@ -1,11 +1,11 @@
-//! The file `broker-epoch`: what a start has to know of the last registrations of this broker.
+//! The file `broker-epoch`, which tells a starting broker about its earlier registrations.
 //!
 //! - The epoch of the last registration in which this broker wrote to its logs. The controller
 //!   compares it with the registration in the metadata. If they differ, or if records may have been
 //!   lost since, the broker's replicas must first catch up with their leaders.
-//! - The id of a start that has not opened its logs yet. If that process ends, the next one goes on
-//!   under the same id. The controller may have registered it: under another id this broker would
-//!   seem to have lost what was written in that registration, which is nothing.
+//! - The incarnation id of a process that has not opened its logs yet. If that process ends, the
+//!   next one reuses the id. The controller may have registered it already. With a new id this
+//!   broker would seem to have lost the records of that registration, although there are none.
 
 use std::{
     collections::BTreeSet,
@@ -26,8 +26,7 @@ use crate::random::Random;
 
 const FILE_NAME: &str = "broker-epoch";
 
-/// The content of the file. It always has the same length: on a full disk bytes can still be
-/// replaced.
+/// The content of the file. Its length is fixed, so it can be overwritten on a full disk.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct Noted {
     /// 0 for none.
@@ -37,7 +36,7 @@ struct Noted {
 }
 
 impl Noted {
-    /// What the file says; nothing if records that were written since may be lost.
+    /// Reads the file. Returns the default if records written since then may be lost.
     fn read(dir: &LogDir) -> io::Result<Self> {
         match dir.previous_stop() {
             PreviousStop::Clean | PreviousStop::ProcessDied => {}
@@ -60,8 +59,8 @@ impl Noted {
         })
     }
 
-    /// Makes this the content, durably. If the disk is full and the file too short, the next start
-    /// claims nothing.
+    /// Writes the file durably. If the disk is full and the file is too short, the next start
+    /// reports no previous epoch.
     fn write(self, dir: &LogDir) -> io::Result<()> {
         let (disk, path) = (&**dir.disk(), dir.path().join(FILE_NAME));
         let text = format!("{:020}\n{}\n", self.epoch, self.incarnation_id.simple());
@@ -106,19 +105,19 @@ pub(crate) fn missing_logs(dir: &LogDir) -> Result<BTreeSet<TopicPartition>, Log
     Ok(missing)
 }
 
-/// The text is shorter than what a disk writes at once.
+/// Overwrites the file in place. The text is shorter than one atomic disk write.
 fn replace(disk: &dyn Disk, path: &Path, text: &[u8]) -> io::Result<()> {
     let file = disk.open(path, OpenMode::Write)?;
     file.write_all_at(&mut [IoSlice::new(text)], 0)?;
     file.sync_data()
 }
 
-/// The id of this start: that of the last one if it did not open its logs, otherwise a new one,
-/// which is noted before anybody hears of it.
+/// The incarnation id of this process. Reuses the previous id if that process did not open its
+/// logs. Otherwise creates a new id, and stores it before it is used.
 pub(crate) fn incarnation(dir: &LogDir, random: &Random) -> io::Result<Uuid> {
     let mut noted = Noted::read(dir)?;
     if !missing_logs(dir).map_err(io::Error::other)?.is_empty() {
-        // Under the last id the controller would not hear of the loss.
+        // With the previous id the controller would not learn of the loss.
         noted = Noted::default();
     }
     if !noted.incarnation_id.is_nil() {
@@ -146,8 +145,8 @@ pub(crate) fn previous(dir: &LogDir) -> io::Result<Option<u64>> {
     Ok((epoch != 0 && missing.is_empty()).then_some(epoch))
 }
 
-/// The broker is registered, and opens its logs next. From the first record in this epoch on, no
-/// earlier one may be claimed.
+/// Stores the epoch after the broker has registered, before it opens its logs. Once a record is
+/// written in this epoch, the broker must not report an earlier epoch.
 pub(crate) fn note(dir: &LogDir, epoch: u64) -> io::Result<()> {
     let noted = Noted {
         epoch,
@@ -257,7 +256,7 @@ mod tests {
         assert_eq!(previous(&open(&disk)).unwrap(), None);
     }
 
-    /// It may have been registered, and that process wrote nothing.
+    /// The earlier process may have been registered, but it wrote nothing.
     #[test]
     fn a_start_goes_on_where_one_ended_that_had_not_opened_its_logs() {
         let disk = MemoryDisk::new();
@@ -279,7 +278,7 @@ mod tests {
         assert_eq!(previous(&dir).unwrap(), Some(20));
     }
 
-    /// Its logs may lack records, so it is another start than the one that was registered.
+    /// The logs may lack records, so the process must not reuse the registered incarnation id.
     #[test]
     fn after_a_power_loss_no_start_goes_on() {
         let disk = MemoryDisk::new();

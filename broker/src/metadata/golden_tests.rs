@@ -1,8 +1,8 @@
-//! The metadata log of `tests/golden/quorum-v1` was written once and opens for ever.
+//! The metadata log in `tests/golden/quorum-v1` was written once. Every version must open it.
 //!
-//! The directory holds what the format can: a snapshot, purged and later segments, several epochs,
-//! a removed topic, a clean and an unclean end. It must never be written anew: a change of the
-//! format gets a directory of its own beside it.
+//! The directory covers the format's features: a snapshot, purged and later segments, several
+//! epochs, a removed topic, a clean and an unclean shutdown. Never rewrite it: add a new directory
+//! for a new format.
 #![allow(clippy::unwrap_used)]
 
 use std::{collections::BTreeSet, fs, path::PathBuf};
@@ -27,7 +27,7 @@ const VOTER: ReplicaKey = ReplicaKey {
     directory_id: Uuid::from_u128(0xd1),
 };
 
-/// What the last life of that small cluster committed, entry by entry.
+/// The entries that the golden cluster committed in its last run.
 fn last_batches() -> Vec<Vec<Record>> {
     let removal = RemoveTopicRecord {
         topic_id: Uuid::from_u128(2),
@@ -41,7 +41,7 @@ fn last_batches() -> Vec<Vec<Record>> {
     batches
 }
 
-/// The broker as it registered at its `start`th start.
+/// The broker's registration at start number `start`.
 fn broker(start: u128) -> RegisterBrokerRecord {
     let endpoint = BrokerEndpoint {
         listener: "PLAINTEXT".to_owned(),
@@ -150,7 +150,7 @@ async fn the_golden_directory_opens_with_everything_in_it() {
     metadata.stop().await;
 }
 
-/// The frames around the records have golden bytes of their own, in `crates/quorum`.
+/// The frames around the records have their own golden test, in `crates/quorum`.
 #[test]
 fn records_still_have_their_golden_bytes() {
     let parent = tempfile::tempdir().unwrap();

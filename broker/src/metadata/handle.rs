@@ -80,7 +80,7 @@ pub(crate) enum RegisterError {
 }
 
 impl RegisterError {
-    /// `last` is the last answer. A broker that is not the controller has refused nothing.
+    /// `last` is the last response. `NOT_CONTROLLER` does not count as a refusal.
     fn timed_out(last: Option<Refusal>) -> Self {
         last.filter(|refusal| refusal.code != ErrorCode::NotController)
             .map_or(Self::NoController, Self::Refused)
@@ -95,7 +95,7 @@ pub(crate) type Registering<'a> =
 /// still be starting.
 const REGISTRATION_TIME_MAX: Duration = Duration::from_mins(1);
 
-/// If the cluster has a controller, it answers sooner. After this time the broker logs why it
+/// A cluster that has a controller responds within this time. After it, the broker logs why it
 /// waits.
 const CONTROLLER_EXPECTED_WITHIN: Duration = Duration::from_secs(5);
 
@@ -163,7 +163,7 @@ impl MetadataHandle {
         settings: TopicSettings,
         timeout: Duration,
     ) -> Result<Vec<Result<CreatedTopic, Refusal>>, ChangeError> {
-        // A request with topic ids comes from another broker that takes this one for the
+        // A request with topic ids comes from another broker that believes this one is the
         // controller. It is not forwarded: that broker asks the next controller itself.
         let is_for_any = topics.iter().all(|topic| topic.ids.is_empty());
         // After a stop there is no controller loop.
@@ -391,7 +391,7 @@ impl MetadataHandle {
         Ok(outcome)
     }
 
-    /// Starts or cancels moves of partitions, if this broker is the active controller. Each
+    /// Starts or cancels partition reassignments, if this broker is the active controller. Each
     /// partition has its own result.
     pub(crate) async fn reassign_partitions(
         &self,
@@ -416,8 +416,8 @@ impl MetadataHandle {
         self.ask(request).await.map(|_| ())
     }
 
-    /// Gives partitions the state that follows from this broker's configuration, if this broker is
-    /// the active controller.
+    /// Updates the partitions' state to match this broker's configuration, if this broker is the
+    /// active controller.
     pub(crate) async fn review_partitions(&self) -> Result<(), ChangeError> {
         let request = |reply| Request::ReviewPartitions { reply };
         self.ask(request).await.map(|_| ())
@@ -446,8 +446,8 @@ impl MetadataHandle {
         Ok(unregistered?)
     }
 
-    /// Does what can be done now for the brokers that leave, if this broker is the active
-    /// controller. `members` receive the metadata log from the controllers, or are controllers.
+    /// Runs the next steps of broker removals, if this broker is the active controller. `members`
+    /// are the members of the metadata quorum, with or without a vote.
     pub(crate) async fn carry_on_removals(
         &self,
         members: Vec<BrokerId>,
@@ -456,8 +456,8 @@ impl MetadataHandle {
         self.ask(request).await.map(|_| ())
     }
 
-    /// Changes what users log in with by SCRAM, each user with its own outcome, if this broker is
-    /// the active controller. `drawn` is a new secret, for a cluster that has none yet.
+    /// Changes SCRAM credentials, if this broker is the active controller. Each user has its own
+    /// result. `drawn` is a new random secret, for a cluster that has none yet.
     pub(crate) async fn alter_scram_credentials(
         &self,
         changes: Vec<ScramChange>,
@@ -482,8 +482,8 @@ impl MetadataHandle {
         Ok(outcome)
     }
 
-    /// Removes the access rules that each filter means, and says which these were, if this broker
-    /// is the active controller.
+    /// Removes and returns the access rules that match each filter, if this broker is the active
+    /// controller.
     pub(crate) async fn delete_access_rules(
         &self,
         filters: Vec<RuleFilter>,
@@ -508,12 +508,12 @@ impl MetadataHandle {
         Ok(outcome)
     }
 
-    /// The way to the controller when it is another broker.
+    /// The client for the controller, when that is another broker.
     pub(super) fn remote(&self) -> &RemoteController {
         &self.remote
     }
 
-    /// A producer id that nobody was given before.
+    /// A producer id that was never used before.
     pub(crate) async fn next_producer_id(&self) -> Result<i64, ChangeError> {
         let allocate = || async {
             if self.is_active_controller() {

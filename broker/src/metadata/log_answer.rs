@@ -1,4 +1,4 @@
-//! The controller's answers to brokers that read its metadata log. `log_copy` is the other side.
+//! The controller's responses to brokers that read its metadata log. `log_copy` is the other side.
 
 use std::time::Duration;
 

@@ -36,10 +36,10 @@ pub(super) struct LogCopy {
 /// Why an answer cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum CopyError {
-    /// The other broker is no controller, or has no leader.
+    /// The other broker is not a controller, or has no leader.
     #[error("the controller refuses: {0}")]
     Refused(ErrorCode),
-    /// The answer does not continue where this broker is.
+    /// The response does not continue at this broker's position in the log.
     #[error("the answer does not continue where this broker is")]
     OutOfOrder,
     /// A later version has written the metadata. All controllers have the same metadata, so no

@@ -1,4 +1,4 @@
-//! A copy and a voter talk to each other without a connection.
+//! Tests a log copy against a voter, without a network connection.
 #![allow(clippy::unwrap_used)]
 
 use std::{sync::Arc, time::Duration};
@@ -21,7 +21,7 @@ const VOTER: ReplicaKey = ReplicaKey {
     directory_id: Uuid::from_u128(7),
 };
 
-/// A voter that is alone and takes a snapshot after every few entries.
+/// A single voter that takes a snapshot after every few entries.
 struct Voter {
     quorum: Quorum,
     images: Images,
@@ -81,14 +81,14 @@ impl Voter {
     }
 }
 
-/// An empty copy with what it publishes.
+/// An empty copy, and the images that it publishes.
 fn copy() -> (LogCopy, Images) {
     let (publisher, images) = Publisher::new();
     (LogCopy::new(publisher).0, images)
 }
 
-/// Reads until nothing is new. `bytes_max` bounds each answer. Gives how many parts of snapshots
-/// came.
+/// Reads until the copy is up to date. `bytes_max` limits each response. Returns the number of
+/// snapshot parts received.
 async fn catch_up(copy: &mut LogCopy, voter: &Voter, bytes_max: i32) -> usize {
     let mut parts = 0;
     loop {
@@ -149,7 +149,7 @@ async fn a_snapshot_that_was_begun_elsewhere_is_begun_anew() {
     copy.begin_with_another();
     assert_eq!(copy.request(0).snapshot_position, 0);
     copy.take(voter.answer(&request).await).unwrap();
-    // The voter takes another one in the middle.
+    // The voter takes a new snapshot during the transfer.
     voter.change(200..400).await;
     catch_up(&mut copy, &voter, 1000).await;
     assert_eq!(**images.borrow(), voter.image());

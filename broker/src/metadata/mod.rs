@@ -11,11 +11,12 @@
 //!
 //! - [`fencing`]: fences brokers, busy partitions first.
 //! - [`producer_ids`]: hands out producer ids from the block this broker was given.
-//! - [`registration`]: what this broker says of itself; [`epoch_file`]: what it remembers of that.
+//! - [`registration`]: builds this broker's registration; [`epoch_file`]: stores its epoch.
 //! - [`voter_file`]: notices that the log of a voter was deleted.
-//! - [`remote`]: the controller, when it is another broker; [`duty_change`] asks whoever it is.
-//! - [`log_reader`]: a broker that does not vote follows the controllers; [`log_copy`] is what it
-//!   has of their log, and [`log_answer`] what they tell it.
+//! - [`remote`]: requests to a controller on another broker; [`duty_change`]: changes a broker's
+//!   duty through the local or remote controller.
+//! - [`log_reader`]: reads the metadata log on a broker that does not vote; [`log_copy`] applies
+//!   it, and [`log_answer`] serves it on a controller.
 //!
 //! Two threads run this: `controller` decides, and `quorum` commits. They do no disk work; other
 //! threads do it for them. A broker that does not vote has the thread `metadata` instead. So load
@@ -66,7 +67,7 @@ use crate::{
 /// name.
 const DIRECTORY: &str = "__quorum";
 
-/// How long a stop waits for commits. Without most of the other voters, they would never complete.
+/// How long a stop waits for commits. Without a majority of voters they would never complete.
 const COMMITS_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// The running metadata of this process; owns its threads.
@@ -92,7 +93,8 @@ pub(crate) enum StartError {
     /// The data folder cannot be read.
     #[error("look for the metadata log")]
     Folder(#[source] io::Error),
-    /// Its log was there before. Without it this node must not vote under its old identity.
+    /// The metadata log existed before and is missing. This node must not vote under its old
+    /// identity without it.
     #[error(
         "{DIRECTORY} is missing in the data folder. Put it back. If it is lost, and other \
          controllers run, replace this one: remove it with kafka-metadata-quorum.sh, format an \
@@ -157,7 +159,7 @@ impl Metadata {
             }
         };
         if let Err(error) = voter_file::note(&*machine.disk, log_directory) {
-            // As on a full disk. The next start tries again.
+            // For example, the disk is full. The next start tries again.
             tracing::debug!(%error, "note that there is a metadata log");
         }
         let (requests, queue) = mpsc::channel(request::QUEUE_REQUESTS_MAX);

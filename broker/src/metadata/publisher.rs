@@ -29,7 +29,7 @@ impl Publisher {
         (Self { image, images }, receiver)
     }
 
-    /// Publishes what the entry `id` makes of `before`, or nothing at all.
+    /// Applies the entry `id` to `before`, and publishes the result. Publishes nothing on an error.
     fn publish(
         &mut self,
         before: &MetadataImage,
@@ -69,7 +69,7 @@ pub(crate) struct ActedIndex {
 }
 
 impl ActedIndex {
-    /// Nothing acted on yet.
+    /// Starts at 0: no entry is applied yet.
     pub(crate) fn new() -> Self {
         Self {
             sender: watch::Sender::new(0),

@@ -47,7 +47,7 @@ pub(crate) fn of_this_broker<'a>(
     }
 }
 
-/// Kafka's number of the protocol that a listener speaks.
+/// Kafka's number for a listener's security protocol.
 fn protocol_of(config: &Config, name: &str) -> i16 {
     let mut listeners = config.listeners.open.iter();
     let found = listeners.find(|listener| listener.name == name);

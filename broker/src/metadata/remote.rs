@@ -220,8 +220,8 @@ impl RemoteController {
         found.ok_or_else(|| Refusal::new(answer.error_code, "the quorum was not described"))
     }
 
-    /// Asks until there is an answer from a controller that is active, for at most `timeout`.
-    /// `may_repeat` says after which failures asking again is safe.
+    /// Retries until the active controller responds, for at most `timeout`. `may_repeat` says which
+    /// failures are safe to retry.
     async fn ask<R: Request>(
         &self,
         request: &R,

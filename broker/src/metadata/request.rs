@@ -38,7 +38,7 @@ pub(super) enum Request {
     },
     CreatePartitions {
         topics: Vec<Growth>,
-        /// Only check; nothing grows.
+        /// Only check; add no partitions.
         validate_only: bool,
         reply: Reply<Vec<Result<(), Refusal>>>,
     },
@@ -106,7 +106,7 @@ pub(super) enum Request {
         reply: Reply<Result<(), Refusal>>,
     },
     CarryOnRemovals {
-        /// Those that take part in the metadata quorum, with a vote or without.
+        /// The members of the metadata quorum, with or without a vote.
         members: Vec<BrokerId>,
         reply: Reply<()>,
     },

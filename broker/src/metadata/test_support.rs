@@ -13,7 +13,7 @@ use crate::{
     peer::{dial::Dialler, identity::PeerIdentity, security::PeerSecurity},
 };
 
-/// A node that dials others in the name of `voter`.
+/// A dialler with the identity of `voter`.
 pub(crate) fn dialler(voter: ReplicaKey) -> Dialler {
     Dialler {
         me: PeerIdentity {
@@ -27,7 +27,7 @@ pub(crate) fn dialler(voter: ReplicaKey) -> Dialler {
     }
 }
 
-/// Starts the metadata of this voter, which founds a quorum on an empty directory.
+/// Starts the metadata of this voter. On an empty directory it creates a new quorum.
 pub(crate) async fn start_alone(
     directory: &Path,
     voter: ReplicaKey,

@@ -1,4 +1,4 @@
-//! The metadata of one node on a real disk: what is promised to callers, and what survives.
+//! Tests the metadata of one node on a real disk: guarantees to callers, and durability.
 #![allow(clippy::unwrap_used)]
 
 use std::{collections::BTreeSet, fs, time::Duration};
@@ -33,7 +33,7 @@ const SETTINGS: TopicSettings = TopicSettings {
     validate_only: false,
 };
 
-/// Nobody plays the replica manager here, so nobody is waited for.
+/// These tests have no replica manager, so they do not wait for it.
 const NO_WAIT: Duration = Duration::ZERO;
 
 async fn start(directory: &Path) -> Metadata {
@@ -42,7 +42,7 @@ async fn start(directory: &Path) -> Metadata {
     metadata
 }
 
-/// Broker 1 begins to serve.
+/// Registers and unfences broker 1.
 async fn join(handle: &MetadataHandle) {
     let register = |it| -> Registering<'_> { Box::pin(handle.register(it)) };
     let joined = handle.join_cluster(registration("cluster"), register);
@@ -52,7 +52,7 @@ async fn join(handle: &MetadataHandle) {
     changed.unwrap();
 }
 
-/// A start of broker 1.
+/// A registration of broker 1.
 fn registration(cluster_id: &str) -> Registration {
     Registration {
         cluster_id: cluster_id.to_owned(),
@@ -83,7 +83,7 @@ async fn create(handle: &MetadataHandle, name: &str) -> Uuid {
     outcome.into_iter().next().unwrap().unwrap().id
 }
 
-/// The image without what is new with each start.
+/// The image without the fields that change with each start.
 fn lasting(image: &MetadataImage) -> MetadataImage {
     let MetadataImage { brokers, .. } = MetadataImage::default();
     MetadataImage {
@@ -269,7 +269,7 @@ async fn after_a_stop_a_request_fails_and_the_last_image_stays() {
     assert!(handle.image().topic("a").is_some());
 }
 
-/// Its log has the vote that it gave in the present epoch.
+/// The deleted log held the voter's vote in the current epoch.
 #[tokio::test]
 async fn a_voter_whose_log_was_deleted_does_not_begin_anew() {
     let directory = tempfile::tempdir().unwrap();

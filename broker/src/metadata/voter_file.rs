@@ -1,8 +1,9 @@
 //! The file `voter`: this data folder has a metadata log.
 //!
-//! A voter whose log was deleted would begin an empty one under its old identity. It would have
-//! forgotten its vote and entries that were committed with its help: so two controllers could be
-//! elected in one epoch, and decisions be lost. The file stands beside the log, and outlives it.
+//! A voter whose log was deleted would start an empty one under its old identity. It would forget
+//! its vote, and entries that it helped to commit. Then two controllers could be elected in one
+//! epoch, and decisions could be lost. The file is outside the log's directory, so it survives the
+//! deletion.
 
 use std::{io, path::Path};
 

@@ -1,11 +1,11 @@
-//! Buffers that requests arrive in, kept for reuse.
+//! A pool of reusable buffers for incoming requests.
 //!
-//! A fresh large buffer costs the kernel a page fault for each 4 KiB of it; a used one costs
-//! nothing. So buffers return here on drop, up to [`RETAINED_BYTES_MAX`], and those that nobody
-//! needed for a while go back to the operating system.
+//! A new large buffer costs a page fault for each 4 KiB; a reused one costs nothing. So buffers
+//! return here on drop, up to [`RETAINED_BYTES_MAX`]. Buffers that stay unused for a while are
+//! returned to the operating system.
 //!
-//! Small sizes are far apart, for a small buffer is soon outgrown; large ones are close, for their
-//! unused rest is what costs.
+//! Small sizes grow in big steps, because a small buffer is soon outgrown. Large sizes grow in
+//! small steps, because their unused space is expensive.
 
 use std::{
     sync::{Arc, Weak},
@@ -15,8 +15,8 @@ use std::{
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// The sizes that are kept. A connection that has begun a request costs at least the smallest; the
-/// largest are for producers that put a megabyte of every partition into one request.
+/// The buffer sizes in the pool. A connection that has begun a request needs at least the smallest.
+/// The largest are for producers that send a megabyte per partition in one request.
 const SIZES: [usize; 9] = {
     const KIB: usize = 1 << 10;
     const MIB: usize = 1 << 20;
@@ -33,18 +33,18 @@ const SIZES: [usize; 9] = {
     ]
 };
 
-/// The largest total of unused buffers: enough for the requests that a few busy producers have
-/// under way. A quiet broker keeps none.
+/// The maximum total size of unused buffers: enough for the in-flight requests of a few busy
+/// producers. An idle broker keeps none.
 const RETAINED_BYTES_MAX: usize = 24 << 20;
 
-/// How long a buffer may lie unused.
+/// How long a buffer may stay unused.
 const UNUSED_MAX: Duration = Duration::from_secs(10);
 
-/// The buffers that wait for use.
+/// The unused buffers.
 #[derive(Debug)]
 pub(crate) struct BufferPool {
     shelves: Mutex<Shelves>,
-    /// Rung when a buffer is put on an empty pool, to start the clock of [`BufferPool::trim`].
+    /// Notified when a buffer enters an empty pool, to start the timer of [`BufferPool::trim`].
     filled: Notify,
     myself: Weak<Self>,
 }
@@ -58,7 +58,7 @@ struct Shelves {
 #[derive(Debug, Default)]
 struct Shelf {
     buffers: Vec<Box<[u8]>>,
-    /// The fewest buffers that lay here since the last trim: so many were not needed.
+    /// The lowest number of buffers here since the last trim. That many were never needed.
     unused: usize,
 }
 
@@ -80,8 +80,8 @@ impl BufferPool {
         })
     }
 
-    /// A buffer of at least `size` bytes: the next larger size that is kept, or `size` itself when
-    /// that is larger than all of them.
+    /// A buffer of at least `size` bytes. The size is rounded up to the next pool size, if there is
+    /// one.
     pub(crate) fn take(&self, size: usize) -> Buffer {
         let (bytes, pool) = match shelf_for(size) {
             None => (zeroed(size), Weak::new()),
@@ -100,8 +100,8 @@ impl BufferPool {
         }
     }
 
-    /// Gives buffers that nobody needed for [`UNUSED_MAX`] back to the operating system, for ever.
-    /// Sleeps without a timer while the pool is empty. Cancellation safe.
+    /// Frees buffers that were unused for [`UNUSED_MAX`], in an endless loop. Sleeps without a
+    /// timer while the pool is empty. Cancellation safe.
     pub(crate) async fn trim(&self) {
         loop {
             self.filled.notified().await;
@@ -114,7 +114,7 @@ impl BufferPool {
         }
     }
 
-    /// Bytes of the buffers that lie unused.
+    /// The total size of the unused buffers.
     pub(crate) fn retained_bytes(&self) -> usize {
         self.shelves.lock().retained_bytes
     }
@@ -152,7 +152,7 @@ impl Shelves {
         }
     }
 
-    /// Takes out what was not needed since the last call, and begins a new count.
+    /// Removes the buffers that were not needed since the last call, and restarts the count.
     fn take_unused(&mut self) -> Vec<Box<[u8]>> {
         let mut unused = Vec::new();
         for shelf in &mut self.by_size {
@@ -182,7 +182,7 @@ impl Buffer {
         self.bytes.get_mut(self.filled..end).unwrap_or_default()
     }
 
-    /// Counts `bytes` of what [`Buffer::unfilled`] gave as filled.
+    /// Marks the first `bytes` of the slice from [`Buffer::unfilled`] as filled.
     pub(crate) fn advance(&mut self, bytes: usize) {
         self.filled = self.filled.saturating_add(bytes).min(self.bytes.len());
     }

@@ -1,12 +1,11 @@
-//! One connection, one task: requests in, answers out, and knowing when to give up.
+//! The task of one connection: reads requests, writes responses, and enforces the timeouts.
 //!
-//! The loop in [`Connection::exchange`] is the whole story: start what may start, then wait for
-//! whichever comes first, an answer, bytes, or a reason to end. It goes on watching the socket
-//! while requests are under way, so that a long poll ends when its client leaves.
+//! [`Connection::exchange`] is the main loop. It starts the requests that may start, then waits for
+//! a response, more bytes, or a reason to close. It watches the socket also while requests are in
+//! flight, so that a long poll ends when its client disconnects.
 //!
-//! **Invariants:** an idle connection holds no buffer and one timer, which rings once per
-//! `connections.max.idle.ms`; a connection reads ahead by at most one request of those that must
-//! wait.
+//! **Invariants:** an idle connection holds no buffer, and one timer that fires once per
+//! `connections.max.idle.ms`. A connection reads ahead by at most one request that must wait.
 
 use std::{
     convert::Infallible,
@@ -38,7 +37,7 @@ use crate::{
     newcomers::Place,
 };
 
-/// How long requests under way may take once the peer has ended its side, or the broker stops.
+/// How long in-flight requests may take after the peer has closed its side, or the broker stops.
 const DRAIN_MAX: Duration = Duration::from_secs(1);
 
 /// Far enough to stand for "never".
@@ -49,12 +48,12 @@ pub(crate) struct Connection {
     network: Arc<Network>,
     info: Arc<ConnectionInfo>,
     transport: Arc<Transport>,
-    /// Until the client has logged in, if it has to.
+    /// The slot of an unauthenticated client. `None` after login, or if no login is needed.
     place: Option<Place>,
     reader: FrameReader,
     pipeline: Pipeline,
     writer: ResponseWriter,
-    /// When a request last arrived or an answer left.
+    /// When the last request arrived or the last response was sent.
     last_active: Instant,
     /// Set while the client is over a quota: no request is read until then (KIP-219).
     muted_until: Option<Instant>,
@@ -146,7 +145,7 @@ impl Connection {
                     _ => self.last_active = Instant::now(),
                 },
                 () = &mut alarm => {
-                    // It may have been set for something that has passed since.
+                    // The deadline may have moved since the timer was set.
                     let deadline = self.deadline(budget.is_short());
                     if deadline <= Instant::now() {
                         let amid_frame = self.reader.is_amid_frame();
@@ -154,15 +153,15 @@ impl Connection {
                     }
                     alarm.as_mut().reset(deadline);
                 }
-                // The deadline of a frame that is arriving has moved nearer.
+                // A memory shortage shortens the deadline of an arriving frame.
                 () = shortage, if !is_short && self.reader.is_amid_frame() => {}
             }
-            // Many small requests that arrived together must not keep others from their turn.
+            // A burst of small requests must not starve other tasks.
             coop::consume_budget().await;
         }
     }
 
-    /// Starts the requests that have arrived, as far as they may be under way together.
+    /// Starts the requests that have arrived, as many as may run concurrently.
     fn start_requests(&mut self) -> Result<(), Closed> {
         loop {
             let overdrawn = self.network.resources.budget.is_overdrawn();
@@ -197,7 +196,7 @@ impl Connection {
         }
     }
 
-    /// Sends an answer, and with it those behind it that are ready.
+    /// Sends a response, together with the following responses that are ready.
     async fn answer(&mut self, first: Answered) -> Result<(), Closed> {
         let mut next = Some(Ok(first));
         while let Some(answered) = next {
@@ -231,10 +230,10 @@ impl Connection {
         Ok(())
     }
 
-    /// Answers what is under way and worth answering, briefly, and ends.
+    /// Briefly waits for the in-flight requests that still matter, responds, and closes.
     ///
-    /// A peer that closed its side may still read: it gets the answers to what it asked, but no
-    /// fetch waits for its sake, since most such peers are gone.
+    /// A peer that closed its side may still read, so it gets its responses. But waiting fetches
+    /// are dropped, because most such peers are gone.
     async fn drain(&mut self, closed: Closed) -> Result<Infallible, Closed> {
         let deadline = Instant::now() + DRAIN_MAX;
         while !self.pipeline.may_be_abandoned() {
@@ -249,13 +248,13 @@ impl Connection {
         Err(closed)
     }
 
-    /// One connection may have half of the memory budget's bytes under way.
+    /// One connection may have half of the memory budget in flight.
     fn has_room(&self) -> bool {
         self.pipeline
             .has_room(self.network.resources.budget.bytes_max() / 2)
     }
 
-    /// When the connection will have been idle, or its request have stalled, for too long.
+    /// The time at which the connection times out: as idle, or because its request has stalled.
     fn deadline(&self, memory_is_short: bool) -> Instant {
         let idle_timeout = if let Some(pace) = self.reader.pace() {
             return pace.deadline(self.network.resources.stall_timeout, memory_is_short);
@@ -288,7 +287,7 @@ impl Connection {
     }
 }
 
-/// Waits until a client that has not logged in has to go; for ever if it has.
+/// Waits until an unauthenticated client must be disconnected. Never resolves after login.
 async fn lost(place: Option<&Place>) {
     match place {
         Some(place) => place.lost().await,
@@ -296,7 +295,7 @@ async fn lost(place: Option<&Place>) {
     }
 }
 
-/// Waits until a muted connection may be read again; for ever if it is not muted.
+/// Waits until a muted connection may be read again. Never resolves if it is not muted.
 async fn unmuted(muted_until: Option<Instant>) {
     match muted_until {
         Some(until) => sleep_until(until).await,
@@ -304,7 +303,7 @@ async fn unmuted(muted_until: Option<Instant>) {
     }
 }
 
-/// Keeps memory on the account until the answer is there.
+/// Holds the charge on the memory budget until the response is ready.
 fn charged(answer: Answer, charge: Charge) -> Answer {
     Box::pin(async move {
         let response = answer.await;

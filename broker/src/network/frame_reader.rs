@@ -1,13 +1,13 @@
-//! From a socket's bytes to whole request frames.
+//! Reads a socket's bytes and splits them into request frames.
 //!
 //! **Invariants:**
-//! - Memory follows the bytes that arrived, never a declared length: a request that has begun holds
-//!   at most four times what arrived of it, or 4 KiB; sixteen times, once 64 KiB have arrived.
+//! - Memory depends on the bytes received, never on a declared length. A partial request holds at
+//!   most four times its received bytes, or 4 KiB; sixteen times after 64 KiB have arrived.
 //! - A connection between two requests holds no buffer.
 //! - A byte is copied at most once on average: small requests into a buffer of their size, large
 //!   ones when they outgrow a buffer.
 //!
-//! It does not know what is in a frame, except the API key, which decides how long it may be.
+//! The reader looks only at a frame's API key, which decides the frame's maximum length.
 
 use std::{io, mem};
 
@@ -26,35 +26,36 @@ use crate::{
     },
 };
 
-/// So much of a request is read even while the memory budget is used up, so that small requests
-/// always get through. It is what a connection that has begun a request costs.
+/// This many bytes of a request are read even while the memory budget is used up, so that small
+/// requests always get through. Each connection with a partial request costs this much.
 pub(crate) const FREE_BYTES: usize = 4 * 1024;
 
-/// The first read of a request may take so much. What arrived is then moved to a buffer of its
-/// size, unless this one is at least a quarter full.
+/// The buffer size for the first read of a request. If the buffer is less than a quarter full after
+/// the read, the bytes move to a smaller buffer.
 const FIRST_READ_BYTES: usize = 64 * 1024;
 
-/// One request as it arrived, without the length in front.
+/// One request as it arrived, without the length prefix.
 #[derive(Debug)]
 pub(crate) struct Frame {
     /// The bytes; they return to the pool when the last slice of them is dropped.
     pub(crate) bytes: Bytes,
-    /// The right to exceed the memory budget, if the request needed it; kept until the answer left.
+    /// The right to exceed the memory budget, if the request needed it. Kept until the response is
+    /// sent.
     pub(crate) turn: Option<Turn>,
 }
 
 /// Collects the frames of one connection.
 #[derive(Debug, Default)]
 pub(crate) struct FrameReader {
-    /// How long a request may be at present, if it is less than usual.
+    /// A temporary limit on the request size, in addition to the usual one.
     bytes_max: Option<usize>,
-    /// Read, and not yet cut into frames.
+    /// Bytes that were read but not yet split into frames.
     arrived: Bytes,
     /// A frame whose end has not arrived; then `arrived` is empty.
     partial: Option<Box<Partial>>,
-    /// For the frame that is being read.
+    /// The right to exceed the memory budget, for the frame that is being read.
     turn: Option<Turn>,
-    /// The kernel may have told of new bytes while nobody wanted to read: do not wait to be told.
+    /// A readiness event may have been consumed without a read. So read before waiting again.
     unread_edge: bool,
 }
 
@@ -64,11 +65,11 @@ struct Partial {
     buffer: Buffer,
     charge: Charge,
     pace: Pace,
-    /// Reading waits for memory: the time is the broker's, not the peer's.
+    /// Reading is paused for lack of memory. This time does not count against the peer.
     paused: bool,
 }
 
-/// A buffer that became the memory of `Bytes`.
+/// The buffer that backs a `Bytes`.
 struct Arrived {
     buffer: Buffer,
     /// Released with the buffer.
@@ -91,7 +92,7 @@ impl FrameReader {
         }
     }
 
-    /// Lets longer frames in, up to the usual limits.
+    /// Removes the temporary size limit. The usual limits still apply.
     pub(crate) const fn allow_all(&mut self) {
         self.bytes_max = None;
     }
@@ -101,7 +102,7 @@ impl FrameReader {
         self.bytes_max.map_or(configured, |max| max.min(configured))
     }
 
-    /// The next frame among the bytes that arrived, if all of it is there.
+    /// The next frame, if all its bytes have arrived.
     pub(crate) fn take_frame(
         &mut self,
         resources: &Resources,
@@ -125,7 +126,7 @@ impl FrameReader {
         if wanted <= self.arrived.len() {
             let bytes = self.arrived.split_to(wanted).slice(LENGTH_PREFIX_LEN..);
             if self.arrived.is_empty() {
-                // An empty rest would still hold the buffer.
+                // An empty slice would still keep the buffer alive.
                 self.arrived = Bytes::new();
             }
             return Ok(Some(Frame {
@@ -138,11 +139,10 @@ impl FrameReader {
         Ok(None)
     }
 
-    /// Waits for bytes and reads them once; 0 says that the peer will send no more.
+    /// Waits for bytes and reads once. Returns 0 if the peer has closed its side.
     ///
-    /// Call it when [`FrameReader::take_frame`] found none. With `may_read` false it reads nothing
-    /// and waits for the peer to end its side only. Cancellation safe: what was read is kept in
-    /// `self`.
+    /// Call it when [`FrameReader::take_frame`] found no frame. If `may_read` is false, it only
+    /// waits for the peer to close its side. Cancellation safe: the bytes read are kept in `self`.
     pub(crate) async fn fill(
         &mut self,
         transport: &Transport,
@@ -166,7 +166,8 @@ impl FrameReader {
                     yield_now().await;
                 }
                 result => {
-                    // Read without being told: there may be more, of which nobody will tell.
+                    // After a read without a readiness event, more bytes may be there and no event
+                    // will report them.
                     self.unread_edge |= !told;
                     return result;
                 }
@@ -180,8 +181,8 @@ impl FrameReader {
             if ready.is_read_closed() {
                 return Ok(());
             }
-            // Bytes arrived that nobody wants yet. Forget about them, or this would spin, and
-            // remember to look before waiting again: the kernel tells only once.
+            // Bytes arrived that cannot be read yet. Clear the readiness, or this loop would spin.
+            // The kernel reports them only once, so read before the next wait.
             self.unread_edge = true;
             let forget = || Err::<(), _>(io::ErrorKind::WouldBlock.into());
             let _ = socket.try_io(Interest::READABLE, forget);
@@ -193,7 +194,7 @@ impl FrameReader {
         self.partial.is_some()
     }
 
-    /// The pace of the frame that is arriving, unless the broker holds it up itself.
+    /// The pace of the arriving frame. `None` while the broker has paused reading.
     pub(crate) fn pace(&self) -> Option<Pace> {
         self.partial
             .as_ref()
@@ -201,7 +202,7 @@ impl FrameReader {
             .map(|partial| partial.pace)
     }
 
-    /// Obeys the memory budget; returns how many bytes of the frame may be in memory.
+    /// Waits as the memory budget requires. Returns how many bytes of the frame may be in memory.
     async fn wait_for_room(&mut self, resources: &Resources) -> usize {
         if self.turn.is_some() || !resources.budget.is_used_up() {
             return usize::MAX;
@@ -212,7 +213,7 @@ impl FrameReader {
         if partial.buffer.filled().len() < FREE_BYTES {
             return FREE_BYTES;
         }
-        // An illegal length was reported by `take_frame`, which came before this.
+        // `take_frame` ran before this, and has reported an illegal length.
         let wanted = wanted_bytes(partial.buffer.filled(), resources.request_bytes_max);
         partial.paused = true;
         self.turn = resources
@@ -252,7 +253,7 @@ impl FrameReader {
         Ok(read)
     }
 
-    /// Keeps what the first read of a frame brought, in memory of about its size.
+    /// Keeps the bytes of a frame's first read, in a buffer of about their size.
     fn keep(&mut self, buffer: Buffer, resources: &Resources) {
         let filled = buffer.filled().len();
         if filled < buffer.capacity() / 4 {
@@ -286,9 +287,9 @@ impl FrameReader {
 }
 
 impl Partial {
-    /// Takes over the beginning of a frame that shall become `wanted` bytes long.
+    /// Starts from the first bytes of a frame whose full length is `wanted`.
     fn begin(beginning: &[u8], wanted: usize, resources: &Resources) -> Self {
-        // It grows with the next read, which asks the memory budget first.
+        // The buffer grows at the next read, which checks the memory budget first.
         let mut buffer = resources.pool.take(beginning.len());
         buffer.append(beginning);
         let charge = resources.budget.charge(buffer.capacity().min(wanted));
@@ -300,7 +301,7 @@ impl Partial {
         }
     }
 
-    /// Moves to a larger buffer if this one is full and the frame goes on.
+    /// Moves to a larger buffer if this one is full and the frame is incomplete.
     fn grow_towards(&mut self, wanted: usize, resources: &Resources) {
         let filled = self.buffer.filled().len();
         if self.buffer.capacity() <= filled {
@@ -319,17 +320,17 @@ impl Partial {
     }
 }
 
-/// The size of buffer that `filled` bytes of a frame justify.
+/// The buffer size that is allowed after `filled` bytes of a frame have arrived.
 ///
-/// Who has sent [`FIRST_READ_BYTES`] means it: the next buffer holds most requests whole, so that
-/// only those first bytes are ever copied.
+/// After [`FIRST_READ_BYTES`] the request is probably large. The next buffer fits most requests, so
+/// only these first bytes are copied.
 fn affordable(filled: usize) -> usize {
     let factor = if filled < FIRST_READ_BYTES { 4 } else { 16 };
     filled.saturating_mul(factor).max(FREE_BYTES)
 }
 
-/// How many bytes the frame that begins with `beginning` takes, its prefix included; only the
-/// prefix as long as that is incomplete.
+/// The length of the frame that starts with `beginning`, including its prefix. While the prefix is
+/// incomplete, the length of the prefix.
 fn wanted_bytes(beginning: &[u8], request_bytes_max: usize) -> Result<usize, FrameError> {
     let Some((prefix, rest)) = beginning.split_first_chunk() else {
         return Ok(LENGTH_PREFIX_LEN);

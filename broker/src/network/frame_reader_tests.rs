@@ -1,4 +1,4 @@
-//! Frames over real sockets: how they are cut, what they hold, when reading waits.
+//! Tests over real sockets: frame splitting, memory use, and backpressure.
 #![allow(clippy::unwrap_used)]
 
 use std::{num::NonZeroUsize, sync::Arc, time::Duration};
@@ -227,8 +227,8 @@ async fn who_may_not_read_still_learns_that_the_peer_left_and_loses_no_bytes() {
     assert_eq!(ended.unwrap(), 0);
 }
 
-/// The first read after a while of not reading may take less than there is. The kernel told of the
-/// rest when nobody wanted to read, and will not tell again: producers stalled until given up.
+/// The first read after a pause may not take all bytes. The kernel reported the rest during the
+/// pause, and does not report it again. This bug stalled producers until they were disconnected.
 #[tokio::test]
 async fn what_piled_up_while_nobody_read_is_read_to_its_end() {
     let (mut client, server) = connected().await;

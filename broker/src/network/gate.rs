@@ -34,7 +34,7 @@ pub(crate) struct Gate {
     sasl: Option<watch::Sender<Arc<SaslRules>>>,
 }
 
-/// The certificates, and what is made of those of clients.
+/// A listener's own certificates, and the rules for client certificates.
 #[derive(Debug)]
 struct ListenerCertificates {
     own: Arc<Renewed<ServerTls>>,
@@ -42,31 +42,31 @@ struct ListenerCertificates {
     accepts_plaintext: bool,
 }
 
-/// A client that was let in.
+/// An admitted client.
 #[derive(Debug)]
 pub(crate) struct Admitted {
     pub(crate) transport: Transport,
-    /// Who the client is, if that is known already.
+    /// The client's principal, if it is known already.
     pub(crate) principal: Option<Principal>,
-    /// For whoever has to log in.
+    /// The SASL session, if the client must log in.
     pub(crate) sasl: Option<SaslSession>,
     /// Kept until the client has logged in.
     pub(crate) place: Option<Place>,
 }
 
-/// Why a client was not let in.
+/// Why a client was not admitted.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum NotAdmitted {
-    /// The handshake took too long, or too many others came.
+    /// The handshake timed out, or too many connections are unauthenticated.
     #[error("the TLS handshake was not finished in time")]
     Late,
     /// The handshake failed.
     #[error("the TLS handshake failed")]
     Handshake(#[source] io::Error),
-    /// The certificate is good, and its subject cannot be read.
+    /// The certificate is valid, but its subject cannot be read.
     #[error(transparent)]
     Certificate(#[from] UnreadableCertificate),
-    /// No rule makes a user of the subject.
+    /// No rule maps the subject to a user.
     #[error("no rule of ssl.principal.mapping.rules matches the subject {0:?}")]
     NoRule(String),
 }
@@ -110,7 +110,7 @@ impl Gate {
         Ok(())
     }
 
-    /// Lets a client in, or tells why not. Cancellation safe: the client is gone then.
+    /// Admits a client, or returns why not. Cancellation safe: cancelling disconnects the client.
     pub(crate) async fn let_in(
         &self,
         socket: TcpStream,
@@ -137,7 +137,7 @@ impl Gate {
             shaken = transport.shake_hands() => shaken.map_err(NotAdmitted::Handshake)?,
             () = place.lost() => return Err(NotAdmitted::Late),
         };
-        // Whoever logs in is known by that, and not by the certificate.
+        // With SASL the principal comes from the login, not from the certificate.
         let certificate = certificate.filter(|_| sasl.is_none());
         let principal = certificate.map(|it| tls.principal(&it)).transpose()?;
         Ok(Admitted {

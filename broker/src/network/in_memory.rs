@@ -1,7 +1,7 @@
 //! A connection in memory, for simulations.
 //!
-//! It runs what a connection on a socket runs, but for the socket: the [`Pipeline`] decides what
-//! may start, and [`api::start`] does it.
+//! It runs the same code as a real connection, except for the socket: the [`Pipeline`] decides
+//! which requests may start, and [`api::start`] starts them.
 
 use std::{io, sync::Arc};
 
@@ -69,7 +69,7 @@ async fn exchange(
     }
 }
 
-/// The next frame without its length, if all of it is there.
+/// The next frame without its length prefix, if it is complete.
 fn take_frame(received: &mut BytesMut) -> Option<Bytes> {
     let prefix = received.first_chunk::<LENGTH_PREFIX_LEN>()?;
     let len = u32::from_be_bytes(*prefix) as usize;
@@ -80,7 +80,7 @@ fn take_frame(received: &mut BytesMut) -> Option<Bytes> {
     Some(received.split_to(len).freeze())
 }
 
-/// The answer with the records that belong into its gaps.
+/// The response's bytes, with the records copied into its gaps.
 async fn whole_frame(response: EncodedResponse, pool: &DiskPool) -> Result<Bytes, Closed> {
     let EncodedResponse { frame, ranges } = response;
     if ranges.is_empty() {

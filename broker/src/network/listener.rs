@@ -1,9 +1,9 @@
-//! Listening sockets: bound before anything else is opened, accepting once everything is.
+//! Listening sockets. They are bound first at startup, and accept once everything else is open.
 //!
-//! Between the two, clients wait in the kernel's queue; none is refused because it came early.
+//! Meanwhile clients wait in the kernel's backlog, so early clients are not refused.
 //!
-//! **Invariant:** whatever the number of clients, accepting neither spins nor ends: out of
-//! descriptors it pauses; above the limits on connections it closes the newcomer.
+//! **Invariant:** the accept loop never spins or ends, however many clients connect. It pauses when
+//! it runs out of descriptors, and closes new connections above the connection limits.
 
 use std::{
     collections::HashMap,
@@ -38,7 +38,7 @@ use crate::{
 /// How long accepting pauses when the process or the machine is out of descriptors or memory.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// A bound socket on which nobody is accepted yet.
+/// A bound socket that does not accept connections yet.
 #[derive(Debug)]
 pub(crate) struct Listener {
     name: Arc<str>,
@@ -53,12 +53,12 @@ pub(crate) struct Listener {
 pub(crate) struct ConnectionLimits {
     /// `max.connections` and `max.connections.per.ip`, which may change.
     config: Arc<LiveConfig>,
-    /// Connections that the process has descriptors for.
+    /// The number of connections that the process has descriptors for.
     descriptors: usize,
     open: Mutex<Open>,
     next_id: AtomicU64,
     metrics: Arc<Metrics>,
-    /// Lines about connections that are refused, and about running out of descriptors.
+    /// Limits the log lines about refused connections and about running out of descriptors.
     complaints: LogLimiter,
 }
 
@@ -68,7 +68,7 @@ struct Open {
     by_ip: HashMap<IpAddr, usize>,
 }
 
-/// A connection's place among those that are allowed; dropping it frees the place.
+/// One connection's slot within the connection limits. Dropping it frees the slot.
 #[derive(Debug)]
 struct Slot {
     limits: Arc<ConnectionLimits>,
@@ -87,7 +87,7 @@ impl Listener {
             SocketAddr::V4(_) => TcpSocket::new_v4(),
             SocketAddr::V6(_) => TcpSocket::new_v6(),
         }?;
-        // A restart must not wait for the previous process's connections to be forgotten.
+        // A restart must not wait for the previous process's connections in `TIME_WAIT`.
         socket.set_reuseaddr(true)?;
         if let Some(bytes) = config.receive_buffer_bytes {
             // Accepted sockets inherit it, and it must be known before the first handshake.
@@ -103,14 +103,13 @@ impl Listener {
         })
     }
 
-    /// The same listener on the runtime in which this is called: accepting needs nothing of the one
-    /// in which it was bound.
+    /// Moves the listener to the current runtime. It no longer needs the runtime that bound it.
     pub(crate) fn move_here(self) -> io::Result<Self> {
         let socket = TcpListener::from_std(self.socket.into_std()?)?;
         Ok(Self { socket, ..self })
     }
 
-    /// The address it is bound to, with the real port where 0 was asked for.
+    /// The bound address. It has the real port if port 0 was requested.
     pub(crate) fn local_address(&self) -> io::Result<SocketAddr> {
         self.socket.local_addr()
     }
@@ -211,7 +210,7 @@ impl Listener {
 }
 
 impl ConnectionLimits {
-    /// Nobody connected yet. `descriptors` is for how many connections the process has descriptors.
+    /// Starts without connections. The process has descriptors for `descriptors` connections.
     pub(crate) fn new(
         config: Arc<LiveConfig>,
         descriptors: usize,

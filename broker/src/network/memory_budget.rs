@@ -1,22 +1,21 @@
-//! How many bytes of requests and answers may be in memory at once, over all connections.
+//! Limits the memory for requests and responses, over all connections.
 //!
-//! Memory is charged when it is taken and released by dropping the [`Charge`]. Charging never
-//! fails and never waits; what waits is *reading*. The rules, which `frame_reader`, `pipeline` and
-//! `response_writer` follow:
+//! Memory is charged when it is taken, and released by dropping the [`Charge`]. Charging never
+//! fails and never waits; *reading* waits instead. `frame_reader`, `pipeline` and `response_writer`
+//! follow these rules:
 //!
 //! 1. While the budget is used up, a request is read no further than its first
 //!    [`FREE_BYTES`](super::frame_reader::FREE_BYTES).
-//! 2. One request of usual size ([`USUAL_BYTES_MAX`]) and one larger one may be read all the same:
-//!    the holders of the two [`Turn`]s. So requests that each wait for the others' memory cannot
-//!    block each other, a request larger than the whole budget passes, alone, and those who declare
-//!    huge requests are not in the way of those who do not. The turn goes with the request until it
-//!    is answered.
-//! 3. While twice the budget is used up, no request is started but those of the turns' holders.
-//! 4. While anybody waits under rules 1 to 3, who holds memory must keep pace: see
-//!    [`MemoryBudget::shortage`]. So a few slow peers cannot keep the others out.
+//! 2. The holders of the two [`Turn`]s may be read anyway: one request of usual size
+//!    ([`USUAL_BYTES_MAX`]) and one larger one. So requests cannot deadlock on each other's memory.
+//!    A request larger than the whole budget passes, alone. Huge requests do not block usual ones.
+//!    A request keeps its turn until it is answered.
+//! 3. While twice the budget is used, only requests that hold a turn are started.
+//! 4. While any task waits under rules 1 to 3, peers that hold memory must keep a minimum speed:
+//!    see [`MemoryBudget::shortage`]. So a few slow peers cannot block the others.
 //!
 //! **Bound:** twice the budget, plus one request of `socket.request.max.bytes` and one of usual
-//! size, plus `FREE_BYTES` for each connection, plus one answer for each runtime thread. File
+//! size, plus `FREE_BYTES` for each connection, plus one response for each runtime thread. File
 //! ranges are not in memory and do not count.
 
 use std::sync::{
@@ -26,20 +25,20 @@ use std::sync::{
 
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, futures::Notified};
 
-/// Producers send no larger requests unless they are told to: 1 MB in librdkafka and Java, plus
-/// what surrounds the records.
+/// The upper bound for a producer's request with default settings: 1 MB in librdkafka and Java,
+/// plus overhead.
 const USUAL_BYTES_MAX: usize = 2 * 1024 * 1024;
 
-/// The account. See the module's documentation.
+/// See the module's documentation.
 #[derive(Debug)]
 pub(crate) struct MemoryBudget {
     bytes_max: usize,
     used_bytes: AtomicUsize,
-    /// Tasks inside [`MemoryBudget::wait_below`].
+    /// The number of tasks inside [`MemoryBudget::wait_below`].
     waiting: AtomicUsize,
-    /// Rung when a release goes below a threshold that somebody may wait for.
+    /// Notified when the used bytes fall below a threshold that tasks may wait for.
     released: Notify,
-    /// Rung when the first task begins to wait.
+    /// Notified when the first task begins to wait.
     shortage: Notify,
     usual_turn: Arc<Semaphore>,
     large_turn: Arc<Semaphore>,
@@ -51,7 +50,7 @@ pub(crate) struct Turn {
     _permit: OwnedSemaphorePermit,
 }
 
-/// Bytes on the account; dropping it releases them.
+/// Bytes charged to the budget. Dropping it releases them.
 #[derive(Debug)]
 pub(crate) struct Charge {
     budget: Arc<MemoryBudget>,
@@ -59,7 +58,7 @@ pub(crate) struct Charge {
 }
 
 impl MemoryBudget {
-    /// An account of `bytes_max` bytes.
+    /// A budget of `bytes_max` bytes.
     pub(crate) fn new(bytes_max: usize) -> Arc<Self> {
         Arc::new(Self {
             bytes_max,
@@ -72,7 +71,7 @@ impl MemoryBudget {
         })
     }
 
-    /// Puts `bytes` on the account, whether there is room or not.
+    /// Charges `bytes`, even if that exceeds the budget.
     pub(crate) fn charge(self: &Arc<Self>, bytes: usize) -> Charge {
         let mut charge = Charge {
             budget: Arc::clone(self),
@@ -82,12 +81,12 @@ impl MemoryBudget {
         charge
     }
 
-    /// Bytes on the account now.
+    /// The bytes that are charged now.
     pub(crate) fn used_bytes(&self) -> usize {
         self.used_bytes.load(Ordering::Relaxed)
     }
 
-    /// What the account is meant to hold at most.
+    /// The size of the budget.
     pub(crate) fn bytes_max(&self) -> usize {
         self.bytes_max
     }
@@ -102,8 +101,8 @@ impl MemoryBudget {
         self.overdrawn_bytes() <= self.used_bytes()
     }
 
-    /// Waits until the budget is no longer used up, or for the turn of a request of `wanted` bytes,
-    /// which it then returns. Cancellation safe.
+    /// Waits until the budget has room (`None`), or until a request of `wanted` bytes gets its
+    /// turn. Cancellation safe.
     pub(crate) async fn room_or_turn(&self, wanted: usize) -> Option<Turn> {
         let usual = wanted <= USUAL_BYTES_MAX;
         let turn = if usual {
@@ -126,13 +125,13 @@ impl MemoryBudget {
         self.wait_below(self.overdrawn_bytes()).await;
     }
 
-    /// Whether somebody waits for memory at this moment.
+    /// Whether any task is waiting for memory.
     pub(crate) fn is_short(&self) -> bool {
         0 < self.waiting.load(Ordering::Relaxed)
     }
 
-    /// Resolves when somebody begins to wait for memory after this call. Whether somebody waits
-    /// already is told by [`MemoryBudget::is_short`]: call this first and that second.
+    /// Resolves when a task begins to wait for memory after this call. To miss no shortage, call
+    /// this first and then [`MemoryBudget::is_short`].
     pub(crate) fn shortage(&self) -> Notified<'_> {
         self.shortage.notified()
     }
@@ -147,7 +146,7 @@ impl MemoryBudget {
         }
         let _waiting = Waiting::begin(self);
         loop {
-            // Listen first, look second: a release in between rings for us.
+            // Subscribe before the check, so that a release in between is not missed.
             let released = self.released.notified();
             if self.used_bytes() < threshold_bytes {
                 return;
@@ -168,7 +167,7 @@ impl MemoryBudget {
 }
 
 impl Charge {
-    /// Changes the bytes on the account.
+    /// Changes the number of charged bytes.
     pub(crate) fn resize(&mut self, bytes: usize) {
         if self.bytes < bytes {
             self.budget
@@ -187,7 +186,7 @@ impl Drop for Charge {
     }
 }
 
-/// Counts a waiting task for as long as it waits, also when its future is dropped.
+/// Counts a task as waiting until it is dropped, which includes cancellation.
 struct Waiting<'a> {
     budget: &'a MemoryBudget,
 }

@@ -1,17 +1,17 @@
-//! Sockets: who may connect, requests in, answers out.
+//! The network layer: admits connections, reads requests, and writes responses.
 //!
 //! In the order bytes flow:
 //!
 //! - [`listener`]: binds, accepts, limits.
-//! - [`gate`]: what a listener demands first: TLS, and a certificate.
+//! - [`gate`]: the TLS handshake and the client's certificate.
 //! - [`connection`]: one socket, one task: the loop that ties the rest together.
 //! - [`frame_reader`]: bytes to frames.
-//! - [`pipeline`]: requests under way on one connection; which may start, which answer is next.
-//! - [`response_writer`]: answers and file ranges to the socket.
+//! - [`pipeline`]: the in-flight requests of one connection, and the order of their responses.
+//! - [`response_writer`]: writes responses and file ranges to the socket.
 //! - [`transport`]: the socket itself, encrypted or not.
 //! - `in_memory`: a connection without a socket, for simulations.
 //!
-//! and what bounds them:
+//! Their limits:
 //!
 //! - [`memory_budget`], [`buffer_pool`]: bytes in memory.
 //! - [`pace`]: how slow a peer may be.
@@ -54,7 +54,7 @@ const NEWCOMERS_MAX: usize = 1000;
 /// The time limit for the TLS handshake and the login together.
 const NEWCOMER_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// What all connections share.
+/// The state that all connections share.
 #[derive(Debug)]
 pub(crate) struct Network {
     services: Arc<Services>,
@@ -63,20 +63,20 @@ pub(crate) struct Network {
     idle_timeout: Option<Duration>,
     /// Cancelled when the broker stops.
     stopping: CancellationToken,
-    /// `sasl.server.max.receive.size`: how long a request may be before the login.
+    /// `sasl.server.max.receive.size`: the maximum request size before the login.
     newcomer_request_bytes_max: usize,
-    /// Clients that have not said yet who they are.
+    /// The connections that are not authenticated yet.
     newcomers: Arc<Newcomers>,
-    /// Lines about peers that break the rules.
+    /// Limits the log lines about misbehaving peers.
     complaints: LogLimiter,
 }
 
-/// What requests are read with and answers sent with.
+/// The resources for reading requests and sending responses.
 #[derive(Debug)]
 struct Resources {
     budget: Arc<MemoryBudget>,
     pool: Arc<BufferPool>,
-    /// Where ranges are read that may not be in the page cache.
+    /// Reads the file ranges that may not be in the page cache.
     disk: Arc<DiskPool>,
     /// `socket.request.max.bytes`.
     request_bytes_max: usize,
@@ -154,12 +154,12 @@ impl Network {
         }
     }
 
-    /// Bytes of requests and answers in memory now.
+    /// The bytes of requests and responses that are in memory now.
     pub(crate) fn memory_bytes(&self) -> usize {
         self.resources.budget.used_bytes()
     }
 
-    /// Gives unused memory back, until the broker stops.
+    /// Frees unused buffers, until the broker stops.
     pub(crate) async fn trim_memory(&self) {
         tokio::select! {
             biased; // First of all, stop.

@@ -1,11 +1,10 @@
-//! How slow a peer may be: when a request that has begun to arrive, or an answer that has begun to
-//! leave, has stalled.
+//! Detects slow peers: decides when a partly read request or a partly sent response has stalled.
 //!
-//! Two rules, because patience costs memory:
+//! A slow transfer holds memory, so there are two rules:
 //!
-//! - as long as memory is plentiful, each `socket.stall.timeout.ms` must bring some progress;
-//! - while others wait for memory, each [`STEP_BYTES`] must come through within [`STEP_TIME_MAX`].
-//!   Nobody's slow link may keep everybody else out.
+//! - With enough memory, the transfer must make some progress in each `socket.stall.timeout.ms`.
+//! - While others wait for memory, each [`STEP_BYTES`] must be transferred within
+//!   [`STEP_TIME_MAX`]. So one slow link cannot block all other clients.
 
 use std::time::Duration;
 
@@ -17,8 +16,8 @@ const STEP_BYTES: usize = 64 * 1024;
 /// How long a transfer may take for [`STEP_BYTES`] while memory is short.
 const STEP_TIME_MAX: Duration = Duration::from_secs(1);
 
-/// The progress of one transfer. Time in which the broker itself held it up does not count: then
-/// the transfer is measured anew.
+/// The progress of one transfer. If the broker itself pauses the transfer, the measurement starts
+/// again afterwards.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Pace {
     last_progress: Instant,
@@ -36,7 +35,7 @@ impl Pace {
         }
     }
 
-    /// Counts bytes that came through.
+    /// Counts transferred bytes.
     pub(crate) fn progress(&mut self, now: Instant, bytes: usize) {
         self.last_progress = now;
         self.step_bytes = self.step_bytes.saturating_add(bytes);
@@ -46,7 +45,7 @@ impl Pace {
         }
     }
 
-    /// When the transfer will have stalled unless it makes progress.
+    /// The time at which the transfer counts as stalled, unless it makes progress.
     pub(crate) fn deadline(&self, stall_timeout: Duration, memory_is_short: bool) -> Instant {
         let patient = self.last_progress + stall_timeout;
         if memory_is_short {

@@ -1,13 +1,13 @@
-//! The requests under way on one connection: which may start, and whose answer is next.
+//! The in-flight requests of one connection: decides when each starts, and orders the responses.
 //!
-//! Kafka serves one request of a connection at a time. So do we, but for Produce: a run of produces
-//! is under way together, because each would otherwise wait for the one before it to be stored. Its
-//! records enter the partitions' queues when it starts, so the order of requests is the order of
-//! records.
+//! Kafka serves one request of a connection at a time. This broker does too, except for Produce:
+//! consecutive Produce requests run concurrently, so that each need not wait until the previous one
+//! is stored. A request's records enter the partitions' queues when it starts, so the records keep
+//! the order of the requests.
 //!
-//! **Invariants:** answers come out in the order of requests; anything but a Produce starts only
-//! when every earlier request of the connection was answered, and nothing starts before it was.
-//! At most one request waits to start, and while it waits no more are accepted.
+//! **Invariants:** responses have the order of the requests. A request other than Produce runs
+//! alone: it starts after all earlier requests are answered, and later requests wait for its
+//! response. At most one request waits to start, and while it waits no more are accepted.
 
 use std::{
     collections::VecDeque,
@@ -23,16 +23,16 @@ use crate::{
     network::memory_budget::Turn,
 };
 
-/// How many requests of one connection may be under way. Producers send five, some twenty.
+/// The maximum in-flight requests per connection. Most producers send five, some twenty.
 const REQUESTS_MAX: usize = 64;
 
 /// The queue. See the module's documentation.
 #[derive(Default)]
 pub(crate) struct Pipeline {
     under_way: VecDeque<UnderWay>,
-    /// Next to start, once it may.
+    /// The request that waits to start.
     waiting: Option<(Request, Option<Turn>)>,
-    /// Bytes of the requests under way.
+    /// The bytes of the in-flight requests.
     bytes: usize,
 }
 
@@ -45,25 +45,25 @@ struct UnderWay {
     kind: Kind,
 }
 
-/// An answer whose turn it is; `response` is `None` where the request wants none.
+/// The next response to send. `response` is `None` if the request expects no response.
 pub(crate) struct Answered {
     pub(crate) api_key: ApiKey,
-    /// When the request had arrived and was started.
+    /// When the request was started.
     pub(crate) began: Instant,
     pub(crate) response: Option<EncodedResponse>,
     pub(crate) turn: Option<Turn>,
 }
 
 impl Pipeline {
-    /// Whether another request may be handed in. `bytes_max` bounds the bytes under way; one
-    /// request may always be.
+    /// Whether another request may be pushed. `bytes_max` limits the bytes in flight, but one
+    /// request is always allowed.
     pub(crate) fn has_room(&self, bytes_max: usize) -> bool {
         self.waiting.is_none()
             && self.under_way.len() < REQUESTS_MAX
             && (self.under_way.is_empty() || self.bytes < bytes_max)
     }
 
-    /// Hands in the next request. Call it only while there is room; then call `start`.
+    /// Adds the next request. Call it only while there is room; then call `start`.
     pub(crate) fn push(&mut self, request: Request, turn: Option<Turn>) {
         debug_assert!(
             self.waiting.is_none(),
@@ -72,8 +72,8 @@ impl Pipeline {
         self.waiting = Some((request, turn));
     }
 
-    /// Starts the waiting request if its time has come. `memory_is_overdrawn` holds back whoever
-    /// has no right to exceed the memory budget.
+    /// Starts the waiting request if it may start. If `memory_is_overdrawn`, only a request that
+    /// holds a turn may start.
     pub(crate) fn start(
         &mut self,
         memory_is_overdrawn: bool,
@@ -89,7 +89,8 @@ impl Pipeline {
         let (api_key, bytes, kind) = (request.api_key(), request.bytes(), request.kind());
         let (began, answer) = (Instant::now(), start(&request)?);
         self.bytes += bytes;
-        // It waits for other clients, one of which may need the turn to be read at all.
+        // A membership request waits for other clients, whose requests may need the turn to be
+        // read.
         let turn = turn.filter(|_| kind != Kind::Membership);
         self.under_way.push_back(UnderWay {
             answer,
@@ -107,41 +108,41 @@ impl Pipeline {
         self.waiting.is_some()
     }
 
-    /// Whether a request waits for nothing but memory.
+    /// Whether the waiting request waits only for memory.
     pub(crate) fn waits_for_memory(&self) -> bool {
         self.waiting
             .as_ref()
             .is_some_and(|(request, _)| self.may_start(request.kind()))
     }
 
-    /// Whether any request is under way.
+    /// Whether no request is in flight.
     pub(crate) fn is_empty(&self) -> bool {
         self.under_way.is_empty()
     }
 
-    /// Whether the next answer is of a request that is pointless once the peer has left.
+    /// Whether the oldest in-flight request, if any, may be dropped when the peer disconnects.
     pub(crate) fn may_be_abandoned(&self) -> bool {
         self.under_way
             .front()
             .is_none_or(|next| matches!(next.kind, Kind::Fetch | Kind::Membership))
     }
 
-    /// Waits for the next answer; for ever if there is no request under way. Cancellation safe.
+    /// Waits for the next response. Never resolves if no request is in flight. Cancellation safe.
     pub(crate) async fn next(&mut self) -> Result<Answered, CloseConnection> {
         poll_fn(|context| self.poll_next(context)).await
     }
 
-    /// The next answer if it is there already.
+    /// The next response, if it is ready.
     pub(crate) fn next_if_ready(&mut self) -> Option<Result<Answered, CloseConnection>> {
-        // Whoever calls this waits in `next` afterwards, which registers a real waker.
+        // The caller waits in `next` afterwards, which registers a real waker.
         match self.poll_next(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(answered) => Some(answered),
             Poll::Pending => None,
         }
     }
 
-    /// Only the request at the front is polled. The others advance all the same: what they wait for
-    /// is done by others, and they have only to notice.
+    /// Polls only the first request. The later ones still make progress, because other tasks do the
+    /// work that they wait for.
     fn poll_next(&mut self, context: &mut Context<'_>) -> Poll<Result<Answered, CloseConnection>> {
         let Some(next) = self.under_way.front_mut() else {
             return Poll::Pending;
@@ -164,7 +165,7 @@ impl Pipeline {
     fn may_start(&self, kind: Kind) -> bool {
         match self.under_way.front() {
             None => true,
-            // Anything but a Produce is under way alone, so the front speaks for all.
+            // A request other than Produce runs alone, so it is enough to check the first.
             Some(front) => front.kind == Kind::Produce && kind == Kind::Produce,
         }
     }

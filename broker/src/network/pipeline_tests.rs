@@ -1,4 +1,4 @@
-//! Which requests start when, and in which order answers come out.
+//! Tests when requests start, and the order of responses.
 #![allow(clippy::unwrap_used)]
 
 use bytes::Bytes;
@@ -30,7 +30,7 @@ fn metadata() -> Request {
     request(3, 8)
 }
 
-/// Starts what waits with an answer that the returned sender gives; `None` if it did not start.
+/// Starts the waiting request, and returns a sender for its response. `None` if it did not start.
 fn start(pipeline: &mut Pipeline, overdrawn: bool) -> Option<oneshot::Sender<u8>> {
     let mut sender = None;
     let started = pipeline.start(overdrawn, |_| {

@@ -1,14 +1,14 @@
-//! From answers to the socket: memory by vectored writes, ranges of log files by `sendfile`.
+//! Writes responses to the socket: memory with vectored writes, log file ranges with `sendfile`.
 //!
 //! **Invariants:**
 //! - Log data goes from the page cache to the socket without passing through user space, unless it
 //!   has to be encrypted.
 //! - A range that may not be in the page cache is sent from the disk pool, so that a slow disk
 //!   never holds up a runtime thread.
-//! - A long range is sent in steps, between which other connections get their turn.
-//! - A peer that does not take its answers is given up, see [`pace`](super::pace).
+//! - A long range is sent in steps, so that other connections can run in between.
+//! - A peer that does not read its responses is disconnected, see [`pace`](super::pace).
 //!
-//! Answers leave in the order in which they were queued. It does not know what they mean.
+//! Responses are sent in the order in which they were queued. The writer does not interpret them.
 
 use std::{
     collections::VecDeque,
@@ -34,21 +34,21 @@ use crate::{
     },
 };
 
-/// One `sendfile` call moves at most so much: about a tenth of a millisecond from the page cache.
+/// The maximum bytes per `sendfile` call: about a tenth of a millisecond from the page cache.
 const STEP_BYTES: usize = 512 * 1024;
 
-/// How much is read at once where a file cannot be sent by itself.
+/// The read size when `sendfile` cannot be used.
 const READ_BYTES: usize = 256 * 1024;
 
-/// How many pieces of memory one write takes.
+/// The maximum number of buffers in one vectored write.
 const PIECES_MAX: usize = 16;
 
-/// The answers of one connection that are on their way out.
+/// The queued responses of one connection.
 #[derive(Debug)]
 pub(crate) struct ResponseWriter {
     transport: Arc<Transport>,
     parts: VecDeque<Part>,
-    /// Bytes of memory that the queued answers hold.
+    /// Bytes of memory that the queued responses hold.
     held_bytes: usize,
 }
 
@@ -56,11 +56,11 @@ pub(crate) struct ResponseWriter {
 enum Part {
     Memory(Bytes),
     Range(Range),
-    /// The answer before this part has left.
+    /// Marks the end of a response.
     End(Held),
 }
 
-/// What is left of a range of a file.
+/// The unsent rest of a file range.
 #[derive(Debug)]
 struct Range {
     file: Arc<dyn DiskFile>,
@@ -69,7 +69,7 @@ struct Range {
     hot: bool,
 }
 
-/// What an answer holds until it has left.
+/// The resources that a response holds until it is sent.
 #[derive(Debug)]
 struct Held {
     bytes: usize,
@@ -77,16 +77,16 @@ struct Held {
     _turn: Option<Turn>,
 }
 
-/// Why an answer could not be sent. All of these close the connection.
+/// Why a response could not be sent. Each of these errors closes the connection.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum WriteError {
-    /// The peer took nothing for too long.
+    /// The peer did not read for too long.
     #[error("the client does not read its responses")]
     Stalled,
-    /// The socket, or the file behind it.
+    /// An I/O error of the socket, or of the file being sent.
     #[error("send an answer")]
     Send(#[source] io::Error),
-    /// The answer announced more bytes than the file has now: it was truncated meanwhile.
+    /// The response announced more bytes than the file has now: it was truncated meanwhile.
     #[error("a log file ended before the end of the range to send")]
     FileEnded,
     /// A file without a descriptor could not be read.
@@ -95,13 +95,13 @@ pub(crate) enum WriteError {
     /// The broker stops.
     #[error(transparent)]
     Disk(#[from] JobLost),
-    /// A mistake of ours: the client would read garbage.
+    /// A bug in the broker: the client would read garbage.
     #[error("the gaps of a response and its file ranges differ in length")]
     GapsAndRangesDiffer,
 }
 
 impl WriteError {
-    /// Whether nothing is wrong but that nobody waits for the answer any more.
+    /// Whether the error only means that the peer has disconnected.
     pub(crate) fn is_peer_gone(&self) -> bool {
         use io::ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset};
         let Self::Send(error) = self else {
@@ -115,7 +115,7 @@ impl WriteError {
 }
 
 impl ResponseWriter {
-    /// Nothing to send yet.
+    /// A writer with an empty queue.
     pub(crate) fn new(transport: Arc<Transport>) -> Self {
         Self {
             transport,
@@ -124,7 +124,7 @@ impl ResponseWriter {
         }
     }
 
-    /// Puts an answer behind those already queued. `turn` is kept until the answer has left.
+    /// Adds a response to the end of the queue. `turn` is kept until the response is sent.
     pub(crate) fn queue(
         &mut self,
         response: EncodedResponse,
@@ -190,8 +190,8 @@ impl ResponseWriter {
 
     /// Sends everything that is queued.
     ///
-    /// Not cancellation safe in the sense that matters: dropped midway, the next answer would
-    /// continue inside this one. The connection awaits it to the end or gives up the socket.
+    /// Not cancellation safe: after a drop, the next response would start inside this one. The
+    /// connection must await it to the end, or close the socket.
     pub(crate) async fn flush(&mut self, resources: &Resources) -> Result<(), WriteError> {
         let mut pace = Pace::begin(Instant::now());
         while let Some(part) = self.parts.front_mut() {
@@ -214,7 +214,7 @@ impl ResponseWriter {
                 }
             }
         }
-        // Some of it may have been encrypted and not sent yet.
+        // With TLS, some encrypted bytes may still be buffered.
         loop {
             let finished = self.transport.finish_sending().map(|()| 0);
             if self
@@ -230,7 +230,7 @@ impl ResponseWriter {
     /// One write of the memory at the front, up to the next range.
     fn send_memory(&self) -> io::Result<usize> {
         let mut pieces = SmallVec::<[IoSlice<'_>; PIECES_MAX]>::new();
-        // A range that follows at once shall travel in the same packets.
+        // If a range follows, it should share packets with these bytes.
         let mut range_follows = false;
         for part in &self.parts {
             match part {
@@ -248,7 +248,8 @@ impl ResponseWriter {
         self.transport.send(&pieces, range_follows)
     }
 
-    /// Drops `sent` bytes of the memory at the front, and the ends of answers among it.
+    /// Removes `sent` bytes from the front of the queue, and releases the responses that are
+    /// complete.
     fn advance_memory(&mut self, mut sent: usize) {
         while let Some(Part::Memory(_) | Part::End(_)) = self.parts.front() {
             if let Some(Part::Memory(memory)) = self.parts.front_mut() {
@@ -265,7 +266,7 @@ impl ResponseWriter {
         }
     }
 
-    /// Sends some of the range at the front, which `range` is a copy of.
+    /// Sends part of the first range in the queue. `range` is a copy of it.
     async fn send_range_step(
         &mut self,
         range: Range,
@@ -289,13 +290,13 @@ impl ResponseWriter {
             Some(sent) => self.advance_range(sent),
         }
         if hot {
-            // Let other connections of this thread have their turn.
+            // Let other connections of this thread run.
             tokio::task::yield_now().await;
         }
         Ok(())
     }
 
-    /// The same without `sendfile`: reads some of the range into memory and puts it before the
+    /// The step without `sendfile`: reads part of the range into memory, and queues it before the
     /// rest.
     async fn read_range_step(
         &mut self,
@@ -314,7 +315,7 @@ impl ResponseWriter {
         }
         self.advance_range(read.len());
         self.parts.push_front(Part::Memory(read));
-        // Let other connections of this thread have their turn.
+        // Let other connections of this thread run.
         tokio::task::yield_now().await;
         Ok(())
     }
@@ -347,7 +348,7 @@ impl ResponseWriter {
 
     async fn wait_writable(&self, pace: Pace, resources: &Resources) -> Result<(), WriteError> {
         let budget = &resources.budget;
-        // Who holds next to no memory need not hurry for it.
+        // The stricter deadline does not apply to a connection that holds almost no memory.
         let hurried = FREE_BYTES < self.held_bytes;
         loop {
             let shortage = budget.shortage();
@@ -375,7 +376,7 @@ impl Range {
         }
     }
 
-    /// One `sendfile`; 0 says that the file has ended.
+    /// Calls `sendfile` once. Returns 0 at the end of the file.
     fn send(&self, socket: &TcpStream) -> io::Result<usize> {
         let file = self.file.fd().ok_or(io::ErrorKind::Unsupported)?;
         socket.try_io(Interest::WRITABLE, || {
@@ -386,7 +387,7 @@ impl Range {
         })
     }
 
-    /// One read; empty says that the file has ended.
+    /// Reads once. The result is empty at the end of the file.
     fn read(&self, pool: &BufferPool) -> io::Result<Bytes> {
         let mut content = pool.take(self.bytes.min(READ_BYTES));
         let room = content.unfilled(self.bytes.min(READ_BYTES));

@@ -1,4 +1,4 @@
-//! Answers over real sockets: memory and file ranges, in order; slow and absent readers.
+//! Tests over real sockets: the order of memory and file ranges; slow and disconnected readers.
 #![allow(clippy::unwrap_used)]
 
 use std::{io::Write, num::NonZeroUsize, path::Path, time::Duration};
@@ -193,7 +193,7 @@ async fn a_client_that_never_reads_is_given_up() {
 async fn who_holds_memory_without_reading_is_given_up_sooner_while_others_wait_for_it() {
     let resources = resources(Duration::from_hours(1));
     let (_client, mut writer) = connected().await;
-    // More than both socket buffers take.
+    // More than both socket buffers can hold.
     writer
         .queue(response(&vec![0; 64 << 20], &[], vec![]), None, &resources)
         .unwrap();

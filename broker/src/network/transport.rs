@@ -1,8 +1,8 @@
-//! A client's socket, encrypted or not: bytes in, bytes out, without waiting.
+//! Non-blocking reads and writes on a client's socket, with or without TLS.
 //!
-//! Whoever reads or writes tries, and waits for the socket when there is nothing to do. With TLS
-//! the same calls encrypt and decrypt in between; a lock joins the two directions, and only the
-//! task of the connection ever takes it.
+//! The caller tries to read or write, and waits for the socket on `WouldBlock`. With TLS the same
+//! calls also encrypt and decrypt. Both directions share one lock, which only the connection's task
+//! takes.
 //!
 //! **Invariant:** an idle connection holds no buffer for encrypted bytes.
 
@@ -18,25 +18,25 @@ use super::buffer_pool::{Buffer, BufferPool};
 /// The most encrypted bytes that are read at once.
 const CHUNK_BYTES: usize = 64 * 1024;
 
-/// How many pieces of encrypted bytes one read goes through: enough for the largest buffer.
+/// The maximum decryption steps in one read: enough for the largest buffer.
 const STEPS_MAX: usize = 64;
 
 /// The socket of one connection.
 #[derive(Debug)]
 pub(crate) struct Transport {
     socket: TcpStream,
-    /// Apart, because it is large and most connections have none.
+    /// Boxed, because it is large and most connections do not use TLS.
     tls: Option<Box<Mutex<Tls>>>,
 }
 
 #[derive(Debug)]
 struct Tls {
     session: ServerConnection,
-    /// Encrypted bytes that were read, and for which there was no room yet.
+    /// Encrypted bytes that were read but not decrypted yet, for lack of room.
     left_over: Option<Chunk>,
 }
 
-/// Bytes of a buffer, of which the first ones were used.
+/// A buffer whose first `used` bytes are consumed.
 #[derive(Debug)]
 struct Chunk {
     buffer: Buffer,
@@ -44,12 +44,12 @@ struct Chunk {
 }
 
 impl Transport {
-    /// Bytes go over the socket as they are.
+    /// A transport without encryption.
     pub(crate) const fn plain(socket: TcpStream) -> Self {
         Self { socket, tls: None }
     }
 
-    /// Bytes are encrypted. The handshake comes first.
+    /// A transport with TLS. The handshake must come first.
     pub(crate) fn encrypted(socket: TcpStream, session: ServerConnection) -> Self {
         let left_over = None;
         let tls = Some(Box::new(Mutex::new(Tls { session, left_over })));
@@ -61,13 +61,13 @@ impl Transport {
         &self.socket
     }
 
-    /// Whether bytes are encrypted: then files cannot be sent past this program.
+    /// Whether TLS is used. Then `sendfile` cannot be used.
     pub(crate) const fn is_encrypted(&self) -> bool {
         self.tls.is_some()
     }
 
-    /// Agrees with the client on how to encrypt, and gives the certificate that it has shown.
-    /// Without encryption there is nothing to do.
+    /// Runs the TLS handshake, and returns the client's certificate, if any. Does nothing without
+    /// TLS.
     pub(crate) async fn shake_hands(&self) -> io::Result<Option<CertificateDer<'static>>> {
         let Some(tls) = &self.tls else {
             return Ok(None);
@@ -79,7 +79,7 @@ impl Transport {
                 Ok(Step::Write) => self.socket.writable().await?,
                 Ok(Step::Read) => self.socket.readable().await?,
                 Err(error) => {
-                    // The client is told why, if that is possible at once.
+                    // Send the TLS alert, if that is possible without waiting.
                     let _ = tls.lock().send(&self.socket);
                     return Err(error);
                 }
@@ -87,8 +87,8 @@ impl Transport {
         }
     }
 
-    /// Reads once, or fails with `WouldBlock`; 0 says that the peer will send no more. `told`: the
-    /// runtime said that the socket is readable.
+    /// Reads once, or fails with `WouldBlock`. Returns 0 if the peer has closed its side. `told` is
+    /// true if the runtime reported the socket as readable.
     pub(crate) fn receive(
         &self,
         buffer: &mut [u8],
@@ -101,7 +101,7 @@ impl Transport {
         }
     }
 
-    /// Whether there may be bytes of which the socket knows nothing any more.
+    /// Whether the TLS layer has buffered bytes, which the socket does not report as readable.
     pub(crate) fn holds_bytes(&self) -> bool {
         self.tls.as_ref().is_some_and(|tls| {
             let mut tls = tls.lock();
@@ -109,14 +109,14 @@ impl Transport {
         })
     }
 
-    /// Writes some of these pieces, or fails with `WouldBlock`. `more` says that something follows
-    /// at once. What was taken for encryption counts as written, see [`Transport::finish_sending`].
+    /// Writes some of these pieces, or fails with `WouldBlock`. `more` says that more bytes follow
+    /// at once. Bytes buffered by TLS count as written, see [`Transport::finish_sending`].
     pub(crate) fn send(&self, pieces: &[IoSlice<'_>], more: bool) -> io::Result<usize> {
         let Some(tls) = &self.tls else {
             return send(&self.socket, pieces, more);
         };
         let mut tls = tls.lock();
-        // What was taken before goes first: otherwise it could pile up.
+        // Flush the earlier bytes first, so that they cannot pile up.
         tls.send(&self.socket)?;
         let taken = tls.session.writer().write_vectored(pieces)?;
         // Encryption adds a few bytes to each 64 KiB. They should not get a packet of their own.
@@ -127,17 +127,18 @@ impl Transport {
         }
     }
 
-    /// Says that nothing follows, so that the peer can tell an end from a broken connection.
+    /// Sends the TLS `close_notify`, so that the peer can tell a clean close from a broken
+    /// connection.
     pub(crate) fn say_goodbye(&self) {
         if let Some(tls) = &self.tls {
             let mut tls = tls.lock();
             tls.session.send_close_notify();
-            // Whoever does not listen any more need not hear it.
+            // Ignore errors: the peer may be gone.
             let _ = tls.send(&self.socket);
         }
     }
 
-    /// Passes on what was taken for encryption, or fails with `WouldBlock`.
+    /// Flushes the bytes buffered by TLS, or fails with `WouldBlock`.
     pub(crate) fn finish_sending(&self) -> io::Result<()> {
         match &self.tls {
             None => Ok(()),
@@ -146,7 +147,7 @@ impl Transport {
     }
 }
 
-/// What a handshake needs next.
+/// The next step of a handshake.
 enum Step {
     Read,
     Write,
@@ -180,12 +181,12 @@ impl Tls {
         Ok(())
     }
 
-    /// Sends what is encrypted.
+    /// Sends the buffered encrypted bytes.
     fn send(&mut self, socket: &TcpStream) -> io::Result<()> {
         self.send_with(socket, false)
     }
 
-    /// The same. `more` says that more bytes follow at once.
+    /// Like `send`. `more` says that more bytes follow at once.
     fn send_with(&mut self, socket: &TcpStream, more: bool) -> io::Result<()> {
         while self.session.wants_write() {
             self.session.write_tls(&mut Outgoing { socket, more })?;
@@ -201,8 +202,8 @@ impl Tls {
             .is_ok_and(|held| !held.is_empty())
     }
 
-    /// As [`Transport::receive`]. `Interrupted` says that the peer sends much that means nothing:
-    /// others should have their turn before the next attempt.
+    /// Like [`Transport::receive`]. `Interrupted` means that the peer sent many bytes without
+    /// application data. The caller should yield before it retries.
     fn receive(
         &mut self,
         socket: &TcpStream,
@@ -240,7 +241,7 @@ impl Tls {
         }
     }
 
-    /// Decrypts some of what was read.
+    /// Decrypts part of `left_over`.
     fn decrypt_left_over(&mut self, socket: &TcpStream) -> io::Result<()> {
         if let Some(chunk) = &mut self.left_over {
             let taken = self.session.read_tls(&mut chunk.rest())?;
@@ -250,7 +251,7 @@ impl Tls {
             }
         }
         self.decrypt()?;
-        // Answers to what the client says about keys. They may wait for the next response.
+        // Replies to the client's key updates. They may wait for the next response.
         match self.send(socket) {
             Err(error) if error.kind() != io::ErrorKind::WouldBlock => Err(error),
             _ => Ok(()),
@@ -259,7 +260,7 @@ impl Tls {
 }
 
 impl Chunk {
-    /// Reads about as many bytes as are wanted; `None` if there will be no more.
+    /// Reads about `wanted` bytes. `None` if the peer has closed its side.
     fn read(
         socket: &TcpStream,
         wanted: usize,
@@ -277,7 +278,7 @@ impl Chunk {
     }
 }
 
-/// Where encrypted bytes come from.
+/// The source of encrypted bytes.
 struct Incoming<'a>(&'a TcpStream);
 
 impl io::Read for Incoming<'_> {
@@ -286,7 +287,7 @@ impl io::Read for Incoming<'_> {
     }
 }
 
-/// Where encrypted bytes go to.
+/// The sink for encrypted bytes.
 struct Outgoing<'a> {
     socket: &'a TcpStream,
     more: bool,
@@ -306,10 +307,10 @@ impl Write for Outgoing<'_> {
     }
 }
 
-/// Reads once. `told`: the runtime said that the socket is readable.
+/// Reads once. `told` is true if the runtime reported the socket as readable.
 ///
-/// A read that did not fill the buffer has emptied the socket, so the next one would only say so:
-/// then the runtime is made to wait for news at once, which saves that system call.
+/// A read that does not fill the buffer has emptied the socket. Then the readiness is cleared at
+/// once, which saves a system call that would only return `WouldBlock`.
 fn receive(socket: &TcpStream, buffer: &mut [u8], told: bool) -> io::Result<usize> {
     let room = buffer.len();
     let mut receive = || -> io::Result<usize> {

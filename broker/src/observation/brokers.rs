@@ -15,7 +15,7 @@ use crate::{
     },
 };
 
-/// Slow answers run on `runtime`, so that the admin port can answer probes at the same time.
+/// Slow requests run on `runtime`, so that the admin port can answer probes meanwhile.
 pub(super) fn answers(
     observed: &Arc<Observed>,
     permission: Permission,

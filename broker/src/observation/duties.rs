@@ -10,7 +10,7 @@ use crate::telemetry::{
     cluster_status::BrokerState,
 };
 
-/// The document names at most so many partitions.
+/// The maximum number of partitions that the document lists.
 const LEFT_MAX: usize = 100;
 
 /// `None` if there is no such broker.
@@ -29,7 +29,7 @@ pub(super) fn of(id: BrokerId, image: &MetadataImage, quorum: &QuorumStatus) -> 
         is_voter: voters().any(|member| member.key.node_id == id.0),
         left: Vec::new(),
     };
-    // Counts all partitions, also those that are not named.
+    // Counts the partitions for which waiting helps, including the unlisted ones.
     let mut passing = 0;
     for topic in image.topics.iter() {
         for (index, partition) in (0..).zip(&topic.partitions) {
@@ -83,7 +83,7 @@ fn why_led(id: BrokerId, partition: &PartitionImage, image: &MetadataImage) -> (
         return (only.to_owned(), false);
     }
     if let Some(other) = others().find(|other| partition.isr.contains(other)) {
-        // If it were not drained, it would lead.
+        // The other replica would be the leader, unless it is drained too.
         return (
             format!("broker {other} is drained as well: undrain it"),
             false,
@@ -126,10 +126,10 @@ fn why_held(id: BrokerId, partition: &PartitionImage, image: &MetadataImage) -> 
     }
 }
 
-/// `away` are the other voters that do not run.
+/// `away` lists the other voters that are not running.
 fn message(status: &BrokerDuty, away: &[BrokerId]) -> String {
     let id = status.id;
-    // What somebody has to do matters more than what passes.
+    // Prefer a partition that needs the operator's action to one that only needs time.
     let stuck = status.left.iter().find(|left| !left.passes);
     let because = stuck
         .or_else(|| status.left.first())

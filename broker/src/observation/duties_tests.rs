@@ -9,10 +9,10 @@ use uuid::Uuid;
 
 use super::*;
 
-/// Replicas, those in sync, and the leader.
+/// The replicas, the in-sync replicas, and the leader.
 type Partition<'a> = (&'a [i32], &'a [i32], i32);
 
-/// Brokers 1 to 4, of which the last one is gone, and the topic `t`. Broker 1 has `duty`.
+/// Brokers 1 to 4 and the topic `t`. Broker 4 is down, and broker 1 has `duty`.
 fn image(duty: &str, partitions: &[Partition<'_>]) -> MetadataImage {
     let mut image = MetadataImage::default();
     for broker_id in 1..=4 {

@@ -1,7 +1,7 @@
 //! `/v1/brokers/{id}/recovery`: how many bytes the replicas on a broker still have to copy.
 //!
-//! The answer compares the sizes of the logs on the leaders and on the broker. It does so twice, to
-//! know the speed.
+//! It compares the log sizes on the leaders and on the broker. It does so twice, to measure the
+//! speed.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -24,10 +24,10 @@ use crate::{
     telemetry::broker_duty::BrokerRecovery,
 };
 
-/// Time between the two looks.
+/// The time between the two measurements.
 const LOOKS_APART: Duration = Duration::from_secs(1);
 
-/// How long a broker may take to tell the sizes of its logs.
+/// How long a broker may take to report the sizes of its logs.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// Why the size of logs is unknown.
@@ -135,7 +135,7 @@ impl Sizes<'_> {
         Ok(lacking)
     }
 
-    /// The sizes of these logs on a broker, so far as it has them.
+    /// The sizes of these logs on a broker. Logs that the broker does not have are left out.
     async fn on(
         &self,
         id: BrokerId,

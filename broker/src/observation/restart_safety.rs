@@ -6,7 +6,7 @@ use odradek_quorum::QuorumStatus;
 
 use crate::telemetry::restart_safety::RestartSafety;
 
-/// The most partitions in each list. One is enough to wait.
+/// The maximum number of partitions in each list. One partition is enough reason to wait.
 const NAMED_MAX: usize = 100;
 
 /// The effect on a partition if some brokers are down.
@@ -67,7 +67,7 @@ fn loss(leaving: &[BrokerId], partition: &PartitionImage, min_in_sync: usize) ->
     let in_sync = partition.isr.iter().filter(stays).count();
     let enough = min_in_sync.clamp(1, partition.replication_factor().max(1));
     if others < enough && going == 1 {
-        // Several brokers could still go one after the other.
+        // Only for a single broker: several brokers could still restart one after the other.
         Some(Loss::Always)
     } else if in_sync == 0 {
         Some(Loss::Offline)
@@ -83,7 +83,8 @@ fn quorum_goes_on(leaving: &[BrokerId], image: &MetadataImage, quorum: &QuorumSt
     let majority = voters.len() / 2 + 1;
     let others = || voters.iter().filter(|id| !leaving.contains(id));
     let serving = others().filter(|id| image.is_active(**id)).count();
-    // One or two voters cannot do without any: then no waiting helps.
+    // With one or two voters, no voter can be down without losing the majority. Waiting does not
+    // help.
     let never_could = voters.len() < 3 && others().count() + 1 == voters.len();
     majority <= serving || never_could || others().count() == voters.len()
 }
@@ -98,7 +99,7 @@ mod tests {
 
     use super::*;
 
-    /// Three brokers, all voters, and the topic `t` with these replicas and those in sync.
+    /// Three brokers, all voters, and the topic `t` with these replicas and in-sync replicas.
     fn image(partitions: &[(&[i32], &[i32])]) -> MetadataImage {
         let mut image = MetadataImage::default();
         for broker_id in 1..=3 {
@@ -163,7 +164,7 @@ mod tests {
         assert_eq!(safety.never_safe, ["t-3"]);
         assert_eq!(safety.single_replica, ["t-3"]);
         assert!(safety.quorum_goes_on && !safety.is_safe);
-        // It is not in sync, but needed so that another partition can be written to again.
+        // Broker 3 is not in sync, but another partition needs it to accept writes again.
         let safety = of(vec![3], &image, &quorum(), |_| 2);
         assert_eq!(safety.under_min_isr, ["t-2"]);
         assert_eq!(safety.never_safe, ["t-4"]);

@@ -27,8 +27,8 @@ use crate::{
 /// How long `/v1/broker` waits for other brokers.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(1);
 
-/// Adds the coordinators' knowledge to `held_back`. The requests run on `runtime`. The caller's
-/// runtime keeps the time limit, so the admin port answers even if `runtime` is stuck.
+/// Adds the coordinators' data to `held_back`. The requests run on `runtime`. The timeout runs on
+/// the caller's runtime, so the admin port responds even if `runtime` is stuck.
 pub(super) async fn add(
     held_back: &mut [HeldBackPartition],
     services: &Arc<Services>,

@@ -1,19 +1,19 @@
-//! Transactions as the admin port shows them: how many are open, for how long, and which of them
-//! hold back readers of committed records.
+//! Transaction data for the admin port: how many are open, for how long, and which of them block
+//! `read_committed` consumers.
 
 use odradek_protocol::transaction_records::TransactionStatus;
 
 use super::Observed;
 use crate::telemetry::status::HeldBackPartition;
 
-/// The most partitions that are shown; those held back for the longest time come first.
+/// The maximum number of partitions shown. The longest blocked ones come first.
 const SHOWN_MAX: usize = 100;
 
-/// How much longer than `transaction.max.timeout.ms` nobody has to write before a transaction
-/// counts as one that hangs: its coordinator should have ended it.
+/// A transaction counts as hanging when it has been idle for `transaction.max.timeout.ms` plus this
+/// time. Its coordinator should have ended it by then.
 const GRACE_MS: i64 = 5 * 60 * 1000;
 
-/// Transactions coordinated here that are open.
+/// The number of open transactions that this broker coordinates.
 pub(super) fn open(broker: &Observed) -> u64 {
     started(broker).len() as u64
 }
@@ -25,7 +25,7 @@ pub(super) fn oldest_seconds(broker: &Observed) -> u64 {
     oldest.map_or(0, |started_ms| (now_ms - started_ms).max(0) as u64 / 1000)
 }
 
-/// Transactions coordinated here that are decided, while some partition does not know it yet.
+/// The number of decided transactions on this coordinator whose markers are not all committed yet.
 pub(super) fn ending(broker: &Observed) -> u64 {
     broker.services.transactions.unmarked() as u64
 }
@@ -48,7 +48,7 @@ pub(super) fn partitions_with_hanging(broker: &Observed) -> u64 {
     held_back.filter(|it| late_ms < it.idle_ms).count() as u64
 }
 
-/// Partitions led here in which an open transaction holds back readers of committed records.
+/// Partitions led here in which an open transaction blocks `read_committed` consumers.
 pub(super) fn held_back(broker: &Observed) -> Vec<HeldBackPartition> {
     let mut held_back = all_held_back(broker);
     held_back.sort_by_key(|it| std::cmp::Reverse(it.idle_ms));

@@ -3,8 +3,8 @@
 //! ```text
 //! GET /v1/why-denied?principal=User:alice&operation=Write&resource=Topic:orders&host=10.0.0.7
 //! ```
-//! `host` is optional. Without it the answer is for a client whose address no ACL names. A question
-//! is neither logged nor counted as a denial.
+//! `host` is optional. Without it the answer is for a client whose address is in no ACL. A query is
+//! neither logged nor counted as a denial.
 
 use std::{
     collections::BTreeMap,
@@ -46,7 +46,7 @@ struct Explanation {
     acl: Option<Acl>,
 }
 
-/// An ACL in the words of `kafka-acls.sh --list`.
+/// An ACL, with the field names of `kafka-acls.sh --list`.
 #[derive(Debug, Serialize)]
 struct Acl {
     resource_type: &'static str,
@@ -58,7 +58,7 @@ struct Acl {
     permission_type: &'static str,
 }
 
-/// The path. See the module's documentation.
+/// The route. See the module's documentation.
 pub(super) fn routes(services: Arc<Services>) -> Router {
     Router::new()
         .route("/v1/why-denied", get(answer))
@@ -78,7 +78,7 @@ async fn answer(
 }
 
 impl Question {
-    /// The error says how to write the parameter that is wrong.
+    /// The error shows how to write the invalid parameter.
     fn parse(query: &str) -> Result<Self, &'static str> {
         let parameters: BTreeMap<_, _> = form_urlencoded::parse(query.as_bytes()).collect();
         let parameter = |name: &str| parameters.get(name).map_or("", |value| &**value);

@@ -71,13 +71,13 @@ impl ActiveController {
         Ok(peer.connection.call(request).await?)
     }
 
-    /// Waits until there is another active controller, or `at_most` has passed. Then it is worth to
-    /// try again.
+    /// Waits until there is another active controller, or `at_most` has passed. Use it before a
+    /// retry.
     pub(crate) async fn wait_for_another(&self, at_most: Duration) {
         let _ = tokio::time::timeout(at_most, self.replaced()).await;
     }
 
-    /// Resolves when the present controller has a successor. May be cancelled.
+    /// Resolves when another controller replaces the current one. May be cancelled.
     pub(crate) async fn replaced(&self) {
         let present = self.quorum.status().leader;
         let changed = self

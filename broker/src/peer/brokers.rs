@@ -1,8 +1,8 @@
 //! Connections to other brokers, at the addresses that the metadata has for them.
 //!
-//! There is one for each broker and *lane*, dialled when it is needed and again after it broke. On
-//! one connection requests are answered in their order, so what must not wait for each other takes
-//! different lanes.
+//! There is one connection for each broker and *lane*. It is opened on demand, and again after it
+//! broke. Requests on one connection are answered in order, so requests that must not wait for each
+//! other use different lanes.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -31,17 +31,17 @@ pub(crate) struct BrokerConnections<L> {
     /// The name of the listener that brokers use among themselves.
     listener: String,
     images: watch::Receiver<Arc<MetadataImage>>,
-    /// What they are for, see [`odradek_protocol::messages::peer_hello`].
+    /// The purpose of the connections, see [`odradek_protocol::messages::peer_hello`].
     purpose: i8,
     request_timeout: Duration,
     slots: Mutex<BTreeMap<(BrokerId, L), Slot>>,
 }
 
-/// Held while dialling: others wait for that connection instead of making their own.
+/// Locked while connecting, so that other callers wait for the same connection.
 type Slot = Arc<AsyncMutex<Option<PeerConnection>>>;
 
 impl<L: Copy + Ord> BrokerConnections<L> {
-    /// No connection yet. Requests may take `request_timeout`.
+    /// Starts without connections. `request_timeout` applies to each request.
     pub(crate) fn new(
         dialler: Dialler,
         listener: String,
@@ -69,7 +69,7 @@ impl<L: Copy + Ord> BrokerConnections<L> {
         })?;
         let slot = Arc::clone(self.slots.lock().entry((broker, lane)).or_default());
         let mut known = slot.lock().await;
-        // An earlier process of that broker may go on where nobody but us reaches it.
+        // An earlier process of that broker may still run, reachable only on our old connection.
         if let Some(known) = &*known
             && known.incarnation_id == incarnation
             && known.connection.lost().is_none()
@@ -90,7 +90,7 @@ impl<L: Copy + Ord> BrokerConnections<L> {
         Ok(connection)
     }
 
-    /// Where the broker is reached, and which of its processes is there.
+    /// The broker's address and incarnation id.
     fn place(&self, broker: BrokerId) -> Option<(Address, Uuid)> {
         let image = self.images.borrow();
         let broker = image.brokers.get(&broker)?;

@@ -23,7 +23,7 @@ pub(crate) struct Dialler {
     pub(crate) me: PeerIdentity,
     /// The real or the simulated network.
     pub(crate) network: Network,
-    /// How this broker shows who it is.
+    /// How this broker authenticates to other brokers.
     pub(crate) security: PeerSecurity,
 }
 
@@ -40,7 +40,7 @@ pub(crate) struct PeerConnection {
 /// Why there is no connection to another broker.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DialError {
-    /// Nobody answers at the address, or something else than a broker.
+    /// No broker answers at the address.
     #[error(transparent)]
     Connect(#[from] ConnectError),
     /// The connection broke during the exchange of identities.

@@ -1,14 +1,14 @@
 //! Connections to other brokers of the cluster, and the requests that this broker sends on them.
 //!
-//! - [`identity`]: who this broker is, as others are told.
-//! - [`dial`]: a connection to another broker, which begins with a mutual introduction.
-//! - [`security`]: how this broker shows others who it is.
-//! - [`directory`]: where other brokers are reached.
-//! - [`brokers`]: connections to them, kept and found again.
+//! - [`identity`]: the identity that this broker sends to others.
+//! - [`dial`]: opens a connection to another broker, and exchanges identities.
+//! - [`security`]: how this broker authenticates to others.
+//! - [`directory`]: the addresses of other brokers.
+//! - [`brokers`]: a cache of connections to them.
 //! - [`quorum_transport`]: carries the messages of the metadata quorum.
-//! - [`quorum_messages`]: those messages as tables of `crates/protocol`, both ways.
-//! - [`known_quorum`]: who leads that quorum, for brokers that vote and for those that do not.
-//! - [`active_controller`]: questions for whichever broker is the controller now.
+//! - [`quorum_messages`]: converts those messages to and from the types of `crates/protocol`.
+//! - [`known_quorum`]: the quorum's leader, as known to voters and to other brokers.
+//! - [`active_controller`]: sends requests to the current active controller.
 //!
 //! `api` answers these requests. It refuses them on a connection on which the two sides have not
 //! exchanged cluster id, node id and incarnation id.

@@ -2,8 +2,8 @@
 //! back. MetadataLog, which brokers without a vote use, has the same form for entries and
 //! snapshots.
 //!
-//! `crates/quorum` has its own types and knows no encoding. A received message that makes no sense
-//! is an error, never a panic: the sender may be a newer version.
+//! `crates/quorum` has its own types and no encoding. An invalid received message is an error,
+//! never a panic: the sender may be a newer version.
 
 use odradek_protocol::messages::{
     quorum_log::{self as wire_log, SnapshotChunk as WireChunk},

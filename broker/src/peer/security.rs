@@ -1,5 +1,5 @@
-//! TLS and SASL for connections to other brokers. This broker uses the keys of its own listener
-//! with the same name as the one that it connects to.
+//! TLS and SASL for connections to other brokers. To connect to a listener, this broker uses the
+//! keys of its own listener of the same name.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::{
     disk::DiskPool,
 };
 
-/// The security of connections to other brokers. Clones are the same.
+/// The security settings for connections to other brokers. Clones share their state.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct PeerSecurity {
     /// For the listener that brokers use among themselves.
@@ -49,7 +49,8 @@ impl PeerSecurity {
         })
     }
 
-    /// For a connection with that purpose, see [`odradek_protocol::messages::peer_hello`].
+    /// The settings for a connection with that purpose, see
+    /// [`odradek_protocol::messages::peer_hello`].
     pub(super) fn of(&self, purpose: i8) -> Security {
         let side = if [PROBE, REPLICATION, TRANSACTIONS].contains(&purpose) {
             &self.brokers

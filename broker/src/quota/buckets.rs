@@ -1,7 +1,7 @@
 //! Token buckets: how much of each quota is used. Pure; time is a parameter.
 //!
 //! A bucket may be overdrawn, so a request that is larger than the whole burst passes once. The
-//! client then waits until the rate has paid the debt.
+//! client then waits until the refill has covered the excess.
 //!
 //! **Invariant:** above a limit, only new users add buckets, and new client ids do not.
 
@@ -11,20 +11,20 @@ use hashbrown::HashMap;
 use odradek_protocol::quota::QuotaKind;
 use tokio::time::Instant;
 
-/// The most buckets in use: about 7 MB. Further clients share the bucket of their family.
+/// The maximum number of buckets: about 7 MB. Further clients share their user's bucket (`family`).
 const BUCKETS_MAX: usize = 100_000;
 
-/// How often full buckets are forgotten.
+/// How often full buckets are removed.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
 
-/// One quota of the clients that share it.
+/// One quota, for all clients that share it.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Allowance {
     pub(super) kind: QuotaKind,
     /// A keyed hash of the names that these clients have in common. A name can have 32 KiB.
     pub(super) owner: u64,
-    /// The owner while there are too many buckets: a hash of the user. So a user who invents client
-    /// ids cannot pass a debt to other users.
+    /// The bucket's key while there are too many buckets: a hash of the user. So a user who invents
+    /// client ids cannot get other users throttled.
     pub(super) family: u64,
     /// Units per second; above 0.
     pub(super) rate: f64,

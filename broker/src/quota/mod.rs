@@ -40,13 +40,13 @@ pub(crate) struct Quotas {
     hasher: DefaultHasher,
     throttled: Family<Labels, Counter>,
     throttle_seconds: Family<Labels, Counter<f64, AtomicU64>>,
-    /// Lines about throttled clients. The metrics do not name clients.
+    /// Limits the log lines about throttled clients. The metrics do not name clients.
     complaints: LogLimiter,
 }
 
 type Labels = [(&'static str, &'static str); 1];
 
-/// The quotas of the client of one request.
+/// The quotas that apply to one request.
 #[derive(Debug)]
 pub(crate) struct Meter {
     quotas: Arc<Quotas>,
@@ -224,7 +224,7 @@ impl Meter {
     /// Mutes the connection if the quota is exceeded, and returns for how long.
     pub(crate) fn enforce(&self, kind: QuotaKind) -> Duration {
         let wait = self.wait(kind).min(match kind {
-            // One slow request must not cost a consumer its group membership (KIP-124).
+            // One slow request must not get a consumer removed from its group (KIP-124).
             QuotaKind::Request => self.quotas.windows.window,
             _ => mute::WAIT_MAX,
         });

@@ -14,7 +14,7 @@ pub(super) const WAIT_MAX: Duration = Duration::from_mins(10);
 pub(crate) struct Mute(Mutex<Option<Instant>>);
 
 impl Mute {
-    /// Mutes the connection for `wait` from now. Of several waits the longest counts, not the sum.
+    /// Mutes the connection for `wait` from now. Waits do not add up: the latest end wins.
     pub(crate) fn extend(&self, wait: Duration) {
         let mut until = self.0.lock();
         *until = (*until).max(Some(Instant::now() + wait.min(WAIT_MAX)));

@@ -86,7 +86,7 @@ impl Catalog {
         }
     }
 
-    /// The partition of that topic and index, if its log is open, whoever leads it.
+    /// The partition, if its log is open. This broker need not be the leader.
     pub(super) fn replica(
         &self,
         topic: &str,
@@ -99,7 +99,7 @@ impl Catalog {
         }
     }
 
-    /// The partition, if its log is open here, whoever leads it.
+    /// The partition, if its log is open here. This broker need not be the leader.
     pub(super) fn open(&self, topic: &str, index: i32) -> Option<Arc<Partition>> {
         let slots = &self.by_name.get(topic)?.slots;
         match slots.get(usize::try_from(index).ok()?)? {

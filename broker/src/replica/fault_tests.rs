@@ -28,7 +28,7 @@ use super::{
     test_support::{ProbedDisk, TestBroker, enqueue, records},
 };
 
-/// No work on a disk in memory takes so long.
+/// The timeout for hangs. No work on an in-memory disk takes this long.
 const HANGS_AFTER: Duration = Duration::from_mins(1);
 
 /// A topic that flushes before each acknowledgement.
@@ -56,7 +56,7 @@ impl Run {
             .create(SHORT, 1, &[("retention.bytes", "1000")])
             .await;
         for topic in [CAREFUL, SHORT] {
-            // Smaller than anybody may configure, so that a few appends fill a segment.
+            // Below the usual minimum, so that a few appends fill a segment.
             broker.configure(topic, "segment.bytes", "1500").await;
         }
         Self {
@@ -66,7 +66,7 @@ impl Run {
         }
     }
 
-    /// Appends to a partition, if it is there, and remembers what was acknowledged.
+    /// Appends to a partition, if it exists, and remembers the acknowledged records.
     async fn append(&mut self, topic: &str, index: i32) -> Result<(), AppendError> {
         let Ok(partition) = self.broker.replicas().partition(topic, index) else {
             return Err(LogAppendError::Offline.into());
@@ -136,7 +136,7 @@ impl Run {
         }
     }
 
-    /// The disk has space again: everything goes on.
+    /// Frees the disk, and checks that everything works again.
     async fn has_space_again(&mut self) {
         self.broker.replicas().space().forget_failed_write();
         self.broker.has_space_again().await;

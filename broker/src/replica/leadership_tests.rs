@@ -1,5 +1,5 @@
-//! Leadership moves away from this broker and comes back while appends and acknowledgements are
-//! under way. The metadata is made by hand: there is one broker, and it believes in a second one.
+//! Leadership moves away from this broker and comes back while appends and acknowledgements are in
+//! flight. The metadata is made by hand: the second broker exists only there.
 #![allow(clippy::unwrap_used)]
 
 use std::{
@@ -51,7 +51,7 @@ fn move_away(broker: &mut TestBroker) {
     broker.take_over(vec![record.into()]);
 }
 
-/// A batch as a leader has it: with its offset and epoch.
+/// A batch as fetched from a leader, with its offset and epoch.
 fn fetched(base_offset: i64, epoch: i32, value: &str) -> Bytes {
     let batch = BatchBuilder::new().record(1_000_000, None, Some(value.as_bytes()));
     let mut batch = batch.build();
@@ -87,7 +87,7 @@ async fn records_of_an_ended_epoch_are_neither_written_later_nor_acknowledged() 
     let queued = enqueue(&partition, records(&["b"]));
 
     broker.elect("t", 0, OTHER, &[ME, OTHER]);
-    // The disk is still held: the answer comes from memory.
+    // The disk is still blocked: the response comes from memory.
     let refused = timeout(Duration::from_secs(10), queued).await;
     let refused = refused.expect("an answer without the disk").unwrap();
     assert!(

@@ -1,7 +1,7 @@
 //! The leaders to which this broker has just lost its connection as a follower.
 //!
-//! Clients lose their connections at the same moment, and ask who leads now. The Metadata response
-//! helps them in two ways (ADR 0018): the response waits for the election, and still lists the
+//! Clients lose their connections at the same moment, and ask for the new leaders. The Metadata
+//! response helps them in two ways (ADR 0018): it waits for the election, and still lists the
 //! failed broker.
 
 use std::{collections::BTreeMap, time::Duration};

@@ -83,7 +83,7 @@ impl Drop for Replicas {
 }
 
 impl Replicas {
-    /// No partitions yet.
+    /// Starts without partitions.
     pub(super) fn new(
         config: Arc<Config>,
         logs: Logs,
@@ -120,7 +120,7 @@ impl Replicas {
         }
     }
 
-    /// The configuration in force, with the changes of clients.
+    /// The current configuration, including the changes that clients made at run time.
     pub(crate) const fn live_config(&self) -> &Arc<LiveConfig> {
         &self.live_config
     }
@@ -351,7 +351,7 @@ impl Replicas {
         slots.any(|(_, _, slot)| matches!(slot, Slot::Offline(_)))
     }
 
-    /// At most `count_max` partitions that got records lately, by topic id and index.
+    /// At most `count_max` partitions that recently received records, by topic id and index.
     pub(crate) fn busy(&self, count_max: usize) -> Vec<(Uuid, i32)> {
         self.services.busy.list(self.now_ms(), count_max)
     }

@@ -1,4 +1,4 @@
-//! A start sets folders aside that the metadata does not know.
+//! Tests that a start renames folders that the metadata does not know.
 #![allow(clippy::unwrap_used)]
 
 use std::{path::Path, sync::Arc};

@@ -53,7 +53,7 @@ use crate::{
 pub(crate) const NODE_ID: i32 = 1;
 const FILES_MAX: usize = 100;
 
-/// Threads that may block.
+/// The number of threads in the disk pool.
 pub(crate) const DISK_THREADS: usize = 4;
 
 /// Partitions, the metadata that they follow, and the disk below them.
@@ -77,7 +77,7 @@ impl TestBroker {
         Self::with_config("").await
     }
 
-    /// The same with these configuration lines.
+    /// Like `new`, with these configuration lines.
     pub(crate) async fn with_config(config: &str) -> Self {
         Self::start(ProbedDisk::default(), Arc::new(registered()), config).await
     }
@@ -224,7 +224,7 @@ impl TestBroker {
         self.take_over(created.unwrap().records);
     }
 
-    /// Lets a topic grow and waits until its new partitions are there.
+    /// Adds partitions to a topic and waits until they exist.
     pub(crate) async fn grow(&mut self, name: &str, partitions: i32) {
         let growth = Growth {
             topic: name.to_owned(),
@@ -340,7 +340,7 @@ impl TestBroker {
     }
 }
 
-/// The endpoints of a broker that reaches nobody.
+/// The endpoints of a broker that cannot reach any other broker.
 #[derive(Debug)]
 struct Alone;
 

@@ -1,6 +1,6 @@
 //! The admin port: `/livez`, `/readyz`, `/metrics`, `/v1/broker`, `/v1/cluster`,
-//! `/v1/restart-safety` and `/v1/groups/{id}` over HTTP, beside the paths of others: `/v1/brokers`
-//! and `/v1/bootstrap`.
+//! `/v1/restart-safety` and `/v1/groups/{id}` over HTTP. Other modules add `/v1/brokers` and
+//! `/v1/bootstrap`.
 //!
 //! It has its own thread and its own small runtime, so that it answers even if the runtimes for
 //! clients are stuck.
@@ -30,7 +30,7 @@ use super::{
     status::BrokerStatus,
 };
 
-/// The data for the answers.
+/// The data sources for the responses.
 pub(crate) struct Admin {
     /// For `/livez`.
     pub(crate) watchdog: Watchdog,
@@ -48,7 +48,7 @@ pub(crate) struct Admin {
     pub(crate) restart_safety: Box<dyn Fn(Vec<i32>) -> RestartSafety + Send + Sync>,
     /// For `/v1/groups/{id}`; must not block.
     pub(crate) group: Box<dyn Fn(&str) -> GroupDocument + Send + Sync>,
-    /// The paths that are none of the above.
+    /// The routes that other modules add.
     pub(crate) others: Router,
 }
 
@@ -112,7 +112,7 @@ impl AdminServer {
         })
     }
 
-    /// The address it answers on.
+    /// The address that the server listens on.
     #[cfg(test)]
     fn address(&self) -> std::net::SocketAddr {
         self.address

@@ -62,13 +62,13 @@ pub(crate) struct AdminPort {
     pub(crate) is_private: bool,
 }
 
-/// The content of the port. A node that waits for its cluster has other content than a broker.
+/// The content of the port. A node that waits for its cluster serves other routes than a broker.
 #[derive(Debug, Default)]
 pub(crate) struct Site {
     pub(crate) routes: Router,
     /// The realm of a 401 response. A tool sends its token only to the right cluster.
     pub(crate) cluster_id: String,
-    /// Gets the end of the port's certificate, in seconds since 1970.
+    /// Receives the expiry time of the port's certificate, in seconds since 1970.
     pub(crate) certificate_expiry: Option<Gauge>,
 }
 

@@ -45,7 +45,7 @@ pub(crate) struct LeftPartition {
     pub(crate) partition: String,
     /// The reason, and the remedy if it does not help to wait.
     pub(crate) reason: String,
-    /// Whether it helps to wait.
+    /// Whether the problem is temporary, so that waiting helps.
     pub(crate) passes: bool,
 }
 
@@ -60,7 +60,7 @@ pub(crate) struct BrokerRecovery {
     /// The missing bytes: the difference between the log sizes of the leaders and of this broker.
     /// `None` if one of them did not answer.
     pub(crate) bytes_behind: Option<u64>,
-    /// How many of them the broker has copied in one second.
+    /// The copy speed of the broker.
     pub(crate) bytes_per_second: Option<u64>,
     /// The remaining time at this speed.
     pub(crate) seconds_left: Option<u64>,

@@ -8,8 +8,8 @@
 //! POST  /v1/brokers/3/remove     and it leaves the cluster
 //! POST  /v1/brokers/3/undrain    ends each of these
 //! ```
-//! A POST has no body. Its answer is the same document as for GET, or the reason of a refusal. Each
-//! request can be repeated, and sent to any broker.
+//! A POST has no body. Its response is the same document as for GET, or the reason for a refusal.
+//! Each request can be repeated, and sent to any broker.
 
 use std::{fmt, pin::Pin, sync::Arc};
 
@@ -30,20 +30,20 @@ use super::{
 /// Why a broker's duty was not changed, in a sentence.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum NotChanged {
-    /// It cannot be, until something else changes.
+    /// The change is not possible in the current state of the cluster.
     Refused(String),
-    /// There was no controller, or the change may have been made. Asking again is right.
+    /// There was no controller, or the result is unknown. The client should retry.
     Unavailable(String),
 }
 
-/// An answer that takes some time.
+/// A boxed future.
 pub(crate) type Soon<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// Changes a broker's duty. The change continues if the client disconnects.
 pub(crate) type ChangeDuty =
     Box<dyn Fn(i32, DutyChange) -> Soon<Result<(), NotChanged>> + Send + Sync>;
 
-/// The functions that give the answers.
+/// The functions that produce the responses.
 pub(crate) struct Brokers {
     pub(crate) permission: Permission,
     /// `None` if there is no such broker; must not block.

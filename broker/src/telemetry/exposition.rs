@@ -27,7 +27,7 @@ impl Format {
         }
     }
 
-    /// The answer's `Content-Type`.
+    /// The `Content-Type` of the response.
     pub(crate) const fn content_type(self) -> &'static str {
         match self {
             Self::Prometheus => "text/plain; version=0.0.4; charset=utf-8",

@@ -74,7 +74,7 @@ pub(crate) struct KeyedLogLimiter {
 #[derive(Debug, Default)]
 struct LoggedKeys {
     forget_at: Option<Instant>,
-    /// A key may be long, and a collision costs only one line.
+    /// Only hashes are stored: a key may be long, and a collision loses only one line.
     hashes: BTreeSet<u64>,
 }
 

@@ -5,8 +5,8 @@
 //!        "cluster_id": "…", "voters": "…"}
 //! POST  {"cluster_id": "…", "voters": "0@host:9093:directory-id,1@…"}
 //! ```
-//! A node that waits to be told has no cluster id yet. The same answer may be given to a node as
-//! often as one likes, also after it has started; another one is refused.
+//! A node that waits for its cluster has no cluster id yet. The same POST may be repeated at any
+//! time, also after the node has started. A POST with other values is refused.
 
 use std::sync::Arc;
 
@@ -40,8 +40,8 @@ pub(crate) struct Membership {
 pub(crate) struct Cluster {
     /// The cluster's id.
     pub(crate) cluster_id: String,
-    /// Who begins the metadata quorum, as the options of `kafka-storage.sh format` have it. Empty
-    /// for a node that began alone, or that is added to a quorum.
+    /// The first voters of the metadata quorum, in the format of the `kafka-storage.sh format`
+    /// options. Empty for a node that started alone, or that is added to a quorum.
     pub(crate) voters: String,
 }
 
@@ -60,7 +60,7 @@ struct Node {
     waiting: Option<mpsc::Sender<Told>>,
 }
 
-/// The path for a node that knows its cluster, or that waits at the other end of `waiting`.
+/// The route for a node that knows its cluster, or that waits to receive it through `waiting`.
 pub(crate) fn routes(
     permission: Permission,
     membership: Membership,

@@ -1,10 +1,10 @@
 //! The broker's metrics, for Prometheus.
 //!
-//! Metrics that Kafka has, too, have the names of the usual JMX exporter rules, such as
-//! `kafka_server_brokertopicmetrics_bytesin_total`. All others begin with `odradek_`, also those
-//! whose Kafka name breaks Prometheus' rules (a unit of milliseconds, a gauge that ends in
-//! `_count`). Labels have a fixed set of values (APIs, error codes, listeners) and never come from
-//! clients, so clients cannot fill the memory or the scrape.
+//! Metrics that also exist in Kafka have the names of the usual JMX exporter rules, such as
+//! `kafka_server_brokertopicmetrics_bytesin_total`. All other names begin with `odradek_`. That
+//! prefix is also used if the Kafka name breaks Prometheus' rules (a unit of milliseconds, a gauge
+//! that ends in `_count`). Labels have a fixed set of values (APIs, error codes, listeners) and
+//! never come from clients, so clients cannot fill the memory or the scrape.
 //!
 //! There are two kinds. *Counters and histograms* are created at the start, and requests only add
 //! to them, without a lookup or an allocation. *Values* that a part of the broker knows anyway (the
@@ -27,8 +27,8 @@ use prometheus_client::{
     registry::Registry,
 };
 
-/// Upper bounds of the duration histograms, in seconds: dense where an answer from the page cache
-/// falls, and reaching to the longest wait of a fetch or a flush.
+/// Upper bounds of the duration histograms, in seconds. The buckets are dense for responses from
+/// the page cache. The last ones cover the longest wait of a fetch or a flush.
 const DURATION_BUCKETS: [f64; 13] = [
     0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0, 30.0,
 ];
@@ -36,7 +36,7 @@ const DURATION_BUCKETS: [f64; 13] = [
 /// The counters and histograms of a broker, shared by all threads.
 #[derive(Debug)]
 pub(crate) struct Metrics {
-    /// By the number of the API; see [`Metrics::request`].
+    /// Indexed by API key; see [`Metrics::request`].
     requests: Box<[RequestMetrics]>,
     /// For APIs that are not advertised. Never shown.
     unlisted: RequestMetrics,
@@ -54,9 +54,9 @@ pub(crate) struct Metrics {
     pub(crate) replication_bytes_in: Counter,
     /// Bytes of record batches sent to followers.
     pub(crate) replication_bytes_out: Counter,
-    /// In-sync sets that were made smaller on behalf of this broker.
+    /// ISR shrinks that this broker requested.
     pub(crate) isr_shrinks: Counter,
-    /// In-sync sets that were made larger on behalf of this broker.
+    /// ISR expansions that this broker requested.
     pub(crate) isr_expands: Counter,
     /// Records appended.
     pub(crate) messages_in: Counter,
@@ -71,11 +71,11 @@ pub(crate) struct Metrics {
     cleaner_last_run_seconds: Gauge<f64, AtomicU64>,
     /// Passes of compaction that failed.
     pub(crate) cleaner_failures: Counter,
-    /// Rebalances of consumer groups that have ended, in whatever way.
+    /// Rebalances of consumer groups that have ended, with any result.
     pub(crate) group_rebalances: Counter,
 }
 
-/// What is counted for one API.
+/// The metrics of one API.
 #[derive(Debug, Clone)]
 pub(crate) struct RequestMetrics {
     count: Counter,
@@ -103,7 +103,7 @@ struct RequestLabels {
 #[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct ErrorLabels {
     request: &'static str,
-    /// Kafka's number of the error.
+    /// Kafka's error code.
     error: i16,
 }
 
@@ -275,7 +275,7 @@ impl Metrics {
         self.requests.get(api as usize).unwrap_or(&self.unlisted)
     }
 
-    /// Counts one error that was answered. Not for the hot path: it looks the pair up.
+    /// Counts one error code in a response. Not for the hot path: it looks up the labels.
     pub(crate) fn error(&self, api: ApiKey, error: ErrorCode) {
         let labels = ErrorLabels {
             request: api.name(),
@@ -284,14 +284,14 @@ impl Metrics {
         self.errors.get_or_create(&labels).inc();
     }
 
-    /// The gauge of a listener's open connections, to be kept by the listener.
+    /// The gauge of a listener's open connections. The listener updates it.
     pub(crate) fn connections(&self, listener: &str) -> Gauge {
         self.connections.get_or_create_owned(&ListenerLabels {
             listener: listener.to_owned(),
         })
     }
 
-    /// When a listener's certificate ends, to be kept by the listener.
+    /// The gauge of the expiry time of a listener's certificate. The listener updates it.
     pub(crate) fn certificate_expiry(&self, listener: &str) -> Gauge {
         self.certificate_expiry
             .get_or_create_owned(&ListenerLabels {
@@ -305,7 +305,7 @@ impl Metrics {
         self.certificate_expiry.remove(&ListenerLabels { listener });
     }
 
-    /// Counts something that a client may not do.
+    /// Counts an operation that the authorizer denied.
     pub(crate) fn denied(&self, operation: &'static str, resource_type: &'static str) {
         let labels = DenialLabels {
             operation,
@@ -314,7 +314,7 @@ impl Metrics {
         self.denials.get_or_create(&labels).inc();
     }
 
-    /// Counts a client that could not show who it is.
+    /// Counts a failed authentication.
     pub(crate) fn authentication_failed(&self, listener: &str) {
         let labels = ListenerLabels {
             listener: listener.to_owned(),
@@ -335,7 +335,7 @@ impl Metrics {
             .inc();
     }
 
-    /// Notes a pass of compaction over a log.
+    /// Records one compaction pass over a log.
     pub(crate) fn log_cleaned(&self, cleaned: &Cleaned, took: Duration) {
         self.cleaner_runs.inc();
         self.cleaner_bytes_before.inc_by(cleaned.bytes_before);
@@ -343,7 +343,7 @@ impl Metrics {
         self.cleaner_last_run_seconds.set(took.as_secs_f64());
     }
 
-    /// Notes how long one flush of a log took.
+    /// Records the duration of one log flush.
     pub(crate) fn log_flushed(&self, took: Duration) {
         self.log_flush_duration.observe(took.as_secs_f64());
     }
@@ -355,13 +355,13 @@ impl RequestMetrics {
         self.count.inc();
     }
 
-    /// Notes how long its answer took.
+    /// Records the time until the response.
     pub(crate) fn answered(&self, took: Duration) {
         self.duration.observe(took.as_secs_f64());
     }
 }
 
-/// Registers a metric and hands it back.
+/// Registers a metric and returns it.
 struct Adder<'a>(&'a mut Registry);
 
 impl Adder<'_> {
@@ -386,7 +386,7 @@ fn register_build(registry: &mut Registry) {
     registry.register("odradek_build", "The running version", version);
 }
 
-/// Shows a value that its owner knows at the moment of a scrape.
+/// Encodes a gauge whose value is read at the time of the scrape.
 pub(crate) fn encode_gauge(
     encoder: &mut DescriptorEncoder<'_>,
     name: &str,

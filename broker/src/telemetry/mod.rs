@@ -2,16 +2,16 @@
 //!
 //! - [`metrics`]: counters, and values that are read for each scrape.
 //! - [`exposition`]: the text formats of metrics.
-//! - [`process`]: what the operating system knows about this process.
+//! - [`process`]: process metrics from the operating system.
 //! - [`health`]: alive (the process works) and ready (clients can connect).
-//! - [`status`]: the document behind `/v1/broker`; [`cluster_status`]: that behind `/v1/cluster`.
-//! - [`restart_safety`]: whether brokers may be away, behind `/v1/restart-safety`.
+//! - [`status`]: the document of `/v1/broker`; [`cluster_status`]: the document of `/v1/cluster`.
+//! - [`restart_safety`]: `/v1/restart-safety`, which says whether brokers can be stopped safely.
 //! - [`broker_routes`]: `/v1/brokers`, where brokers are drained and removed; [`broker_duty`] has
 //!   its documents.
-//! - [`permission`]: who may change something through the admin port.
+//! - [`permission`]: authorizes changes through the admin port.
 //! - [`membership`]: `/v1/bootstrap`, where a new node is told its cluster.
 //! - [`admin_http`]: the paths and the thread of the admin port; [`admin_port`]: its socket, TLS
-//!   and who may read.
+//!   and read access.
 //! - [`logging`]: log lines for people and for machines.
 //! - [`log_limiter`]: limits the log lines that clients can cause.
 //!

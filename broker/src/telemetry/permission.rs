@@ -1,4 +1,4 @@
-//! Who may change something through the admin port.
+//! Authorizes changes through the admin port.
 //!
 //! With `admin.token.file`, the request must contain the secret. Without it, only programs on the
 //! same machine may change something, and only if the port listens on loopback. Requests from a web
@@ -25,7 +25,8 @@ pub(crate) enum Permission {
 }
 
 impl Permission {
-    /// The rule for a port with that `admin.token.file`, which listens on loopback only, or not.
+    /// Chooses the rule from `admin.token.file`, and from whether the port listens only on
+    /// loopback.
     pub(crate) fn new(token_file: Option<&PathBuf>, is_loopback: bool) -> io::Result<Self> {
         let Some(file) = token_file else {
             return Ok(if is_loopback {
@@ -36,14 +37,14 @@ impl Permission {
         };
         let problem = |reason| io::Error::other(format!("{}: {reason}", file.display()));
         let text = fs::read_to_string(file).map_err(|error| problem(error.to_string()))?;
-        // Without the end of its line. An empty secret would let everybody in.
+        // Remove the trailing newline. An empty secret would let everybody in.
         match text.trim_end() {
             "" => Err(problem("the file is empty".to_owned())),
             token => Ok(Self::Token(token.into())),
         }
     }
 
-    /// Lets a request pass, or gives the answer that it gets instead.
+    /// Checks a request. The error is the response that refuses it.
     pub(crate) fn check(&self, headers: &HeaderMap) -> Result<(), Box<Response>> {
         let (status, reason) = match self {
             Self::Token(token) if has_token(headers, token) => return Ok(()),

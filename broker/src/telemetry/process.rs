@@ -1,6 +1,6 @@
-//! What the operating system knows about this process, under Prometheus' usual `process_` names.
+//! Process metrics from the operating system, under Prometheus' usual `process_` names.
 //!
-//! Read from `/proc` when a scrape asks. Where a file cannot be read its metrics are left out.
+//! Each scrape reads them from `/proc`. If a file cannot be read, its metrics are left out.
 
 use std::{fmt, fs};
 
@@ -17,7 +17,7 @@ use super::metrics::encode_gauge;
 #[derive(Debug)]
 pub(crate) struct Process;
 
-/// What `/proc/self/stat` says, in its own units.
+/// Fields of `/proc/self/stat`, in the units of that file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Stat {
     user_ticks: u64,
@@ -27,7 +27,7 @@ struct Stat {
 }
 
 impl Stat {
-    /// The command's name in parentheses may hold anything, so fields are counted after it.
+    /// The command name in parentheses may contain any character, so fields are counted after it.
     fn parse(text: &str) -> Option<Self> {
         let (_, rest) = text.rsplit_once(')')?;
         let fields: Vec<_> = rest.split_ascii_whitespace().collect();
@@ -51,7 +51,7 @@ impl Collector for Process {
         }
         if let Ok(entries) = fs::read_dir("/proc/self/fd") {
             let help = "Open file descriptors";
-            // The listing itself holds one open.
+            // Listing the directory uses one descriptor itself.
             let open = entries.count().saturating_sub(1) as u64;
             encode_gauge(&mut encoder, "process_open_fds", help, open)?;
         }

@@ -24,7 +24,7 @@ pub(crate) struct RestartSafety {
     pub(crate) under_min_isr: Vec<String>,
     /// Partitions that have too few replicas on other brokers. Waiting does not help.
     pub(crate) never_safe: Vec<String>,
-    /// Those of them that have no other replica at all: they are away together with their broker.
+    /// The `never_safe` partitions without any other replica. They go offline with their broker.
     pub(crate) single_replica: Vec<String>,
     /// Whether the remaining voters of the metadata quorum are a majority, or never could be.
     pub(crate) quorum_goes_on: bool,

@@ -14,9 +14,9 @@ pub(crate) struct BrokerStatus {
     pub(crate) cluster_id: String,
     /// The identity of its data folder, as in its meta.properties; a wiped disk has another one.
     pub(crate) directory_id: String,
-    /// Where the data is.
+    /// The path of the data folder.
     pub(crate) directory: String,
-    /// The stage of its life, as `/readyz` tells it.
+    /// The stage of the broker, as `/readyz` reports it.
     pub(crate) stage: String,
     /// Milliseconds since the process began to serve.
     pub(crate) uptime_ms: u64,
@@ -28,12 +28,12 @@ pub(crate) struct BrokerStatus {
     pub(crate) offline_partitions: Vec<OfflinePartition>,
     /// Partitions whose last compaction failed. It is tried again.
     pub(crate) uncleanable_partitions: Vec<UncleanablePartition>,
-    /// Those led here in which an open transaction holds back readers of committed records, the
-    /// longest first.
+    /// Partitions led by this broker in which an open transaction blocks `read_committed`
+    /// consumers. Sorted by `idle_ms`, the highest first.
     pub(crate) held_back_partitions: Vec<HeldBackPartition>,
-    /// What the start had to repair; absent until it is through.
+    /// The report of the recovery at startup. Absent until the recovery is complete.
     pub(crate) recovery: Option<RecoveryReport>,
-    /// The disk below.
+    /// The disk of the data folder.
     pub(crate) storage: StorageStatus,
     /// The failure of the metadata log, if it has failed. Only a restart can end it.
     pub(crate) metadata_log_failure: Option<String>,
@@ -44,7 +44,7 @@ pub(crate) struct BrokerStatus {
 pub(crate) struct StorageStatus {
     /// Bytes that may still be written.
     pub(crate) free_bytes: u64,
-    /// `storage.min.free.bytes`, or what it is by default on this disk.
+    /// `storage.min.free.bytes`, or its default for this disk.
     pub(crate) reserve_bytes: u64,
     /// Whether produce requests are refused because less than the reserve is free.
     pub(crate) produces_refused: bool,
@@ -59,7 +59,7 @@ pub(crate) struct ListenerStatus {
     pub(crate) name: String,
     /// The address that was bound.
     pub(crate) bound: String,
-    /// The address that clients are told.
+    /// The address that is advertised to clients.
     pub(crate) advertised: String,
 }
 
@@ -70,7 +70,7 @@ pub(crate) struct OfflinePartition {
     pub(crate) topic: String,
     /// Its number.
     pub(crate) partition: i32,
-    /// Why, naming file and position where there is one.
+    /// The reason, with the file and the position if there are any.
     pub(crate) reason: String,
 }
 
@@ -81,24 +81,24 @@ pub(crate) struct UncleanablePartition {
     pub(crate) topic: String,
     /// Its number.
     pub(crate) partition: i32,
-    /// Why, naming file and position where there is one.
+    /// The reason, with the file and the position if there are any.
     pub(crate) reason: String,
-    /// Attempts that failed, one after the other.
+    /// The number of consecutive failed attempts.
     pub(crate) attempts: u32,
 }
 
-/// A partition with an open transaction, and records of others behind it.
+/// A partition with an open transaction, followed by records of other producers.
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct HeldBackPartition {
     /// Its topic.
     pub(crate) topic: String,
     /// Its number.
     pub(crate) partition: i32,
-    /// Readers of committed records come no further than this.
+    /// `read_committed` consumers read up to this offset.
     pub(crate) last_stable_offset: i64,
-    /// All others read up to here.
+    /// All other consumers read up to this offset.
     pub(crate) high_watermark: i64,
-    /// Whose transaction it is.
+    /// The producer that owns the transaction.
     pub(crate) producer_id: i64,
     /// The producer's epoch.
     pub(crate) producer_epoch: i16,
@@ -112,7 +112,7 @@ pub(crate) struct HeldBackPartition {
     pub(crate) idle_ms: u64,
 }
 
-/// What the start found and repaired.
+/// The result of the log recovery at startup.
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct RecoveryReport {
     /// How the previous process ended.
@@ -123,6 +123,6 @@ pub(crate) struct RecoveryReport {
     pub(crate) bytes_scanned: u64,
     /// Bytes that were removed because a record was not complete.
     pub(crate) bytes_truncated: u64,
-    /// Milliseconds it took.
+    /// The duration of the recovery, in milliseconds.
     pub(crate) duration_ms: u64,
 }

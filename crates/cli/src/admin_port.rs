@@ -16,10 +16,10 @@ use odradek_client::{
 use odradek_connection::http::{HttpError, Server};
 use serde::{Deserialize, de::DeserializeOwned};
 
-/// The key of a broker's configuration that says where its admin port is.
+/// The broker config key with the address of the admin port.
 const LISTENER: &str = "admin.listener";
 
-/// How long a broker may take to answer. A change may have to wait for a new controller.
+/// The request timeout. A change may have to wait for a new controller.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// See the module's documentation.
@@ -27,7 +27,7 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(30);
 pub(crate) struct AdminPorts {
     cluster_id: String,
     token: Option<String>,
-    /// The one that answered last comes first.
+    /// The port that answered last comes first.
     ports: Vec<Port>,
 }
 
@@ -35,11 +35,11 @@ pub(crate) struct AdminPorts {
 struct Port {
     broker: i32,
     server: Server,
-    /// Whether the port has told the id of this cluster.
+    /// Whether the port has reported the id of this cluster.
     is_ours: bool,
 }
 
-/// Why there is no answer.
+/// Why a request failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Problem {
     #[error(transparent)]
@@ -50,7 +50,7 @@ pub(crate) enum Problem {
     NoPort,
     #[error("{0}")]
     Unreachable(String),
-    /// What the broker says about the question.
+    /// The request was refused, with this reason.
     #[error("{0}")]
     Refused(String),
 }
@@ -66,7 +66,7 @@ enum Unanswered {
 
 impl AdminPorts {
     /// Asks the brokers for their admin ports. `properties` configure the client; their `ssl.*`
-    /// keys also count for ports with TLS. `token` is the secret of `admin.token.file`.
+    /// keys also apply to ports with TLS. `token` is the secret of `admin.token.file`.
     pub(crate) async fn find(
         properties: Properties,
         token: Option<String>,
@@ -125,8 +125,7 @@ impl AdminPorts {
         self.ask(&Method::GET, path).await
     }
 
-    /// Has something changed, and reads the document that answers; `None` if there is nothing of
-    /// that name.
+    /// Requests a change and returns the document in the response; `None` if the path is not found.
     pub(crate) async fn post<T: DeserializeOwned>(
         &mut self,
         path: &str,

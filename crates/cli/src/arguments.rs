@@ -1,28 +1,28 @@
-//! Which tool is meant, and its options in every spelling that Kafka's tools take.
+//! Finds the tool on the command line, and accepts every option spelling that Kafka's tools accept.
 
 use std::path::Path;
 
 use crate::{suggest, tools::Tool};
 
-/// What the command line asks for.
+/// The action that the command line requests.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Request {
-    /// A tool.
+    /// Run a tool.
     Tool(Invocation),
-    /// Which tools there are.
+    /// List the tools.
     Help,
-    /// Which version this is.
+    /// Print the version.
     Version,
 }
 
-/// A tool and what it was given; the first argument is its name, for messages.
+/// A tool and its arguments. The first argument is the tool's name, for messages.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Invocation {
     pub(crate) tool: Tool,
     pub(crate) arguments: Vec<String>,
 }
 
-/// Which tools there are, for people.
+/// The help text, which lists the tools.
 pub(crate) fn help() -> String {
     format!("usage: odradek TOOL [OPTIONS]\ntools: {}", Tool::names())
 }
@@ -79,7 +79,7 @@ fn without_affixes(name: &str) -> &str {
     name.strip_suffix(".sh").unwrap_or(name)
 }
 
-/// Kafka's tools take `-group` for `--group`.
+/// Kafka's tools accept `-group` for `--group`.
 fn with_two_dashes(argument: String) -> String {
     let mut characters = argument.chars();
     let has_one_dash = characters.next() == Some('-');

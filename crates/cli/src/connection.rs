@@ -1,10 +1,10 @@
-//! Options that all tools share: where the cluster is, and what its clients are told.
+//! Options that all tools share: the bootstrap servers and the client configuration.
 
 use odradek_client::{Address, ClientConfig, Properties};
 
 use crate::properties_file::{self, PropertiesFile};
 
-/// How long a tool tries to reach a broker before it says so.
+/// How long a tool tries to reach a broker before it reports an error.
 const API_TIMEOUT_MS: &str = "15000";
 
 /// Where the cluster is, for tools that administer it.
@@ -41,8 +41,8 @@ fn parse_servers(text: &str) -> Result<Servers, String> {
         .map_err(|error| error.to_string())
 }
 
-/// Reads a file and refuses what the administration client would refuse, while the option that
-/// names the file can still be told.
+/// Reads and validates the admin client's config file. This runs during argument parsing, so that
+/// an error can name the option.
 fn read_admin_file(path: &str) -> Result<PropertiesFile, String> {
     let file = properties_file::read(path)?;
     match ClientConfig::from_properties(file.over(Properties::default())) {
@@ -52,7 +52,8 @@ fn read_admin_file(path: &str) -> Result<PropertiesFile, String> {
 }
 
 impl ConnectionOptions {
-    /// What a client that calls itself so is told, in Kafka's keys; later ones win.
+    /// The client properties for `client_id`, with Kafka's keys. Later entries override earlier
+    /// ones.
     pub(crate) fn properties(&self, client_id: &str) -> Properties {
         properties(
             &self.bootstrap_server,
@@ -61,7 +62,7 @@ impl ConnectionOptions {
         )
     }
 
-    /// The configuration of an administrator that calls itself so.
+    /// The configuration of an admin client with this `client_id`.
     pub(crate) fn config(&self, client_id: &str) -> ClientConfig {
         ClientConfig::from_properties(self.properties(client_id))
             .expect("addresses and a file that were read before, and keys of our own")
@@ -69,12 +70,13 @@ impl ConnectionOptions {
 }
 
 impl ClientOptions {
-    /// What stands in the file of the client's configuration, if there is one.
+    /// The content of the `--command-config` file, if there is one.
     pub(crate) const fn command_file(&self) -> Option<&PropertiesFile> {
         self.command_config.as_ref()
     }
 
-    /// What a client that calls itself so is told, in Kafka's keys; later ones win.
+    /// The client properties for `client_id`, with Kafka's keys. Later entries override earlier
+    /// ones.
     pub(crate) fn properties(&self, client_id: &str) -> Properties {
         properties(
             &self.bootstrap_server,

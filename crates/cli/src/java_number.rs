@@ -1,4 +1,4 @@
-//! Floating-point numbers as Java prints them, and so Kafka's tools.
+//! Formats floating-point numbers as Java does, to match the output of Kafka's tools.
 
 use std::fmt::{Debug, LowerExp};
 

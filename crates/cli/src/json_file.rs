@@ -1,11 +1,11 @@
-//! Files of JSON that tools take: what is wrong with one is told in the words of Kafka's tools.
+//! JSON input files of the tools. Error messages match those of Kafka's tools.
 
 use std::{collections::BTreeSet, fs};
 
 use odradek_client::TopicPartition;
 use serde_json::Value;
 
-/// What is wrong with a file.
+/// Why a JSON file cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum JsonError {
     #[error("Unable to read file {path}: {reason}")]
@@ -34,7 +34,7 @@ pub(crate) fn parse(text: &str) -> Result<Value, JsonError> {
     serde_json::from_str(text).map_err(|error| JsonError::NoJson(error.to_string()))
 }
 
-/// A field that has to be there.
+/// Reads a required field.
 pub(crate) fn field<'a>(entry: &'a Value, name: &'static str) -> Result<&'a Value, JsonError> {
     entry.get(name).ok_or(JsonError::NoField(name))
 }
@@ -45,26 +45,26 @@ pub(crate) fn list(value: &Value) -> Result<&[Value], JsonError> {
     entries.ok_or_else(|| unexpected("Array", value))
 }
 
-/// A text.
+/// Reads a string.
 pub(crate) fn text(value: &Value) -> Result<String, JsonError> {
     let text = value.as_str().map(str::to_owned);
     text.ok_or_else(|| unexpected("String", value))
 }
 
-/// A number of 32 bits.
+/// Reads a 32-bit integer.
 pub(crate) fn integer(value: &Value) -> Result<i32, JsonError> {
     let number = value.as_i64().and_then(|number| number.try_into().ok());
     number.ok_or_else(|| unexpected("Integer", value))
 }
 
-/// The partition that an entry names by its topic and its number.
+/// Reads the `topic` and `partition` fields of an entry.
 pub(crate) fn partition(entry: &Value) -> Result<TopicPartition, JsonError> {
     let topic = text(field(entry, "topic")?)?;
     let partition = integer(field(entry, "partition")?)?;
     Ok(TopicPartition::new(topic, partition))
 }
 
-/// Those that occur more than once.
+/// The items that occur more than once.
 pub(crate) fn duplicates<'a, T: Ord>(items: impl IntoIterator<Item = &'a T>) -> BTreeSet<&'a T> {
     let mut seen = BTreeSet::new();
     let items = items.into_iter();

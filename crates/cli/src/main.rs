@@ -1,24 +1,24 @@
 //! Kafka's command-line tools in one binary.
 //!
-//! `odradek topics …`, or `kafka-topics …` and `kafka-topics.sh …` when it is linked under that
-//! name. Names of options, output and exit codes are Apache Kafka's, so that scripts go on working.
+//! Run it as `odradek topics …`, or through a link named `kafka-topics` or `kafka-topics.sh`.
+//! Option names, output and exit codes match Apache Kafka's, so that existing scripts keep working.
 //!
-//! - `admin_port`: what Kafka's protocol has no words for
-//! - `arguments`: which tool, and options in every spelling that Kafka takes
+//! - `admin_port`: HTTP requests for features that Kafka's protocol lacks
+//! - `arguments`: finds the tool, and accepts Kafka's option spellings
 //! - `connection`: options that all tools share
 //! - `java_number`: floating-point numbers as Java prints them
-//! - `json_file`: files of JSON, for options that name one
-//! - `progress`: how far long work has come, on a terminal
-//! - `properties_file`: files of properties, for options that name one
-//! - `signals`: what asks a tool to end
-//! - `suggest`: the name that may have been meant
+//! - `json_file`: reads JSON input files
+//! - `progress`: a progress bar on the terminal
+//! - `properties_file`: reads Java properties files
+//! - `signals`: Ctrl-C and SIGTERM
+//! - `suggest`: suggestions for misspelled names
 //! - `table`: tables as Kafka's tools print them
 //! - `tools`: one file per tool
-//! - `topic_filter`: which topics an option means
-//! - `usage`: reading their options, and saying what is wrong with them
+//! - `topic_filter`: selects the topics that an option matches
+//! - `usage`: parses options and reports usage errors
 //!
-//! **Invariant:** a tool says everything through its [`Outcome`] or the standard streams; a closed
-//! pipe ends it quietly.
+//! **Invariant:** a tool reports only through its [`Outcome`] and the standard streams. A closed
+//! pipe ends it silently.
 
 mod admin_port;
 mod arguments;
@@ -42,11 +42,11 @@ use arguments::{Invocation, Request};
 /// How a tool ended.
 #[derive(Debug)]
 pub(crate) enum Outcome {
-    /// As was asked for.
+    /// The tool succeeded.
     Done,
-    /// Not so, and everything has been said.
+    /// The tool failed, and has printed the error.
     Failed,
-    /// As asked for by that signal.
+    /// The signal with this number stopped the tool.
     Signalled(i32),
 }
 
@@ -72,12 +72,12 @@ fn main() -> ExitCode {
     };
     let outcome = runtime.block_on(tool.run(arguments));
     output::flush();
-    // Not waited for: a read of standard input cannot be called off.
+    // Do not wait for tasks: a read of standard input cannot be cancelled.
     runtime.shutdown_background();
     match outcome {
         Outcome::Done => ExitCode::SUCCESS,
         Outcome::Failed => ExitCode::FAILURE,
-        // As a shell tells of it.
+        // The shell convention for a process that a signal has ended.
         Outcome::Signalled(number) => {
             u8::try_from(128 + number).map_or(ExitCode::FAILURE, ExitCode::from)
         }

@@ -1,5 +1,5 @@
-//! The standard streams. A pipe that was closed at the other end (`| head`) ends the program as it
-//! ends every other: without a word.
+//! The standard streams. If the reader closes the pipe (`| head`), the program exits silently, like
+//! other programs.
 
 use std::{
     io::{self, BufWriter, IsTerminal, Stdout, Write},
@@ -8,12 +8,12 @@ use std::{
 
 use crate::{progress, table::Table};
 
-/// Standard output in large pieces: a system call for each record would be most of the work.
+/// Buffered standard output. One system call per record would take most of the time.
 static STDOUT: LazyLock<Mutex<BufWriter<Stdout>>> =
     LazyLock::new(|| Mutex::new(BufWriter::new(io::stdout())));
 
 fn stdout() -> MutexGuard<'static, BufWriter<Stdout>> {
-    // What a panic left in it can still be written.
+    // The buffer can still be written after a panic.
     STDOUT.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -28,32 +28,32 @@ pub(crate) fn bytes(bytes: &[u8]) {
     settle(stdout().write_all(bytes));
 }
 
-/// Writes bytes and all before them at once, for a tool that has to tidy up when that fails.
+/// Writes bytes and flushes. Returns the error, for a tool that must clean up after a failure.
 pub(crate) fn write(bytes: &[u8]) -> io::Result<()> {
     let mut stdout = stdout();
     stdout.write_all(bytes)?;
     stdout.flush()
 }
 
-/// Writes a table to standard output, its columns aligned where a person reads it.
+/// Writes a table to standard output. On a terminal the columns are aligned.
 pub(crate) fn table(table: &Table) {
     for text in table.lines(is_terminal()) {
         line(&text);
     }
 }
 
-/// Sends what waits in memory on its way.
+/// Flushes standard output.
 pub(crate) fn flush() {
     progress::clear();
     settle(stdout().flush());
 }
 
-/// Whether a person reads standard output.
+/// Whether standard output is a terminal.
 pub(crate) fn is_terminal() -> bool {
     io::stdout().is_terminal()
 }
 
-/// Writes a line to standard error, where nobody can be told that it failed.
+/// Writes a line to standard error. Ignores a failure, because it cannot be reported.
 pub(crate) fn error(text: &str) {
     progress::clear();
     let _ = writeln!(io::stderr(), "{text}");

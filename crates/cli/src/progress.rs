@@ -1,7 +1,7 @@
-//! How far long work has come: a line on standard error for a person who waits, drawn over itself.
+//! A progress bar: one line on standard error that is redrawn in place.
 //!
-//! **Invariant:** where standard error is no terminal, nothing is written: scripts see what they
-//! always saw.
+//! **Invariant:** nothing is written if standard error is not a terminal, so scripts never see the
+//! bar.
 
 use std::{
     io::{self, IsTerminal, Write},
@@ -11,7 +11,7 @@ use std::{
 
 use tokio::time::Instant;
 
-/// Between two drawings: often enough to look alive, too seldom to cost anything.
+/// The shortest time between two redraws. The bar looks alive, and costs almost nothing.
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// Cells of the bar.
@@ -20,14 +20,14 @@ const WIDTH: u64 = 30;
 /// Returns to the first column and clears the line.
 const CLEAR: &str = "\r\x1b[K";
 
-/// A line that is too long ends at the edge of the terminal, or goes on in the next one.
+/// Turns off line wrapping in the terminal. `WRAP` turns it on again.
 const CUT: &str = "\x1b[?7l";
 const WRAP: &str = "\x1b[?7h";
 
-/// Whether the line is there now. Standard error is one for the whole program, and so is this.
+/// Whether the bar is on the screen. Global, because standard error is global.
 static IS_DRAWN: AtomicBool = AtomicBool::new(false);
 
-/// The line. It vanishes when this is dropped, and before standard output is written to.
+/// The bar. It is cleared when it is dropped, and before standard output is written.
 #[derive(Debug)]
 pub(crate) struct ProgressBar {
     total: u64,
@@ -37,12 +37,12 @@ pub(crate) struct ProgressBar {
     is_watched: bool,
 }
 
-/// In what the work is told.
+/// The unit in which the total is displayed.
 #[derive(Debug, Clone, Copy)]
 struct Unit {
-    /// How many pieces of the work are one.
+    /// The number of pieces of work in one unit.
     pieces: u64,
-    /// With a blank before it.
+    /// The name, with a leading space.
     name: &'static str,
 }
 
@@ -57,14 +57,14 @@ const MEGABYTES: Unit = Unit {
 };
 
 impl ProgressBar {
-    /// Work that consists of so many bytes, and begins.
+    /// Starts a bar for `total` bytes.
     pub(crate) fn begin_bytes(total: u64) -> Self {
         let mut bar = Self::begin(total);
         bar.unit = MEGABYTES;
         bar
     }
 
-    /// Work that consists of so many pieces, and begins.
+    /// Starts a bar for `total` pieces of work.
     pub(crate) fn begin(total: u64) -> Self {
         Self {
             total,
@@ -75,12 +75,12 @@ impl ProgressBar {
         }
     }
 
-    /// So many are done.
+    /// Shows that `done` pieces are finished.
     pub(crate) fn show(&mut self, done: u64) {
         self.tell(done, "");
     }
 
-    /// So many are done, and this is what is waited for.
+    /// Shows that `done` pieces are finished, with the text `waits_for` after the bar.
     pub(crate) fn tell(&mut self, done: u64, waits_for: &str) {
         if !self.is_watched {
             return;
@@ -102,14 +102,14 @@ impl Drop for ProgressBar {
     }
 }
 
-/// Makes room for a line of output; the next time it is shown, the line stands below.
+/// Clears the bar to make room for output. The next redraw puts the bar below that output.
 pub(crate) fn clear() {
     if IS_DRAWN.swap(false, Ordering::Relaxed) {
         write(CLEAR);
     }
 }
 
-/// Nobody can be told that standard error failed.
+/// Ignores errors: a failure of standard error cannot be reported.
 fn write(text: &str) {
     let mut stderr = io::stderr();
     let _ = stderr.write_all(text.as_bytes());

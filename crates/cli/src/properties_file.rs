@@ -1,7 +1,6 @@
-//! Files of properties as Java's programs write and read them: `key=value`, comments, lines that go
-//! on after a backslash, escapes.
+//! Java properties files: `key=value`, comments, line continuation with a backslash, and escapes.
 //!
-//! **Invariant:** what cannot be read is an error that names the line, never a guess.
+//! **Invariant:** invalid input is an error that names the line. The parser never guesses.
 
 use std::fs;
 
@@ -12,7 +11,7 @@ use odradek_client::Properties;
 pub(crate) struct PropertiesFile(pub(crate) Vec<(String, String)>);
 
 impl PropertiesFile {
-    /// The value of a key; of several, the last one counts.
+    /// The value of a key. If the key occurs several times, the last value wins.
     pub(crate) fn get(&self, wanted: &str) -> Option<&str> {
         let mut entries = self.0.iter().rev();
         entries
@@ -20,7 +19,7 @@ impl PropertiesFile {
             .map(|(_, value)| value.as_str())
     }
 
-    /// Sets the entries over what is there.
+    /// Adds the entries to `properties`, overriding existing keys.
     pub(crate) fn over(&self, properties: Properties) -> Properties {
         let entries = self.0.iter();
         entries.fold(properties, |all, (key, value)| all.with(key, value))

@@ -9,15 +9,14 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::Outcome;
 
-/// From its making on these signals no longer kill the process: whoever makes it has to wait for
-/// them.
+/// Once this is created, these signals no longer kill the process. The owner must wait for them.
 #[derive(Debug)]
 pub(crate) struct EndSignals {
     all: [(SignalKind, Signal); 2],
 }
 
 impl EndSignals {
-    /// Listens. Inside of a tokio runtime only.
+    /// Installs the signal handlers. Must be called inside a tokio runtime.
     pub(crate) fn listen() -> Self {
         let listen = |kind| {
             (
@@ -30,7 +29,7 @@ impl EndSignals {
         }
     }
 
-    /// Waits for the next of them; how a tool ends that it has ended.
+    /// Waits for the next signal, and returns the outcome of a tool that this signal stops.
     ///
     /// Cancellation safe.
     pub(crate) async fn next(&mut self) -> Outcome {

@@ -1,9 +1,9 @@
-//! The name that may have been meant.
+//! Suggests the correct name for a misspelled one.
 
-/// How like a name must be to be suggested: one wrong letter in five.
+/// The minimum similarity for a suggestion: about one wrong letter in five.
 const LIKENESS_MIN: f64 = 0.8;
 
-/// The name most like the one that was given, if one is like it at all.
+/// The name most similar to `given`, if any name is similar enough.
 pub(crate) fn nearest<'a>(
     given: &str,
     names: impl IntoIterator<Item = &'a str>,

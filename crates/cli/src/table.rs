@@ -1,11 +1,11 @@
 //! Tables as Kafka's tools print them: a title above each column, cells padded with blanks on the
 //! right, one blank between columns. Pure.
 //!
-//! Scripts cut such tables at fixed places, so the widths are Kafka's: some columns grow with their
-//! longest cell, others keep their width and let a long cell push its own row aside. Where a person
-//! looks, on a terminal, all of them grow.
+//! Scripts cut these tables at fixed positions, so the widths match Kafka's. Some columns grow with
+//! their longest cell. Others keep their width, and a long cell shifts the rest of its row. On a
+//! terminal, all columns grow.
 
-/// A column: its title and its least width in characters.
+/// A column: its title and its minimum width in characters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Column {
     title: &'static str,
@@ -14,7 +14,7 @@ pub(crate) struct Column {
 }
 
 impl Column {
-    /// As wide as its longest cell and its title, and at least that wide.
+    /// A column as wide as its longest cell or its title, and at least `width_min`.
     pub(crate) const fn growing(title: &'static str, width_min: usize) -> Self {
         let is_enough = title.len() <= width_min;
         Self {
@@ -24,7 +24,8 @@ impl Column {
         }
     }
 
-    /// That wide; a longer cell stays whole. A last column of width 0 has no blanks behind it.
+    /// A column of fixed `width`; a longer cell is not cut. A last column of width 0 has no
+    /// trailing spaces.
     pub(crate) const fn fixed(title: &'static str, width: usize) -> Self {
         Self {
             title,
@@ -34,7 +35,7 @@ impl Column {
     }
 }
 
-/// Rows below titles.
+/// Column titles and rows.
 #[derive(Debug, Clone)]
 pub(crate) struct Table {
     columns: Vec<Column>,
@@ -42,7 +43,7 @@ pub(crate) struct Table {
 }
 
 impl Table {
-    /// Titles without a row.
+    /// Creates an empty table.
     pub(crate) fn new(columns: Vec<Column>) -> Self {
         Self {
             columns,
@@ -56,7 +57,7 @@ impl Table {
         self.rows.push(cells);
     }
 
-    /// The titles and the rows, without ends of lines; `aligned` lets every column grow.
+    /// The titles and the rows, without line endings; `aligned` lets every column grow.
     pub(crate) fn lines(&self, aligned: bool) -> Vec<String> {
         let last = self.columns.len().saturating_sub(1);
         let columns = self.columns.iter().enumerate();
@@ -64,7 +65,7 @@ impl Table {
             .map(|(index, column)| {
                 let cells = self.rows.iter().filter_map(|row| row.get(index));
                 let longest = cells.map(|cell| cell.chars().count()).max().unwrap_or(0);
-                // Nothing stands behind the last column that would have to be aligned.
+                // The last column needs no alignment, because nothing follows it.
                 if column.grows || (aligned && index < last) {
                     column.width_min.max(longest)
                 } else {

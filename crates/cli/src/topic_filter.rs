@@ -1,24 +1,24 @@
-//! Which topics an option means: a regular expression over whole names, in which a comma separates
-//! alternatives, so that a plain list of names is one too.
+//! Selects topics with a regular expression that must match the whole name. A comma separates
+//! alternatives, so a plain list of names also works.
 
 use regex::Regex;
 
-/// Names of topics.
+/// A filter for topic names.
 #[derive(Debug, Clone)]
 pub(crate) enum TopicFilter {
-    /// One name: the usual case, which needs no machinery.
+    /// One name. This is the usual case, and needs no regular expression.
     Name(String),
-    /// Those that match.
+    /// All names that match.
     Pattern(Regex),
 }
 
-/// What was given is no regular expression.
+/// The option is not a valid regular expression.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0} is an invalid regex.")]
 pub(crate) struct InvalidPattern(String);
 
 impl TopicFilter {
-    /// Reads what was given. Blanks and quotes around it mean nothing, as for Kafka's tools.
+    /// Parses the option. Like Kafka's tools, it ignores spaces and surrounding quotes.
     pub(crate) fn parse(text: &str) -> Result<Self, InvalidPattern> {
         let pattern = text.replace(',', "|").replace(' ', "");
         let pattern = pattern.trim_matches(['"', '\'']);
@@ -33,7 +33,7 @@ impl TopicFilter {
             .map_err(|_| InvalidPattern(pattern.to_owned()))
     }
 
-    /// Whether it means that topic.
+    /// Whether the filter selects `topic`.
     pub(crate) fn matches(&self, topic: &str) -> bool {
         match self {
             Self::Name(name) => name == topic,

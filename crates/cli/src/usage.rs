@@ -1,4 +1,4 @@
-//! Reading a tool's options, and saying what is wrong with them in the words of Kafka's tools.
+//! Parses a tool's options, and reports usage errors with the messages of Kafka's tools.
 //!
 //! An option may be shortened as long as it stays unambiguous, as Kafka's tools allow.
 
@@ -11,7 +11,7 @@ use clap::{
 
 use crate::{Outcome, output};
 
-/// What `--version` prints: ours, and whose options these are.
+/// The output of `--version`: our version, and the Kafka version whose options we follow.
 pub(crate) const VERSION: &str = concat!(
     env!("CARGO_PKG_VERSION"),
     " (odradek, with the options of Apache Kafka 4.3)"
@@ -27,14 +27,14 @@ pub(crate) fn read<P: Parser>(arguments: &[String]) -> Result<P, Outcome> {
     options.map_err(|error| tell(&error, &mut command))
 }
 
-/// Refuses a combination of options that was read but makes no sense, in Kafka's words.
+/// Prints `problem` and the usage, for options that were parsed but do not fit together.
 pub(crate) fn refuse<P: CommandFactory>(problem: &str) -> Outcome {
     let mut command = completed(P::command());
     complain(problem, &mut command);
     Outcome::Failed
 }
 
-/// A tool's command with what all tools have.
+/// Adds the settings that all tools share to a command.
 pub(crate) fn completed(command: Command) -> Command {
     command.version(VERSION).infer_long_args(true)
 }
@@ -64,7 +64,7 @@ fn complain(problem: &str, command: &mut Command) {
     ));
 }
 
-/// The line that Kafka's tool begins with, and below it what may have been meant.
+/// The first line of the error as Kafka's tool words it, followed by a suggestion if there is one.
 fn in_kafkas_words(error: &clap::Error) -> String {
     let invalid = texts(error, ContextKind::InvalidArg);
     let line = match error.kind() {
@@ -112,7 +112,7 @@ fn in_kafkas_words(error: &clap::Error) -> String {
     }
 }
 
-/// Whether a value should have been a whole number.
+/// Whether the error is a value that should be an integer and is not.
 fn is_no_number(error: &clap::Error) -> bool {
     error
         .source()

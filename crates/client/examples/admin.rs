@@ -1,4 +1,4 @@
-//! Shows a cluster, creates a topic in it, changes what it is configured to, and deletes it again:
+//! Shows a cluster, creates a topic, changes the topic's configuration, and deletes it again:
 //! `cargo run --example admin -- HOST:PORT TOPIC`.
 
 use std::collections::BTreeMap;
@@ -70,7 +70,7 @@ async fn show_cluster(admin: &Admin) -> Outcome {
     Ok(())
 }
 
-/// What belongs together changes together; what the broker would refuse is found out first.
+/// Validates the changes first, then applies them together in one request.
 async fn change_configs(admin: &Admin, topic: &str) -> Outcome {
     let resource = ConfigResource::Topic(topic.to_owned());
     let changes = [

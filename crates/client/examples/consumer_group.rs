@@ -1,5 +1,5 @@
-//! Reads topics together with the other members of a group, and commits what it has processed:
-//! `cargo run --example consumer_group -- HOST:PORT GROUP TOPIC...`. Ctrl-C leaves the group.
+//! Consumes topics as a member of a group, and commits the offsets of processed records: `cargo run
+//! --example consumer_group -- HOST:PORT GROUP TOPIC...`. Ctrl-C leaves the group.
 //!
 //! Start it twice to see partitions move.
 

@@ -4,9 +4,9 @@
 //! cargo run --example exactly_once -- 127.0.0.1:9092 first quiet loud
 //! ```
 //!
-//! What is written and how far it has read are committed together. Kill it at any time and start it
-//! again under the same name; run several with different names: whoever reads `loud` with
-//! `isolation.level=read_committed` finds every line of `quiet` once.
+//! The output records and the input offsets are committed together. Kill the program at any time
+//! and restart it under the same name, or run several with different names. A consumer of `loud`
+//! with `isolation.level=read_committed` sees every line of `quiet` once.
 
 #![expect(clippy::print_stdout, reason = "it is a tool")]
 
@@ -64,7 +64,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
             Err(error) if error.remedy == Remedy::Close => return Err(error.into()),
             Err(error) => {
                 println!("once more: {error}");
-                // The group does not tell its offsets while a transaction may change them.
+                // Abort first: the group's offsets cannot be fetched while a transaction may change
+                // them.
                 transaction.abort().await?;
                 rewind(&consumer).await?;
             }
@@ -74,7 +75,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     Ok(())
 }
 
-/// One transaction: the lines, and how far they were read.
+/// One transaction: writes the lines and commits the input offsets.
 async fn copy(
     transaction: &mut Transaction<'_>,
     group: &GroupMembership,
@@ -83,12 +84,12 @@ async fn copy(
 ) -> Result<(), TransactionError> {
     for record in records {
         let line = String::from_utf8_lossy(record.value.as_deref().unwrap_or_default());
-        // Whether it arrives is told by the commit.
+        // The commit reports whether the record was delivered.
         let _ = transaction
             .send(ProducerRecord::new(to, line.to_uppercase()))
             .await?;
     }
-    // The last record of each partition counts.
+    // The last record of each partition gives the offset to commit.
     let read: BTreeMap<_, _> = records.iter().map(ConsumerRecord::position_after).collect();
     transaction.commit_offsets(group, &read).await?;
     while let Err(error) = transaction.commit().await {
@@ -99,7 +100,7 @@ async fn copy(
     Ok(())
 }
 
-/// Back to what is committed.
+/// Seeks back to the committed offsets.
 async fn rewind(consumer: &Consumer) -> Result<(), odradek_client::Error> {
     let assigned = consumer.assignment();
     let committed = consumer.committed(&assigned).await?;

@@ -1,11 +1,11 @@
-//! Sends lines from standard input to a topic, those of `KEY:VALUE` with a key, and prints where
-//! each went:
+//! Sends lines from standard input to a topic, and prints the partition and the offset of each. A
+//! line of the form `KEY:VALUE` gets a key:
 //!
 //! ```text
 //! printf 'a:1\na:2\nb:3\n' | cargo run --example producer -- 127.0.0.1:9092 orders linger.ms=20
 //! ```
 //!
-//! What follows the topic are a producer's settings under Kafka's own names.
+//! The arguments after the topic are producer settings, with Kafka's names.
 
 use std::{io::BufRead, process::ExitCode};
 
@@ -56,7 +56,7 @@ async fn run(
             }
             None => ProducerRecord::new(topic.as_str(), line.clone()),
         };
-        // Taken, not sent yet: records travel together.
+        // The record is only queued here. Records are sent in batches.
         deliveries.push(producer.send(record).await?);
     }
     producer.flush().await;

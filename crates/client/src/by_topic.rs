@@ -1,8 +1,8 @@
-//! Partitions in the form that requests want: topic by topic.
+//! Groups partitions by topic, as requests need them.
 
 use std::collections::BTreeMap;
 
-/// Groups parts of a request by their topics, or by whatever names a topic, in its order.
+/// Groups the parts of a request by a key, usually the topic. The result is sorted by key.
 pub(crate) fn by_topic<K: Ord, T>(
     parts: impl IntoIterator<Item = (K, T)>,
 ) -> impl Iterator<Item = (K, Vec<T>)> {

@@ -59,14 +59,14 @@ impl ClientConfig {
         }
     }
 
-    /// The same from Kafka's keys alone: an unknown one is an error.
+    /// Reads the configuration from Kafka's keys. An unknown key is an error.
     pub fn from_properties(mut properties: Properties) -> Result<Self, ConfigError> {
         let config = Self::take(&mut properties);
         properties.finish()?;
         Ok(config)
     }
 
-    /// The same from a file that belongs to a broker: its other keys do not matter here.
+    /// Reads the configuration from a broker's properties file. Other keys are ignored.
     pub fn from_broker_properties(mut properties: Properties) -> Result<Self, ConfigError> {
         let config = Self::take(&mut properties);
         properties.leave_rest();
@@ -74,7 +74,7 @@ impl ClientConfig {
         Ok(config)
     }
 
-    /// Takes the keys that belong here; what is left belongs to somebody else.
+    /// Takes the common keys out of `properties`, and leaves the others for the caller.
     pub(crate) fn take(properties: &mut Properties) -> Self {
         let bootstrap_servers = properties.take("bootstrap.servers", Vec::new(), |text| {
             Address::parse_list(text).map_err(|error| format!("a list of addresses: {error}"))

@@ -30,7 +30,7 @@ pub enum Error {
     /// There is no broker for this request, for example no leader.
     #[error("no broker is known: bootstrap.servers is empty")]
     NoBroker,
-    /// The time limit was over before there was an answer.
+    /// No response arrived before the timeout.
     #[error("no answer yet")]
     Unanswered,
     /// The client was closed.
@@ -93,9 +93,9 @@ pub enum Error {
     /// The pattern is not a valid regular expression.
     #[error("the pattern {pattern} is not a regular expression: {reason}")]
     BadPattern {
-        /// What was given.
+        /// The pattern.
         pattern: String,
-        /// What is wrong with it.
+        /// Why the pattern is invalid.
         reason: String,
     },
     /// The group is rebalancing. Poll, and then commit again for the partitions that are still
@@ -121,10 +121,10 @@ pub enum Error {
     /// Too many commits wait for the coordinator.
     #[error("not committed: {0} commits are waiting for the coordinator already")]
     CommitsWaiting(usize),
-    /// A record of the transaction was lost. What came after it is not sent.
+    /// A record of the transaction failed, so later records are not sent.
     #[error("an earlier record of the transaction has failed")]
     TransactionFailed,
-    /// What a broker sent is damaged. Seeking behind it passes over it.
+    /// A broker sent a corrupt batch. Seek past the batch to skip it.
     #[error("read {topic}-{partition} at offset {offset}: {reason}")]
     Unreadable {
         /// The topic.
@@ -133,7 +133,7 @@ pub enum Error {
         partition: i32,
         /// The first offset of the damaged batch.
         offset: i64,
-        /// What is wrong with it.
+        /// Why the batch cannot be read.
         reason: String,
     },
     /// A part of the request has no result in the broker's response.
@@ -142,7 +142,7 @@ pub enum Error {
     /// All attempts failed.
     #[error("{what}: not done within {:?}: {last}", to_ms(*.after))]
     TimedOut {
-        /// What was tried.
+        /// The operation that was tried.
         what: String,
         /// The time allowed.
         after: Duration,
@@ -152,7 +152,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// Returns an error if the code is one.
+    /// Returns an error if `code` is an error code.
     pub(crate) fn check(
         what: impl Into<String>,
         code: ErrorCode,
@@ -201,7 +201,7 @@ impl Error {
         !self.retriable() && !matches!(self, Self::TimedOut { .. })
     }
 
-    /// Kafka's number, where a broker gave one.
+    /// Kafka's error code, if a broker returned one.
     pub fn code(&self) -> Option<ErrorCode> {
         match self {
             Self::Refused { code, .. } => Some(*code),
@@ -211,7 +211,7 @@ impl Error {
     }
 }
 
-/// What was left of a limit is shown as the limit, and not as `14.999996815s`.
+/// Rounds to milliseconds, so that a message shows `15s` and not `14.999996815s`.
 fn to_ms(duration: Duration) -> Duration {
     Duration::from_millis((duration.as_secs_f64() * 1000.0).round() as u64)
 }

@@ -1,14 +1,13 @@
 //! A Kafka client in Rust, for this broker and for Apache Kafka.
 //!
-//! - [`producer`]: records to topics, in batches, repeated until acknowledged
-//! - [`consumer`]: records of partitions that are assigned or shared in a group, from positions
-//!   that can be moved and committed
-//! - [`assignors`]: who of a group reads what
-//! - [`admin`]: topics and offsets, each call a typed request with its results
-//! - [`cluster`]: what is known of the cluster, and connections to its brokers
-//! - [`config`], [`properties`]: configuration under Kafka's own names, unknown ones refused
-//! - `security`: the keys for encryption and login, which are Java's
-//! - [`error`]: what failed, where, and whether asking again helps
+//! - [`producer`]: sends records in batches, and retries until they are acknowledged
+//! - [`consumer`]: reads assigned partitions, or shares them in a group; seeks and commits offsets
+//! - [`assignors`]: assign partitions to the members of a group
+//! - [`admin`]: manages topics and offsets, with typed requests and results
+//! - [`cluster`]: the cluster's metadata, and connections to its brokers
+//! - [`config`], [`properties`]: configuration with Kafka's key names; unknown keys are refused
+//! - `security`: the keys for encryption and login, the same as in Java's client
+//! - [`error`]: the errors, and whether a retry helps
 //!
 //! Everything is asynchronous and runs on the caller's tokio runtime; there is no C library.
 //!

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-/// Names and texts, on their way into a typed configuration.
+/// Configuration keys with their values as text, before they are parsed.
 #[derive(Debug, Clone, Default)]
 pub struct Properties {
     given: BTreeMap<String, String>,
@@ -13,16 +13,16 @@ pub struct Properties {
     problems: Vec<String>,
 }
 
-/// All that is wrong with a configuration, one problem a line.
+/// All problems of a configuration, one on each line.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{}", .0.join("\n"))]
 pub struct ConfigError(pub Vec<String>);
 
-/// How unlike a key may be to be suggested: one wrong letter in five.
+/// The lowest Jaro-Winkler similarity at which a known key is suggested for an unknown one.
 const LIKENESS_MIN: f64 = 0.8;
 
 impl Properties {
-    /// Sets a key, over what it was.
+    /// Sets a key, and replaces an earlier value.
     #[must_use]
     pub fn with(mut self, key: impl Into<String>, value: impl Into<String>) -> Self {
         self.given.insert(key.into(), value.into());
@@ -34,12 +34,12 @@ impl Properties {
         self.given.contains_key(key)
     }
 
-    /// Reports something wrong that no single key shows.
+    /// Reports a problem that involves more than one key.
     pub fn add_problem(&mut self, problem: String) {
         self.problems.push(problem);
     }
 
-    /// Takes a key; `read` makes a value of its text, or says what the text must be.
+    /// Takes a key. `read` parses the text, or returns a description of the valid values.
     pub fn take<T>(
         &mut self,
         key: &'static str,
@@ -102,12 +102,12 @@ impl Properties {
         })
     }
 
-    /// Leaves what nobody took to other programs.
+    /// Ignores the keys that were not taken. They are for other programs.
     pub(crate) fn leave_rest(&mut self) {
         self.given.clear();
     }
 
-    /// Ends the taking: an error if a value was wrong or a key is left over.
+    /// Returns an error if a value was invalid or a key was not taken.
     pub fn finish(self) -> Result<(), ConfigError> {
         let Self {
             given,

@@ -1,4 +1,5 @@
-//! `security.protocol` and what belongs to it, in the keys of Java's clients: one file serves both.
+//! `security.protocol` and its related keys. They are the keys of Java's client, so one file works
+//! for both clients.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -13,7 +14,7 @@ use odradek_security::{
 
 use crate::properties::Properties;
 
-/// Keys that mean something to Java's libraries alone.
+/// Keys that only Java's libraries use. They are accepted and ignored.
 const OF_JAVA: &[&str] = &[
     "sasl.kerberos.service.name",
     "sasl.login.connect.timeout.ms",
@@ -36,7 +37,7 @@ const OF_JAVA: &[&str] = &[
     "ssl.truststore.type",
 ];
 
-/// Takes the keys. Those of a protocol that is not chosen may be there, and change nothing.
+/// Takes the security keys. Keys of a protocol that is not chosen are ignored.
 pub(crate) fn take(properties: &mut Properties) -> Security {
     let protocol = properties.take("security.protocol", (false, false), |text| {
         match text.to_ascii_uppercase().as_str() {

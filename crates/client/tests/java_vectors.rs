@@ -1,5 +1,5 @@
-//! This client beside Apache Kafka's Java client, result for result: tests/vectors holds what that
-//! one computed, with the program that asked it.
+//! Compares the results of this client with Apache Kafka's Java client. tests/vectors holds Java's
+//! results, and the program that computed them.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing)]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,7 +19,7 @@ const ASSIGNMENTS: &str = include_str!("../../../tests/vectors/assignments.txt")
 const STICKY: &str = include_str!("../../../tests/vectors/sticky.txt");
 const PROTOCOL: &str = include_str!("../../../tests/vectors/protocol.txt");
 
-/// What a group wants, and what Java's assignors made of it.
+/// A group's subscriptions, and the assignments of Java's assignors.
 #[derive(Debug, Default)]
 struct Vector {
     demand: Demand,
@@ -27,7 +27,7 @@ struct Vector {
 }
 
 impl Vector {
-    /// What that assignor of Java's gave to whom.
+    /// The assignment that this Java assignor made.
     fn of(&self, assignor: &str) -> Assignments {
         let ids = self.demand.members.keys();
         let mut all: Assignments = ids.map(|id| (id.clone(), BTreeSet::new())).collect();
@@ -154,14 +154,14 @@ fn kept(demand: &Demand, assignments: &Assignments) -> usize {
         .sum()
 }
 
-/// The sizes of the shares, the smallest first.
+/// The number of partitions of each member, the smallest first.
 fn sizes(assignments: &Assignments) -> Vec<usize> {
     let mut sizes: Vec<_> = assignments.values().map(BTreeSet::len).collect();
     sizes.sort_unstable();
     sizes
 }
 
-/// Java's measure: how far the shares of all pairs of members are apart, summed up.
+/// Java's measure: the sum of the differences in partition count, over all pairs of members.
 fn imbalance(assignments: &Assignments) -> usize {
     let sizes = sizes(assignments);
     let pairs = sizes.iter().enumerate();
@@ -170,9 +170,9 @@ fn imbalance(assignments: &Assignments) -> usize {
         .sum()
 }
 
-/// What Java's own tests of its assignors ask for: everything is assigned once and to somebody who
-/// subscribes to it, and of two members whose shares differ by more than one, the one with less has
-/// nothing of a topic of which the other has something.
+/// Checks the same rules as Java's assignor tests. Each partition is assigned once, to a member
+/// that subscribes to its topic. If the partition counts of two members differ by more than one,
+/// they have no topic in common.
 fn assert_valid_and_balanced(demand: &Demand, assignments: &Assignments) {
     let wanted: BTreeSet<&String> = demand
         .members
@@ -270,7 +270,7 @@ fn members_describe_themselves_in_javas_bytes() {
     assert_eq!(count, 30);
 }
 
-/// Reads what Java wrote, and writes it again.
+/// Decodes the bytes from Java, and encodes them again.
 fn check_bytes(member: &Member, written: &BTreeMap<&str, Bytes>) {
     let mut owned: Vec<TopicPartitions> = Vec::new();
     for TopicPartition { topic, partition } in &member.owned {

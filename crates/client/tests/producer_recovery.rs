@@ -1,5 +1,5 @@
-//! A producer whose brokers refuse, move, forget and hang up: nothing is lost, nothing is there
-//! twice, and the order stays.
+//! Brokers refuse batches, move the leader, lose producer state and close connections. The producer
+//! must not lose, duplicate or reorder records.
 #![allow(clippy::unwrap_used, clippy::indexing_slicing)]
 
 mod scripted;
@@ -47,7 +47,7 @@ fn numbers(range: std::ops::Range<usize>) -> Vec<String> {
     range.map(|number| number.to_string()).collect()
 }
 
-/// Does that with the batch of that number, and behaves otherwise.
+/// A script that applies `verdict` to the batch with this number, and handles the others normally.
 fn only(number: usize, verdict: Verdict) -> impl FnMut(&Arrival) -> Verdict + Send + 'static {
     move |arrival| {
         if arrival.number == number {
@@ -58,12 +58,12 @@ fn only(number: usize, verdict: Verdict) -> impl FnMut(&Arrival) -> Verdict + Se
     }
 }
 
-/// Every record by itself, several of them under way.
+/// One batch for each record, so that several batches are in flight.
 const SINGLE: (&str, &str) = ("batch.size", "0");
 
 #[tokio::test]
 async fn batches_too_large_for_the_topic_are_sent_in_parts_and_keep_their_order() {
-    // Without idempotence batches that are under way together may change places.
+    // Without idempotence, batches that are in flight together may be reordered.
     for (idempotence, in_flight) in [("true", "5"), ("false", "1")] {
         let brokers = Brokers::start(|arrival| match arrival.bytes {
             300.. => Verdict::Refuse(ErrorCode::MessageTooLarge),
@@ -83,7 +83,7 @@ async fn batches_too_large_for_the_topic_are_sent_in_parts_and_keep_their_order(
             assert_eq!(outcome(delivery).await.unwrap(), Some(number));
         }
         assert_eq!(brokers.log(), numbers(0..200));
-        // A single record cannot be cut; those behind it go on.
+        // A single record cannot be split, so it fails. Later records are still sent.
         let large = send(&producer, "x".repeat(300)).await;
         let small = send(&producer, "small").await;
         let error = outcome(large).await.unwrap_err();
@@ -116,7 +116,7 @@ async fn after_a_loss_at_the_broker_it_goes_on_under_another_identity() {
         .lock()
         .unwrap()
         .lose_last_batch(producer_id, 1);
-    // The broker expects a number that will never come.
+    // The broker expects a sequence number that will never come.
     send_all(&producer, 3..10).await;
     assert_eq!(brokers.log(), numbers(0..10));
     assert_ne!(brokers.arrivals().last().unwrap().producer_id, producer_id);
@@ -141,7 +141,7 @@ async fn a_hint_leads_to_the_new_leader_at_once_and_in_order() {
     send_all(&producer, 0..30).await;
     assert_eq!(brokers.log(), numbers(0..30));
     assert_eq!(brokers.arrivals().last().unwrap().broker, 2);
-    // Nobody had to be asked who leads.
+    // The producer needed no Metadata request to find the new leader.
     assert!(brokers.state.lock().unwrap().metadata_requests <= 2);
 }
 
@@ -240,7 +240,7 @@ async fn a_broker_that_hangs_up_is_dialled_again_after_growing_pauses() {
     enough.store(true, Ordering::Relaxed);
     sending.abort();
     let pauses: Vec<_> = dials.windows(2).map(|pair| pair[1] - pair[0]).collect();
-    // A fifth shorter by chance, and a little time to notice.
+    // Jitter makes a pause up to 20% shorter. Allow some measuring error too.
     for (pause, least_ms) in pauses.iter().zip([40, 80, 160, 320]) {
         assert!(
             Duration::from_millis(least_ms * 7 / 10) <= *pause,

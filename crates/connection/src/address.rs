@@ -2,10 +2,10 @@
 
 use std::{fmt, str::FromStr};
 
-/// Where a broker listens. The name is resolved at each dial, so that it may move.
+/// A broker's address. The name is resolved for each new connection, so its IP address may change.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Address {
-    /// A name or an IP address, the latter without brackets.
+    /// A host name, or an IP address without brackets.
     pub host: String,
     /// The TCP port.
     pub port: u16,
@@ -14,13 +14,13 @@ pub struct Address {
 /// Why a text is not an address.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum AddressError {
-    /// Nothing after a colon.
+    /// The port is missing.
     #[error("\"{0}\" has no port: write host:port")]
     NoPort(String),
-    /// Something that is no port after the colon.
+    /// The text after the colon is not a valid port.
     #[error("the port of \"{0}\" is not a number from 1 to 65535")]
     BadPort(String),
-    /// Nothing before the colon.
+    /// The host is missing.
     #[error("\"{0}\" has no host: write host:port")]
     NoHost(String),
     /// A list without an entry.
@@ -29,7 +29,7 @@ pub enum AddressError {
 }
 
 impl Address {
-    /// That host and port.
+    /// An address from a host and a port.
     pub fn new(host: impl Into<String>, port: u16) -> Self {
         Self {
             host: host.into(),

@@ -43,29 +43,29 @@ use crate::{
     versions::{Expected, ServedVersions, negotiate},
 };
 
-/// Requests that wait for the writer. Whoever sends more waits for a place.
+/// The most requests that are queued for the writer. Senders wait while the queue is full.
 const OUTGOING_MAX: usize = 16;
 
-/// The largest memory that is kept for the next request: twice what most producers may send.
+/// The largest buffer that is kept for the next request: twice the default `max.request.size`.
 const SPARE_BYTES_MAX: usize = 2 * 1024 * 1024;
 
 /// How a connection is made and used.
 #[derive(Debug, Clone)]
 pub struct ConnectionOptions {
-    /// `client.id`: how the client names itself in the broker's logs.
+    /// `client.id`: the client's name in the broker's logs.
     pub client_id: String,
-    /// `socket.connection.setup.timeout.ms`: for the dial, and again for the handshake.
+    /// `socket.connection.setup.timeout.ms`: for connecting, and again for the handshake.
     pub connect_timeout: Duration,
-    /// `request.timeout.ms`: for requests that name no time of their own.
+    /// `request.timeout.ms`: for requests that have no timeout of their own.
     pub request_timeout: Duration,
-    /// The largest answer accepted, in bytes.
+    /// The largest response that is accepted, in bytes.
     pub answer_bytes_max: usize,
-    /// This side is a broker of the same cluster: the APIs between brokers, which are advertised to
-    /// nobody, may be used.
+    /// Whether this side is a broker of the same cluster. If so, it may use the inter-broker APIs,
+    /// which brokers do not advertise.
     pub between_brokers: bool,
-    /// Which network is dialled.
+    /// The network to connect through.
     pub network: Network,
-    /// Who should answer, if that is known. Brokers before Kafka 4.4 do not check it.
+    /// The broker that should answer, if known. Brokers before Kafka 4.4 do not check it.
     pub expected: Option<Expected>,
     /// Encryption and login.
     pub security: Security,
@@ -77,7 +77,7 @@ impl Default for ConnectionOptions {
             client_id: String::new(),
             connect_timeout: Duration::from_secs(10),
             request_timeout: Duration::from_secs(30),
-            // The largest fetch response there is by default, and what goes beyond it by a batch.
+            // Enough for the largest default fetch response, plus one batch above the limit.
             answer_bytes_max: 128 * 1024 * 1024,
             between_brokers: false,
             network: Network::System,
@@ -88,7 +88,7 @@ impl Default for ConnectionOptions {
 }
 
 impl ConnectionOptions {
-    /// The defaults, under that name.
+    /// The default options with this `client.id`.
     pub fn named(client_id: impl Into<String>) -> Self {
         Self {
             client_id: client_id.into(),
@@ -97,7 +97,7 @@ impl ConnectionOptions {
     }
 }
 
-/// A connection to a broker that said what it serves. Clones are the same connection.
+/// A connection to a broker whose API versions are known. Clones share the connection.
 #[derive(Debug, Clone)]
 pub struct Connection {
     shared: Arc<Shared>,
@@ -108,22 +108,22 @@ struct Shared {
     address: Address,
     client_id: String,
     request_timeout: Duration,
-    /// False between brokers, where the throttle time of a fetch is about single partitions.
+    /// False between brokers, where the throttle time of a fetch applies to single partitions.
     obeys_throttle_time: bool,
     versions: ServedVersions,
     outgoing: mpsc::Sender<Outgoing>,
     in_flight: Arc<InFlight>,
     next_correlation_id: AtomicI32,
     spare: Arc<SpareBuffer>,
-    /// When the login should be repeated, if it has to be: by a new connection.
+    /// When the login must be renewed, if ever. Renewing it needs a new connection.
     usable_until: Option<Instant>,
     /// Ends both tasks.
     closed: CancellationToken,
     _close_with_the_last_handle: DropGuard,
 }
 
-/// Memory of a request that was written, for the next one. Fresh memory for a large request costs
-/// more than filling it.
+/// The buffer of the last written request, kept for the next one. Allocating memory for a large
+/// request costs more than filling it.
 #[derive(Debug, Default)]
 struct SpareBuffer(Mutex<Vec<u8>>);
 
@@ -144,11 +144,11 @@ impl SpareBuffer {
 struct Outgoing {
     frame: Vec<u8>,
     waiter: Option<Waiter>,
-    /// Told when the frame is in the socket.
+    /// Notified when the frame is written to the socket.
     written: Option<oneshot::Sender<()>>,
 }
 
-/// An answer that is still to come. Dropping it lets the answer pass unseen.
+/// A response that has not arrived yet. If this is dropped, the response is discarded.
 #[derive(Debug)]
 #[must_use]
 pub struct PendingAnswer<R> {
@@ -161,7 +161,7 @@ pub struct PendingAnswer<R> {
 }
 
 impl Connection {
-    /// Dials a broker and asks what it serves.
+    /// Connects to a broker and asks for its API versions.
     pub async fn open(
         address: &Address,
         options: &ConnectionOptions,
@@ -193,8 +193,8 @@ impl Connection {
         }
     }
 
-    /// Asks what the broker at the other end serves, and logs in. `split` parts the stream into its
-    /// directions.
+    /// Asks the broker for its API versions, and logs in. `split` splits the stream into a reader
+    /// and a writer.
     async fn introduce<S, R, W>(
         stream: S,
         split: impl FnOnce(S) -> (R, W),
@@ -242,7 +242,7 @@ impl Connection {
         ))
     }
 
-    /// Logs in, if the options say how. Gives the moment until which the login is good enough.
+    /// Logs in, if the options have a login. Returns the time at which the login must be renewed.
     async fn log_in<S: AsyncRead + AsyncWrite + Unpin>(
         reader: &mut FrameReader<S>,
         address: &Address,
@@ -300,12 +300,12 @@ impl Connection {
         }
     }
 
-    /// Where it leads.
+    /// The broker's address.
     pub fn address(&self) -> &Address {
         &self.shared.address
     }
 
-    /// What the broker serves.
+    /// The broker's API versions.
     pub fn versions(&self) -> &ServedVersions {
         &self.shared.versions
     }
@@ -322,7 +322,8 @@ impl Connection {
             })
     }
 
-    /// Whether requests should still be sent; if not, why. Those under way may get their answers.
+    /// The reason why no more requests should be sent, if any. Requests in flight may still get
+    /// their responses.
     pub fn lost(&self) -> Option<Lost> {
         let is_over = |until: Instant| until <= Instant::now();
         let login = self.shared.usable_until.filter(|until| is_over(*until));
@@ -330,17 +331,17 @@ impl Connection {
         lost.or_else(|| login.map(|_| Lost::LoginEnds))
     }
 
-    /// Closes the connection, whoever else holds it. Requests under way are lost.
+    /// Closes the connection for all clones. Requests in flight fail.
     pub fn close(&self) {
         self.lose(Lost::ClosedHere);
     }
 
-    /// Sends a request and waits for its answer.
+    /// Sends a request and waits for its response.
     pub async fn call<R: Request>(&self, request: &R) -> Result<R::Response, CallError> {
         self.call_within(request, self.shared.request_timeout).await
     }
 
-    /// The same with a time of its own, for requests that wait at the broker.
+    /// Like `call`, with its own timeout. For requests that wait at the broker.
     pub async fn call_within<R: Request>(
         &self,
         request: &R,
@@ -349,8 +350,8 @@ impl Connection {
         self.send(request, timeout).await?.wait().await
     }
 
-    /// As [`call`](Self::call) in no version above that one: higher ones may be for others, or mean
-    /// another protocol.
+    /// Like [`call`](Self::call), but uses at most `version_max`. Higher versions may be only for
+    /// brokers, or may select another protocol.
     pub async fn call_up_to<R: Request>(
         &self,
         version_max: i16,
@@ -361,10 +362,10 @@ impl Connection {
         self.send_in(version, request, timeout).await?.wait().await
     }
 
-    /// Sends a request behind those sent before, without waiting for its answer. It waits only
-    /// while many requests are before it in the queue to the socket.
+    /// Queues a request after the earlier ones, and does not wait for its response. It waits only
+    /// while the queue to the socket is full.
     ///
-    /// Cancellation safe: cancelled, the request is not sent.
+    /// Cancellation safe: a cancelled call does not send the request.
     pub async fn send<R: Request>(
         &self,
         request: &R,
@@ -465,7 +466,7 @@ impl Connection {
 }
 
 impl<R: Message> PendingAnswer<R> {
-    /// Waits for the answer.
+    /// Waits for the response.
     pub async fn wait(mut self) -> Result<R, CallError> {
         let frame = self.frame().await?;
         let connection = &self.connection;
@@ -473,7 +474,7 @@ impl<R: Message> PendingAnswer<R> {
         let decoded = ResponseHeader::decode(&mut decoder, R::KEY, self.version)
             .and_then(|_| Message::decode(&mut decoder, self.version));
         let mut response: R = decoded.map_err(|error| {
-            // A broker that answers nonsense once is not asked again on this connection.
+            // After a malformed response, the connection is not used again.
             connection.lose(Lost::Decode(error));
             connection.lost_error()
         })?;
@@ -506,7 +507,7 @@ impl<R: Message> PendingAnswer<R> {
     }
 }
 
-/// Writes what is sent until the connection is lost.
+/// Writes the queued requests until the connection is lost.
 async fn write(
     mut stream: impl AsyncWrite + Unpin,
     (mut queue, spare): (mpsc::Receiver<Outgoing>, Arc<SpareBuffer>),
@@ -520,12 +521,12 @@ async fn write(
             {
                 sleep_until(until).await;
             }
-            // Before the write: the answer may come as soon as the last byte has left.
+            // Register before the write, because the response may arrive right after the last byte.
             if let Some(waiter) = outgoing.waiter {
                 in_flight.push(waiter);
             }
             stream.write_all(&outgoing.frame).await?;
-            // With encryption some of it may wait for more.
+            // TLS may keep some bytes in its buffer.
             stream.flush().await?;
             spare.put(outgoing.frame);
             if let Some(written) = outgoing.written {
@@ -543,7 +544,7 @@ async fn write(
     closed.cancel();
 }
 
-/// Hands out answers until the connection is lost.
+/// Reads responses and passes them to the waiters, until the connection is lost.
 async fn read(
     mut reader: FrameReader<impl AsyncRead + Unpin>,
     in_flight: Arc<InFlight>,

@@ -62,7 +62,7 @@ fn serves(apis: &[ApiKey]) -> ApiVersionsResponse {
     }
 }
 
-/// An address may have gone to another broker since it was advertised (KIP-1242).
+/// An advertised address may now belong to another broker (KIP-1242).
 #[tokio::test]
 async fn a_broker_that_is_not_the_expected_one_says_so() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -143,7 +143,7 @@ async fn several_requests_are_under_way_and_each_gets_its_own_answer() {
 
 #[tokio::test]
 async fn a_request_without_an_answer_arrives_although_the_connection_is_closed_at_once() {
-    // The writer chooses by chance between a close and a waiting request.
+    // The writer chooses randomly between a close and a queued request.
     for _ in 0..20 {
         let (tell, told) = oneshot::channel();
         let connection = open(|mut peer| async move {
@@ -236,7 +236,7 @@ async fn an_answer_that_does_not_come_loses_the_connection() {
     let connection = open(|mut peer| async move {
         peer.answer_handshake().await;
         peer.request().await;
-        // Silence, until the client hangs up.
+        // Do not respond, and wait until the client closes the connection.
         assert!(peer.stream.read_u8().await.is_err());
     })
     .await

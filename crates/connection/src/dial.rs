@@ -10,9 +10,9 @@ use tokio_rustls::{TlsConnector, client::TlsStream, rustls::pki_types::ServerNam
 
 use crate::{address::Address, error::ConnectError};
 
-/// Resolves the name and connects to the first of its addresses that takes the connection. All of
-/// it together takes no longer than `timeout`; each address gets an equal share of what is left,
-/// so that one that swallows packets does not hide the next.
+/// Resolves the name and connects to the first IP address that accepts the connection, all within
+/// `timeout`. Each address gets an equal share of the remaining time, so that an address that drops
+/// packets does not block the next.
 pub(crate) async fn dial(address: &Address, timeout: Duration) -> Result<TcpStream, ConnectError> {
     let deadline = Instant::now() + timeout;
     let timed_out = || ConnectError::TimedOut {
@@ -35,7 +35,7 @@ pub(crate) async fn dial(address: &Address, timeout: Duration) -> Result<TcpStre
         let share = left / u32::try_from(found.len() - index).unwrap_or(u32::MAX);
         match timeout_at(Instant::now() + share, TcpStream::connect(candidate)).await {
             Ok(Ok(stream)) => {
-                // Requests are whole when they are written: waiting for more only costs time.
+                // Requests are written whole, so Nagle's algorithm would only add delay.
                 stream
                     .set_nodelay(true)
                     .map_err(|source| ConnectError::Dial {

@@ -19,18 +19,18 @@ pub enum ConnectError {
     Resolve {
         /// The address.
         address: Address,
-        /// What the resolver said.
+        /// The resolver's error.
         source: io::Error,
     },
-    /// No address of the name takes connections.
+    /// No IP address of the host accepts connections.
     #[error("connect to {address}: {source}")]
     Dial {
         /// The address.
         address: Address,
-        /// What the system said.
+        /// The operating system's error.
         source: io::Error,
     },
-    /// It took too long.
+    /// Connecting timed out.
     #[error("no connection to {address} within {after:?}")]
     TimedOut {
         /// The address.
@@ -38,7 +38,7 @@ pub enum ConnectError {
         /// The time allowed.
         after: Duration,
     },
-    /// Another broker answers there than the one that was meant.
+    /// The broker at this address is not the expected one.
     #[error("{address} belongs to another broker now")]
     Misrouted {
         /// The address.
@@ -49,23 +49,23 @@ pub enum ConnectError {
     Tls {
         /// The address.
         address: Address,
-        /// What went wrong.
+        /// The cause.
         source: io::Error,
     },
-    /// The broker does not let this side in.
+    /// The login failed.
     #[error("log in at {address}: {source}")]
     Login {
         /// The address.
         address: Address,
-        /// What went wrong.
+        /// The cause.
         source: LoginError,
     },
-    /// Whoever listens there does not answer as a Kafka broker does.
+    /// The server at this address does not respond like a Kafka broker.
     #[error("{address} did not answer as a Kafka broker: {reason}")]
     Handshake {
         /// The address.
         address: Address,
-        /// What it did instead.
+        /// The cause.
         reason: Lost,
     },
 }
@@ -73,15 +73,15 @@ pub enum ConnectError {
 /// Why a login failed.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum LoginError {
-    /// The connection broke. Old brokers close it where others give a reason.
+    /// The connection broke. Old brokers close the connection instead of returning an error.
     #[error(transparent)]
     Lost(#[from] Lost),
-    /// The broker does not speak the mechanism.
+    /// The broker does not support the SASL mechanism.
     #[error("the broker does not speak {mechanism}, but {offered}")]
     Mechanism {
-        /// What was wanted.
+        /// The requested mechanism.
         mechanism: Mechanism,
-        /// What the broker speaks.
+        /// The mechanisms that the broker supports.
         offered: String,
     },
     /// The client has no token for OAUTHBEARER.
@@ -89,15 +89,15 @@ pub enum LoginError {
     NoToken {
         /// `sasl.oauthbearer.token.endpoint.url`.
         url: String,
-        /// What failed.
+        /// The cause.
         reason: String,
-        /// Whether the identity provider is only unavailable.
+        /// Whether the identity provider is only temporarily unavailable.
         retriable: bool,
     },
     /// The broker refuses this side.
     #[error("{0}")]
     Refused(String),
-    /// The broker's part of the exchange is wrong: it may be somebody else.
+    /// The broker's part of the SCRAM exchange is wrong. The broker may be an impostor.
     #[error("the broker has not proven that it knows the password: {0}")]
     Broker(#[from] ScramError),
 }
@@ -119,7 +119,7 @@ impl ConnectError {
         Self::Handshake { address, reason }
     }
 
-    /// Whether a later dial may do better without anybody changing anything.
+    /// Whether a retry may succeed without a change of configuration.
     pub const fn retriable(&self) -> bool {
         match self {
             Self::Tls { .. } => false,
@@ -136,81 +136,81 @@ impl ConnectError {
     }
 }
 
-/// Why a connection is of no use any more.
+/// Why a connection can no longer be used.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum Lost {
-    /// The broker closed it, as it does with what it cannot understand, or when it stops.
+    /// The broker closed it, for example after an invalid request or at shutdown.
     #[error("the broker closed the connection")]
     ClosedByPeer,
     /// The network failed.
     #[error("{0}")]
     Io(#[source] Arc<io::Error>),
-    /// An answer did not come in time; what comes later could not be told apart.
+    /// A response timed out. A late response could be mistaken for another one.
     #[error("no answer to {api} within {after:?}")]
     TimedOut {
-        /// What was asked.
+        /// The API of the request.
         api: ApiKey,
         /// The time allowed.
         after: Duration,
     },
-    /// A frame of an impossible length.
+    /// A frame has an invalid length.
     #[error("{0}")]
     Frame(#[from] FrameError),
-    /// An answer cannot be read.
+    /// A response cannot be decoded.
     #[error("read an answer: {0}")]
     Decode(#[from] DecodeError),
-    /// An answer to something that was not asked.
+    /// A response has an unexpected correlation id.
     #[error("an answer to request {found}, where {expected:?} was next")]
     Correlation {
-        /// The id that is next, if any is.
+        /// The expected id. `None` if no request was waiting.
         expected: Option<i32>,
-        /// The id in the answer.
+        /// The id in the response.
         found: i32,
     },
-    /// The broker will not say what it serves.
+    /// The broker refused the `ApiVersions` request.
     #[error("it refused to say what it serves: {0}")]
     Refused(ErrorCode),
     /// This side closed it.
     #[error("it was closed here")]
     ClosedHere,
-    /// The login is over soon.
+    /// The login expires soon.
     #[error("its login has to be repeated")]
     LoginEnds,
 }
 
-/// Why a request has no answer.
+/// Why a request has no response.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum CallError {
     /// The connection was lost. Whether the request was carried out is unknown.
     #[error("connection to {address} lost: {reason}")]
     Lost {
-        /// Where it led.
+        /// The broker's address.
         address: Address,
-        /// Why.
+        /// The cause.
         reason: Lost,
     },
-    /// The broker does not speak any version of it that we do.
+    /// The broker and this client have no version of the API in common.
     #[error("{address} does not serve {api} in a version of {ours}")]
     Unserved {
         /// The broker.
         address: Address,
         /// The API.
         api: ApiKey,
-        /// The versions spoken here.
+        /// The versions that this client supports.
         ours: VersionRange,
     },
-    /// The request cannot be written in the version that both speak.
+    /// The request cannot be encoded in the version that both sides support.
     #[error("write a {api} request: {source}")]
     Encode {
         /// The API.
         api: ApiKey,
-        /// Why.
+        /// The cause.
         source: EncodeError,
     },
 }
 
 impl CallError {
-    /// Whether a new connection may do better.
+    /// Whether a retry on a new connection may succeed.
     pub const fn retriable(&self) -> bool {
         matches!(self, Self::Lost { .. })
     }

@@ -9,7 +9,7 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 
 use crate::error::Lost;
 
-/// What one read asks for at least.
+/// The smallest buffer space for one read, in bytes.
 const READ_BYTES_MIN: usize = 16 * 1024;
 
 /// Reads frames, one after the other.
@@ -29,10 +29,10 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
         }
     }
 
-    /// The next frame without its length. An end between two frames is [`Lost::ClosedByPeer`], and
-    /// so is one in the middle: either way there is nothing more to come.
+    /// Returns the next frame without its length prefix. The end of the stream is
+    /// [`Lost::ClosedByPeer`], also in the middle of a frame.
     ///
-    /// Cancellation safe: what was read stays for the next call.
+    /// Cancellation safe: bytes that were read are kept for the next call.
     pub(crate) async fn next(&mut self) -> Result<Bytes, Lost> {
         loop {
             let wanted = match self.arrived.first_chunk::<LENGTH_PREFIX_LEN>() {
@@ -60,7 +60,7 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
         &mut self.stream
     }
 
-    /// The same reader on another stream, such as one half of it; what has arrived stays.
+    /// Moves the reader to another stream, such as the read half. Buffered bytes are kept.
     pub(crate) fn map_stream<T, R>(self, change: impl FnOnce(S) -> (T, R)) -> (FrameReader<T>, R) {
         let (stream, rest) = change(self.stream);
         let reader = FrameReader {

@@ -30,7 +30,7 @@ const BODY_BYTES_MAX: usize = 64 << 20;
 /// An HTTP server.
 #[derive(Debug, Clone)]
 pub struct Server {
-    /// Where it listens.
+    /// The server's address.
     pub address: Address,
     /// For HTTPS: the TLS settings, and the host name that the certificate must have.
     pub tls: Option<(Arc<ClientConfig>, String)>,

@@ -11,11 +11,11 @@ use tokio::{sync::oneshot, time::Instant};
 
 use crate::error::Lost;
 
-/// Somebody who waits for an answer.
+/// A caller that waits for a response.
 #[derive(Debug)]
 pub(crate) struct Waiter {
     pub(crate) correlation_id: i32,
-    /// Told the whole frame of the answer; dropped when the connection is lost.
+    /// Receives the whole response frame. It is dropped when the connection is lost.
     pub(crate) answer: oneshot::Sender<Bytes>,
 }
 
@@ -28,14 +28,14 @@ pub(crate) struct InFlight {
 #[derive(Debug, Default)]
 struct State {
     waiting: VecDeque<Waiter>,
-    /// Why nothing more will be answered.
+    /// Why the connection was lost, if it was.
     lost: Option<Lost>,
     /// The end of the last throttle time that the broker has reported.
     throttled_until: Option<Instant>,
 }
 
 impl InFlight {
-    /// Adds the next to be answered. Once the connection is lost the waiter is dropped at once.
+    /// Adds a waiter to the queue. If the connection is lost, the waiter is dropped at once.
     pub(crate) fn push(&self, waiter: Waiter) {
         let mut state = self.state.lock();
         if state.lost.is_none() {
@@ -43,12 +43,12 @@ impl InFlight {
         }
     }
 
-    /// Hands an answer to whoever waits for it.
+    /// Passes a response to the first waiter in the queue.
     pub(crate) fn answer(&self, correlation_id: i32, frame: Bytes) -> Result<(), Lost> {
         let waiter = self.state.lock().waiting.pop_front();
         match waiter {
             Some(waiter) if waiter.correlation_id == correlation_id => {
-                // Whoever asked may have lost interest.
+                // The caller may have stopped waiting.
                 let _ = waiter.answer.send(frame);
                 Ok(())
             }
@@ -70,14 +70,14 @@ impl InFlight {
         self.state.lock().throttled_until
     }
 
-    /// Gives up on everybody. The first reason stays.
+    /// Marks the connection as lost, and drops all waiters. Only the first reason is kept.
     pub(crate) fn lose(&self, reason: Lost) {
         let mut state = self.state.lock();
         state.lost.get_or_insert(reason);
         state.waiting.clear();
     }
 
-    /// Why nothing more will be answered, if so.
+    /// Why the connection was lost, if it was.
     pub(crate) fn lost(&self) -> Option<Lost> {
         self.state.lock().lost.clone()
     }

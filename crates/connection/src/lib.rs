@@ -3,20 +3,20 @@
 //! In the order of use:
 //! - [`address`]: a host and a port
 //! - [`network`]: the machine's network, or a simulated one
-//! - `dial`: from a name to a socket, resolved anew each time
+//! - `dial`: resolves the host name for each connection, and connects
 //! - [`security`]: encryption and login; [`login`]: the `sasl.*` keys; [`oauth`]: tokens
-//! - `frames`: whole frames out of a stream of bytes
-//! - [`versions`]: the handshake, and which version of an API both sides speak
-//! - [`connection`]: requests in flight on one socket, each with its answer
-//! - `in_flight`: whose answer comes next
-//! - [`error`]: what can go wrong
+//! - `frames`: reads whole frames from a stream of bytes
+//! - [`versions`]: the handshake, and the API versions that both sides support
+//! - [`connection`]: sends requests on one socket, and gives each its response
+//! - `in_flight`: the queue of requests that wait for a response
+//! - [`error`]: the errors
 //! - [`http`]: single HTTP requests, to admin ports and identity providers
 //!
 //! **Invariant:** requests are written in the order of the calls. Each gets exactly one result: its
 //! response, or the reason why the connection was lost. This crate never repeats a request, because
 //! only the caller knows whether that is safe.
 //!
-//! The crates above choose the broker and know the meaning of a request.
+//! The crates that use this one choose the broker and know the meaning of a request.
 
 pub mod address;
 pub mod connection;

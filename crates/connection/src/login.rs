@@ -33,7 +33,7 @@ const BUILT_IN_CLASSES: [&str; 4] = [
     "FileJwtRetriever",
 ];
 
-/// How a client proves who it is.
+/// A client's SASL credentials.
 #[derive(Debug)]
 pub enum Login {
     /// PLAIN.
@@ -62,7 +62,7 @@ pub enum Login {
 pub struct LoginKeyError {
     /// The key.
     pub key: &'static str,
-    /// What is wrong.
+    /// The problem with the key.
     pub what: String,
 }
 

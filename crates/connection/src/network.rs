@@ -12,7 +12,7 @@ use crate::{address::Address, error::ConnectError};
 /// Where connections are made. Clones are the same network.
 #[derive(Debug, Clone, Default)]
 pub enum Network {
-    /// TCP, as the operating system has it.
+    /// The operating system's TCP.
     #[default]
     System,
     /// Connections in memory, made by a simulation.
@@ -23,8 +23,8 @@ pub enum Network {
 /// Makes connections in place of the operating system.
 #[cfg(feature = "simulation")]
 pub trait Dialling: fmt::Debug + Send + Sync {
-    /// Connects to `address`. The caller bounds the time: a network that swallows packets never
-    /// answers.
+    /// Connects to `address`. The caller must set a timeout, because a network that drops packets
+    /// never answers.
     fn dial(&self, address: &Address) -> Dialled;
 }
 
@@ -32,7 +32,7 @@ pub trait Dialling: fmt::Debug + Send + Sync {
 #[cfg(feature = "simulation")]
 pub type Dialled = Pin<Box<dyn Future<Output = io::Result<DuplexStream>> + Send>>;
 
-/// Dials `address` in a simulated network, for at most `after`.
+/// Connects to `address` in a simulated network, with the timeout `after`.
 #[cfg(feature = "simulation")]
 pub(crate) async fn dial(
     network: &dyn Dialling,

@@ -108,7 +108,7 @@ struct Grant {
 
 impl Endpoint {
     /// Parses a URL. For HTTPS it reads the trusted certificates, and so blocks. As in Kafka, the
-    /// `ssl.*` options of `jaas` name them; the default is those of the operating system.
+    /// `ssl.*` options of `jaas` name these certificates. The default is the operating system's.
     pub fn new(url: &str, jaas: Option<&JaasConfig>) -> Result<Self, UrlError> {
         let target = match url.strip_prefix("file:") {
             Some(path) => Target::File(path.strip_prefix("//").unwrap_or(path).into()),

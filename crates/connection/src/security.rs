@@ -1,8 +1,8 @@
-//! Encryption and login: what happens between the dial and the first request.
+//! Encryption and login: the steps between connecting and the first request.
 //!
-//! The login comes right behind the question for versions, in the messages of KIP-152. When it is
-//! good for a limited time only (KIP-368), the connection is not used for new requests after that,
-//! and whoever needs one dials again; requests under way get their answers.
+//! The login follows the `ApiVersions` request, and uses the messages of KIP-152. A login may
+//! expire (KIP-368). After that, new requests need a new connection. Requests in flight still get
+//! their responses.
 
 use std::{fmt, io, sync::Arc, time::Duration};
 
@@ -25,13 +25,14 @@ use crate::{
     versions::ServedVersions,
 };
 
-/// How much of a login's time is used. The rest is for requests that are under way at its end.
+/// The share of a login's lifetime in which new requests are sent. The rest is for the requests in
+/// flight.
 const USED_SHARE: f64 = 0.85;
 
 /// How a connection is protected.
 #[derive(Clone, Default)]
 pub struct Security {
-    /// Whom to believe, and who this side is; `None` without encryption.
+    /// The trusted certificates and this side's own certificate. `None` without encryption.
     pub tls: Option<Arc<tokio_rustls::rustls::ClientConfig>>,
     /// `None` if the broker wants no login.
     pub login: Option<Arc<Login>>,
@@ -58,7 +59,7 @@ impl PartialEq for Security {
 
 impl Eq for Security {}
 
-/// Logs in. Gives the moment from which on the connection should not be used, if there is one.
+/// Logs in. If the login expires, returns the time after which the connection should not be used.
 pub(crate) async fn log_in<S>(
     login: &Login,
     reader: &mut FrameReader<S>,
@@ -122,7 +123,7 @@ where
     Ok(lifetime.map(|lifetime| Instant::now() + lifetime.mul_f64(USED_SHARE)))
 }
 
-/// Asks one question after the other, before anybody else uses the connection.
+/// Sends requests one at a time, before the connection is shared.
 struct Caller<'a, S> {
     reader: &'a mut FrameReader<S>,
     client_id: &'a str,
@@ -131,7 +132,7 @@ struct Caller<'a, S> {
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Caller<'_, S> {
-    /// Sends a message of the mechanism. Gives the broker's, and how long the login is good for.
+    /// Sends a SASL message. Returns the broker's message and the lifetime of the login.
     async fn exchange(
         &mut self,
         message: Vec<u8>,

@@ -10,13 +10,14 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 
 use crate::{error::Lost, frames::FrameReader};
 
-/// How this library calls itself.
+/// The `client_software_name` of this library.
 const SOFTWARE_NAME: &str = "odradek";
 
-/// The first version of ApiVersions that says whom the client means.
+/// The first version of ApiVersions that names the expected broker.
 const IDENTITY_VERSION: i16 = 5;
 
-/// A broker that somebody means to reach (KIP-1242). An address may have gone to another one since.
+/// The broker that a client expects at an address (KIP-1242). The address may now belong to another
+/// broker.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Expected {
     /// The id of its cluster.
@@ -25,7 +26,7 @@ pub struct Expected {
     pub node_id: i32,
 }
 
-/// What a broker serves, and what its cluster has agreed on.
+/// A broker's API versions, and the finalized features of its cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ServedVersions {
     by_api: BTreeMap<i16, VersionRange>,
@@ -47,8 +48,8 @@ impl ServedVersions {
         self.finalized.get(feature).copied().unwrap_or(0)
     }
 
-    /// Adds the APIs that brokers use among themselves, in the versions that this side speaks: a
-    /// broker serves them to the brokers of its cluster and advertises them to nobody.
+    /// Adds the inter-broker APIs, in the versions that this side supports. A broker serves them to
+    /// the brokers of its cluster, but does not advertise them.
     pub(crate) fn with_those_between_brokers(mut self) -> Self {
         let between = ApiKey::ALL.iter().filter(|api| api.is_between_brokers());
         self.by_api
@@ -56,7 +57,7 @@ impl ServedVersions {
         self
     }
 
-    /// Every API by its number, also those we do not speak, with the versions served.
+    /// The key and the versions of every API that the broker serves, also APIs that we do not know.
     pub fn iter(&self) -> impl Iterator<Item = (i16, VersionRange)> {
         self.by_api.iter().map(|(api, versions)| (*api, *versions))
     }
@@ -71,11 +72,11 @@ impl FromIterator<(i16, VersionRange)> for ServedVersions {
     }
 }
 
-/// Asks a broker what it serves; the first thing on every connection. A broker that knows version 5
-/// refuses if it is not the one that is `expected`.
+/// Sends `ApiVersions`, the first request on every connection. A broker that supports version 5
+/// refuses the request if it is not the `expected` broker.
 ///
-/// A broker that does not know our version of the question says which it knows, in the layout of
-/// version 0, and is asked again.
+/// A broker that does not support our version of the request returns its own versions, in the
+/// layout of version 0. The request is then sent again.
 pub(crate) async fn negotiate<S>(
     reader: &mut FrameReader<S>,
     client_id: &str,
@@ -87,7 +88,7 @@ where
     let ours = ApiVersionsRequest::VERSIONS;
     let newest = match expected {
         Some(_) => ours.max,
-        // More brokers know it, and are not asked twice.
+        // More brokers support this version, which saves a second request.
         None => IDENTITY_VERSION - 1,
     };
     let first = ask(reader, client_id, expected, newest).await?;
@@ -136,7 +137,7 @@ where
             found,
         });
     }
-    // An answer that begins with this error has the layout of version 0.
+    // A response with `UnsupportedVersion` has the layout of version 0.
     let mut ahead = Decoder::new(&answer);
     ResponseHeader::decode(&mut ahead, ApiKey::ApiVersions, version)?;
     let layout = match ErrorCode::from(ahead.read_i16()?) {

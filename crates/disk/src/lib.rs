@@ -1,4 +1,4 @@
-//! The only door to the file system.
+//! The only interface to the file system.
 //!
 //! The log engine and the metadata log touch files only through [`Disk`] and [`DiskFile`], so that
 //! a test can record each operation, lose what was never synced, tear the last write, and start
@@ -8,12 +8,12 @@
 //! - a write is durable only after [`DiskFile::sync_data`] on that file returned;
 //! - a created, renamed or removed name is durable only after [`Disk::sync_dir`] on its directory;
 //! - a rename replaces its target in one step;
-//! - a failed sync says that earlier writes may be lost for good: it is never retried.
+//! - after a failed sync, earlier writes may be lost permanently, so a sync is never retried.
 //!
-//! All calls block. They belong on a thread that may block, never on an async runtime's worker.
+//! All calls block. Make them on a thread that may block, never on an async runtime's worker.
 //!
-//! - `real`: the kernel's files
-//! - `memory` (feature `simulation`): files in memory that crash and fail
+//! - `real`: the operating system's files
+//! - `memory` (feature `simulation`): files in memory, with simulated crashes and errors
 
 mod real;
 
@@ -42,7 +42,7 @@ pub enum OpenMode {
     CreateEmpty,
 }
 
-/// What kind of thing a name refers to.
+/// The kind of a directory entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EntryKind {
     /// A regular file.
@@ -54,28 +54,28 @@ pub enum EntryKind {
 /// One name in a directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DirEntry {
-    /// The name alone, without its directory. Names that are not UTF-8 are never listed: we make
-    /// none.
+    /// The name without its directory. Names that are not UTF-8 are never listed, because we never
+    /// create such names.
     pub name: String,
     /// File or directory.
     pub kind: EntryKind,
 }
 
-/// What [`Disk::stat`] knows about a name.
+/// The result of [`Disk::stat`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FileStat {
     /// File or directory.
     pub kind: EntryKind,
-    /// Bytes in the file, without space preallocated behind its end.
+    /// The file's length in bytes, without space that is preallocated after its end.
     pub len: u64,
     /// Last modification, in milliseconds since the Unix epoch.
     pub modified_ms: i64,
 }
 
-/// Names the page cache through which a directory is written.
+/// Identifies the page cache through which a directory is written.
 ///
-/// Two equal values, read at different times, say that every write made in between is still there,
-/// synced or not: neither the kernel nor the mounted file system was replaced.
+/// If two values from different times are equal, neither the kernel nor the mounted file system was
+/// replaced. So every write between them still exists, synced or not.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PageCacheIdentity {
     /// The kernel's boot id: a new one at each boot.
@@ -84,8 +84,8 @@ pub struct PageCacheIdentity {
     pub mount: String,
 }
 
-/// How much room a file system has, as it says itself. It may be wrong in either direction: a
-/// quota can end earlier, and freed space can appear late.
+/// The space that a file system reports. It may be too high because of a quota, or too low because
+/// freed space appears late.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Space {
     /// Bytes that a process without privileges may still write.
@@ -99,7 +99,7 @@ pub trait Disk: fmt::Debug + Send + Sync {
     /// Opens a file.
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>>;
 
-    /// Renames a file or a directory; a file that bears the new name already is replaced.
+    /// Renames a file or a directory. An existing file with the new name is replaced.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
 
     /// Removes a file's name. Handles that are open keep working.
@@ -111,23 +111,23 @@ pub trait Disk: fmt::Debug + Send + Sync {
     /// Removes an empty directory.
     fn remove_dir(&self, path: &Path) -> io::Result<()>;
 
-    /// Makes the names in a directory durable: what was created, renamed or removed there.
+    /// Makes the created, renamed and removed names in a directory durable.
     fn sync_dir(&self, path: &Path) -> io::Result<()>;
 
     /// Lists a directory, in no particular order.
     fn list(&self, path: &Path) -> io::Result<Vec<DirEntry>>;
 
-    /// Looks a name up; an absent one is [`io::ErrorKind::NotFound`].
+    /// Returns the metadata of a path, or [`io::ErrorKind::NotFound`] if it does not exist.
     fn stat(&self, path: &Path) -> io::Result<FileStat>;
 
-    /// Takes an exclusive lock on a file, which is created if missing. `None` says that somebody
-    /// else holds it. The lock lasts until the value is dropped or the process ends.
+    /// Takes an exclusive lock on a file, which is created if missing. Returns `None` if the file
+    /// is already locked. The lock lasts until the value is dropped or the process ends.
     fn lock(&self, path: &Path) -> io::Result<Option<Box<dyn FileLock>>>;
 
     /// The identity of the page cache behind `dir`.
     fn page_cache_identity(&self, dir: &Path) -> io::Result<PageCacheIdentity>;
 
-    /// The room on the file system that `dir` is on. One cheap call to the kernel.
+    /// The space of the file system that contains `dir`. This is one cheap system call.
     fn space(&self, dir: &Path) -> io::Result<Space>;
 }
 
@@ -143,28 +143,28 @@ pub trait DiskFile: fmt::Debug + Send + Sync {
     /// Reads at `position` until `buffer` is full or the file ends; returns the bytes read.
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize>;
 
-    /// Writes all `parts`, one behind the other, from `position` on. A failure may leave any
-    /// prefix of them in the file.
+    /// Writes all `parts` in order, starting at `position`. A failure may leave any prefix of them
+    /// in the file.
     fn write_all_at(&self, parts: &mut [IoSlice<'_>], position: u64) -> io::Result<()>;
 
     /// The file's length.
     fn len(&self) -> io::Result<u64>;
 
-    /// Cuts the file, or extends it with zeros.
+    /// Truncates the file, or extends it with zeros.
     fn set_len(&self, len: u64) -> io::Result<()>;
 
     /// Makes everything written so far, and the length, durable.
     fn sync_data(&self) -> io::Result<()>;
 
-    /// Asks for disk blocks for a range of the file, without changing the file's length.
-    /// A file system that cannot do this is no error: preallocation only saves time.
+    /// Allocates disk blocks for a range of the file, without changing the file's length. It is not
+    /// an error if the file system cannot do this, because preallocation only saves time.
     fn preallocate(&self, bytes: Range<u64>) -> io::Result<()>;
 
-    /// The kernel's descriptor, for `sendfile`; `None` where no kernel file stands behind it.
+    /// The file descriptor, for `sendfile`. `None` if this is not a real file.
     fn fd(&self) -> Option<BorrowedFd<'_>>;
 
-    /// Fills `buffer` from `position`; a file that ends before is
-    /// [`io::ErrorKind::UnexpectedEof`].
+    /// Fills `buffer` from `position`. Returns [`io::ErrorKind::UnexpectedEof`] if the file ends
+    /// first.
     fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> io::Result<()> {
         let wanted = buffer.len();
         if self.read_at(buffer, position)? < wanted {
@@ -195,9 +195,9 @@ pub fn write_file_atomically(disk: &dyn Disk, path: &Path, content: &[u8]) -> io
     disk.sync_dir(path.parent().unwrap_or_else(|| Path::new("/")))
 }
 
-/// As [`write_file_atomically`], but the new content is durable only once the directory is synced:
-/// until then a crash may bring the old one back. It is a temporary file beside the old one,
-/// synced, and then renamed over it.
+/// Like [`write_file_atomically`], but the new content is durable only after the directory is
+/// synced. Until then a crash may restore the old content. It writes and syncs a temporary file,
+/// and renames it over the old file.
 pub fn replace_file(disk: &dyn Disk, path: &Path, content: &[u8]) -> io::Result<()> {
     let temporary = temporary_path(path);
     let file = disk.open(&temporary, OpenMode::CreateEmpty)?;
@@ -206,8 +206,8 @@ pub fn replace_file(disk: &dyn Disk, path: &Path, content: &[u8]) -> io::Result<
     disk.rename(&temporary, path)
 }
 
-/// Where [`replace_file`] prepares the new content of `path`. A crash may leave this file
-/// behind; the next write replaces it.
+/// The temporary file that [`replace_file`] uses for `path`. A crash may leave this file behind.
+/// The next write replaces it.
 pub fn temporary_path(path: &Path) -> PathBuf {
     let mut name = path.file_name().unwrap_or_default().to_owned();
     name.push(".tmp");

@@ -1,14 +1,14 @@
-//! A file system in memory that remembers how it got there, for tests of what a crash leaves.
+//! A file system in memory that records its history, for crash tests.
 //!
-//! Every change and every sync is recorded. [`MemoryDisk::history`] hands the record out, and
-//! [`crash`] turns it into the file systems that a crash at any point could have left: POSIX
-//! promises nothing about changes that were not synced, so each of them may be there or not,
-//! whatever became of the others.
+//! Every change and every sync is recorded. [`MemoryDisk::history`] returns the record, and
+//! [`crash`] builds from it the file systems that a crash at any point could have left. POSIX
+//! promises nothing about unsynced changes, so each of them may be lost, independently of the
+//! others.
 //!
-//! [`MemoryDisk::fail`] makes a chosen operation fail. A write that fails leaves half of its bytes,
-//! and whole sectors only where it replaces older bytes. After a sync that failed, no later sync
-//! makes the lost changes durable. [`MemoryDisk::stop_after`] ends the process in the middle of
-//! what it does.
+//! [`MemoryDisk::fail`] makes a chosen operation fail. A failed write leaves half of its bytes. If
+//! it overwrites older bytes, it leaves only whole sectors. After a failed sync, no later sync
+//! makes the lost changes durable. [`MemoryDisk::stop_after`] simulates the death of the process in
+//! the middle of its work.
 
 pub mod crash;
 mod image;
@@ -36,26 +36,26 @@ pub struct MemoryDisk {
 
 #[derive(Debug)]
 struct State {
-    /// What a process sees.
+    /// The state that a running process sees.
     live: Image,
-    /// Where the record begins: all of it durable.
+    /// The state at the start of the history. All of it is durable.
     initial: Image,
     events: Vec<Event>,
-    /// Events at the beginning that an earlier process left unsynced.
+    /// The number of events at the start that an earlier process left unsynced.
     inherited: usize,
     locked: BTreeSet<NodeId>,
     boot: u64,
-    /// Bytes that all files together may have; without it there is no end.
+    /// The most bytes of all files together. `None` means no limit.
     total_bytes: Option<u64>,
-    /// Changes and syncs left before the one that fails, and how.
+    /// The number of changes and syncs before the one that fails, and its error.
     fault: Option<(usize, io::ErrorKind)>,
-    /// Looks left before the one that fails, and how.
+    /// The number of read-only operations before the one that fails, and its error.
     look_fault: Option<(usize, io::ErrorKind)>,
-    /// Changes and syncs left before the process dies, if it is to die.
+    /// The number of changes and syncs before the process dies, if it should die.
     life: Option<usize>,
-    /// Whether a later sync covers what a failed one did not.
+    /// Whether a later sync makes the changes of a failed sync durable.
     syncs_recover: bool,
-    /// Tells which place in the code syncs.
+    /// Returns the place in the code that calls a sync.
     sync_caller: Option<fn() -> String>,
 }
 
@@ -115,7 +115,7 @@ impl MemoryDisk {
         }
     }
 
-    /// What happened after the first `count` events, each in one line.
+    /// The events after the first `count`, one line for each.
     pub fn events_since(&self, count: usize) -> Vec<String> {
         let state = self.state.lock();
         state
@@ -126,24 +126,23 @@ impl MemoryDisk {
             .collect()
     }
 
-    /// What a crash would find now. [`History::for_each_point`] visits all earlier points too.
+    /// The crash point for a crash now. [`History::for_each_point`] visits all earlier points too.
     pub fn crash_point(&self) -> CrashPoint {
         self.history().end()
     }
 
-    /// A number that tells apart what is visible on two disks: names, lengths and bytes.
+    /// A hash of the visible names, lengths and bytes, to compare two disks.
     pub fn fingerprint(&self) -> u64 {
         self.state.lock().live.fingerprint()
     }
 
-    /// Has every sync from now on recorded with the place in the code that wants it, as `caller`
-    /// finds out.
+    /// From now on, records each sync with the place in the code that `caller` returns.
     pub fn record_sync_callers(&self, caller: fn() -> String) {
         self.state.lock().sync_caller = Some(caller);
     }
 
-    /// From now on all files together have room for so many bytes. What a write cannot find room
-    /// for it leaves out, and fails.
+    /// Limits the size of all files together to `bytes`. A write that does not fit writes only the
+    /// part that fits, and fails.
     pub fn set_total_bytes(&self, bytes: u64) {
         self.state.lock().total_bytes = Some(bytes);
     }
@@ -155,8 +154,8 @@ impl MemoryDisk {
         state.total_bytes = Some(state.live.used_bytes());
     }
 
-    /// The process dies after `operations` more operations that change or sync something: whatever
-    /// it does afterwards fails and leaves no trace. What was not synced is still there.
+    /// Simulates the death of the process after `operations` more changes or syncs. Later changes
+    /// and syncs fail and have no effect. Unsynced data is kept.
     pub fn stop_after(&self, operations: usize) {
         self.state.lock().life = Some(operations);
     }
@@ -166,35 +165,34 @@ impl MemoryDisk {
         self.state.lock().life == Some(0)
     }
 
-    /// The process has ended, and the kernel releases its locks, whatever the process forgot.
+    /// Releases all locks, as the kernel does when a process ends.
     pub fn release_locks(&self) {
         self.state.lock().locked.clear();
     }
 
-    /// The next process begins, after [`stop_after`](Self::stop_after).
+    /// Simulates the start of the next process, after [`stop_after`](Self::stop_after).
     pub fn restart(&self) {
         self.state.lock().life = None;
     }
 
-    /// Lets `operations` more operations that change or sync something succeed; the one after them
-    /// fails with `error`, once.
+    /// Lets `operations` more changes or syncs succeed. The next one fails with `error`, once.
     pub fn fail(&self, operations: usize, error: io::ErrorKind) {
         self.state.lock().fault = Some((operations, error));
     }
 
-    /// From now on a failed sync loses nothing for good: a later one covers its changes too. Linux
-    /// does not promise that; see [`fail`](Self::fail).
+    /// From now on, a later sync makes the changes of a failed sync durable. Linux does not promise
+    /// that; see [`fail`](Self::fail).
     pub fn let_syncs_recover(&self) {
         self.state.lock().syncs_recover = true;
     }
 
-    /// Lets `looks` more operations that change nothing succeed (opening, reading, listing, asking
-    /// for a length, for room, for what a path is); the one after them fails with `error`, once.
+    /// Lets `looks` more read-only operations succeed (open, read, list, length, space, stat). The
+    /// next one fails with `error`, once.
     pub fn fail_look(&self, looks: usize, error: io::ErrorKind) {
         self.state.lock().look_fault = Some((looks, error));
     }
 
-    /// Whether a failure asked for is still to come.
+    /// Whether an injected failure has not happened yet.
     pub fn fault_pending(&self) -> bool {
         let state = self.state.lock();
         state.fault.is_some() || state.look_fault.is_some()
@@ -207,7 +205,7 @@ impl MemoryDisk {
         state.events.iter().filter(failed).count()
     }
 
-    /// Flips the bits of `mask` in one byte of a file, behind everybody's back.
+    /// Flips the bits of `mask` in one byte of a file, to simulate silent corruption.
     pub fn corrupt(&self, path: &Path, position: u64, mask: u8) -> io::Result<()> {
         let mut state = self.state.lock();
         let file = state.live.resolve(path)?;
@@ -230,13 +228,13 @@ impl MemoryDisk {
 }
 
 impl State {
-    /// Bytes that files may still grow by.
+    /// The number of bytes by which files may still grow.
     fn free_bytes(&self) -> u64 {
         let left = |total: u64| total.saturating_sub(self.live.used_bytes());
         self.total_bytes.map_or(u64::MAX, left)
     }
 
-    /// How many of `len` bytes at `position` find room.
+    /// How many of `len` bytes at `position` fit on the disk.
     fn room_for(&self, file: NodeId, position: u64, len: u64) -> io::Result<u64> {
         let end = position.saturating_add(len);
         let grows_by = end.saturating_sub(self.live.file(file)?.len() as u64);
@@ -490,7 +488,7 @@ impl Drop for MemoryLock {
 struct MemoryFile {
     state: Arc<Mutex<State>>,
     node: NodeId,
-    /// As it was opened: names the place of a sync.
+    /// The path at the time of opening. It is used to name the site of a sync.
     path: PathBuf,
     writable: bool,
 }

@@ -1,8 +1,7 @@
-//! The kernel's file system behind the [`Disk`] seam.
+//! Implements [`Disk`] with the operating system's file system.
 //!
-//! Interrupted calls are repeated and short reads and writes continued here, so that no caller
-//! needs to know of them. What this file does not do: cache, retry a failed sync, or remember
-//! anything between calls.
+//! This module retries interrupted calls and continues short reads and writes, so callers never see
+//! them. It does not cache, does not retry a failed sync, and keeps no state between calls.
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, IoSlice};
@@ -121,12 +120,12 @@ impl Disk for RealDisk {
     }
 }
 
-/// The number that the kernel gave to a disk when it appeared. One that drops out and comes back
-/// gets another number, and what was not written to it is gone. `None` for file systems without a
-/// disk of their own, and before Linux 5.15.
+/// The kernel's sequence number of a disk (`diskseq`). A disk that disconnects and comes back gets
+/// a new number, and has lost its unsynced writes. `None` for file systems without their own disk,
+/// and before Linux 5.15.
 fn disk_sequence(device: &str) -> Option<String> {
     let folder = Path::new("/sys/dev/block").join(device);
-    // The folder of a partition is in that of its disk.
+    // A partition's folder is inside its disk's folder.
     let files = ["diskseq", "../diskseq"].map(|name| folder.join(name));
     let sequence = files
         .iter()
@@ -142,7 +141,7 @@ fn kind_of(file_type: fs::FileType) -> EntryKind {
     }
 }
 
-/// Dropping the file closes its descriptor, and with it the lock.
+/// Dropping the file closes its descriptor, which releases the lock.
 #[derive(Debug)]
 struct RealLock {
     _file: File,

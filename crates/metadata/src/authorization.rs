@@ -1,16 +1,15 @@
-//! Who may do what: the decisions of Apache Kafka's StandardAuthorizer.
+//! Authorizes operations by ACLs, with the same decisions as Apache Kafka's StandardAuthorizer.
 //!
-//! 1. The rules about a resource are those for its name, for any beginning of its name, and for
-//!    `*`.
-//! 2. Of these, a rule counts if principal, host and operation match.
-//! 3. One that denies wins over all that allow.
-//! 4. Where rules exist and none of them counts, the answer is no. Where there are none at all, the
-//!    broker's configuration answers.
+//! 1. The rules of a resource are the rules for its name, for any prefix of its name, and for `*`.
+//! 2. Such a rule applies if principal, host and operation match.
+//! 3. A deny rule wins over all allow rules.
+//! 4. If the resource has rules and none applies, access is denied. If it has no rules, the
+//!    broker's configuration decides.
 //!
-//! To allow Read, Write, Delete or Alter allows Describe as well, and AlterConfigs allows
-//! DescribeConfigs. To deny them denies nothing else.
+//! Allowing Read, Write, Delete or Alter also allows Describe. Allowing AlterConfigs also allows
+//! DescribeConfigs. Denying an operation denies nothing else.
 //!
-//! Super users are not known here: whoever asks looks there first.
+//! This module does not know super users. The caller checks for them first.
 
 use std::{collections::BTreeSet, fmt, net::IpAddr};
 
@@ -20,10 +19,10 @@ use odradek_protocol::acl::{
 
 use crate::image::{AccessRule, AclsImage, ResourcePattern};
 
-/// The principal that stands for everybody.
+/// The wildcard principal, which matches every user.
 pub const EVERYBODY: &str = "User:*";
 
-/// Who asks.
+/// The principal and the host of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Asker<'a> {
     /// Such as `User:alice`.
@@ -32,21 +31,21 @@ pub struct Asker<'a> {
     pub host: IpAddr,
 }
 
-/// The answer, with its reason.
+/// The result of an authorization, with its reason.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Decision {
     /// This rule allows it.
     AllowedBy(ResourcePattern, AccessRule),
     /// This rule denies it.
     DeniedBy(ResourcePattern, AccessRule),
-    /// There are rules about the resource, and none that counts.
+    /// The resource has rules, but none applies.
     NoRuleCounts,
-    /// There is no rule about the resource at all.
+    /// The resource has no rules.
     NoRule,
 }
 
 impl Decision {
-    /// Whether the answer is yes. `without_rules` is the one where there are no rules:
+    /// Whether access is allowed. `without_rules` is the result for a resource without rules:
     /// `allow.everyone.if.no.acl.found`.
     pub const fn is_yes(&self, without_rules: bool) -> bool {
         match self {
@@ -108,8 +107,8 @@ impl AclsImage {
         }
     }
 
-    /// Whether there can be a resource of that type on which the operation is allowed: some rule
-    /// allows it, and none denies it for the same names.
+    /// Whether the operation is allowed on at least one possible resource of this type: some rule
+    /// allows it, and no rule denies it for the same names.
     ///
     /// As in Kafka's `authorizeByResourceType`, implied rights do not count here.
     pub fn allows_somewhere(
@@ -151,7 +150,7 @@ impl AclsImage {
         })
     }
 
-    /// The rules about a resource: for its name, for `*`, and for beginnings of its name.
+    /// The rules of a resource: for its name, for `*`, and for prefixes of its name.
     fn matching<'a>(
         &'a self,
         resource_type: ResourceType,
@@ -163,14 +162,14 @@ impl AclsImage {
             name: name.into(),
         };
         let exactly = move |wanted: ResourcePattern| {
-            // The pattern of the map, which lives as long as the rules.
+            // Return the map's own key, because it lives as long as the rules.
             self.last_until(&wanted)
                 .filter(|(found, _)| **found == wanted)
         };
         let every_name = (name != EVERY_NAME).then(|| exactly(pattern(LITERAL, EVERY_NAME)));
         let literal = [exactly(pattern(LITERAL, name)), every_name.flatten()];
-        // Beginnings of a name stand before it. Whoever is found and is none tells how much of the
-        // name the next one can have at most.
+        // The prefixes of a name sort before it, so search backwards. If a found entry is not a
+        // prefix, its common prefix with the name limits the next search.
         let mut rest = Some(name);
         let prefixed = std::iter::from_fn(move || {
             while let Some(until) = rest {
@@ -220,8 +219,8 @@ impl AccessRule {
     }
 }
 
-/// Whether an address is meant by the host of a rule: `*`, an address, or a range such as
-/// `10.0.0.0/8` (KIP-1276).
+/// Whether an address matches the host of a rule: `*`, an address, or a range such as `10.0.0.0/8`
+/// (KIP-1276).
 fn is_from(host: &str, address: IpAddr) -> bool {
     if host == "*" {
         return true;
@@ -251,7 +250,7 @@ pub(crate) fn address_range(host: &str) -> Option<(IpAddr, u32)> {
     (len <= len_max && network == network.to_canonical()).then_some((network, len))
 }
 
-/// What two names have in common at their beginnings, in whole characters.
+/// The common prefix of two names, in whole characters.
 fn common_beginning<'a>(one: &str, other: &'a str) -> &'a str {
     let pairs = one.chars().zip(other.char_indices());
     let differing = pairs.into_iter().find(|(a, (_, b))| a != b);

@@ -1,4 +1,4 @@
-//! Each trap of Kafka's authorizer as a line of a table.
+//! The special cases of Kafka's authorizer, each as a line of a table.
 #![allow(clippy::unwrap_used)]
 
 use std::net::Ipv4Addr;
@@ -7,7 +7,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-/// Reads rules, one a line: `allow|deny principal host operation type pattern name`.
+/// Reads rules, one on each line: `allow|deny principal host operation type pattern name`.
 fn rules(text: &str) -> AclsImage {
     let mut image = crate::MetadataImage::default();
     for line in text.lines().map(str::trim).filter(|line| !line.is_empty()) {
@@ -64,11 +64,11 @@ const ALICE: Asker<'_> = Asker {
 enum Answer {
     Yes,
     No,
-    /// As `allow.everyone.if.no.acl.found` says.
+    /// `allow.everyone.if.no.acl.found` decides.
     Configured,
 }
 
-/// What happens when alice, from 10.1.2.3, wants to do that to the topic.
+/// Checks the decision when alice, from 10.1.2.3, requests `operation` on `topic`.
 fn check(text: &str, operation: &str, topic: &str, expected: Answer) {
     let operation = operation_named(operation).unwrap();
     let decision = rules(text).decide(ALICE, operation, ResourceType::Topic, topic);
@@ -88,8 +88,8 @@ fn check(text: &str, operation: &str, topic: &str, expected: Answer) {
     );
 }
 
-/// Whether alice may do that to the topic, and the rules that there are. Where a rule is
-/// `configured`, `allow.everyone.if.no.acl.found` decides.
+/// Each case has the expected decision for alice, the operation, the topic and the rules.
+/// `configured` means that `allow.everyone.if.no.acl.found` decides.
 const TRAPS: &str = "
 configured read foo:
 yes        read foo: allow alice * read topic literal foo
@@ -199,7 +199,7 @@ fn a_right_on_any_topic_is_found_unless_it_is_denied_there() {
 }
 
 proptest! {
-    /// The search for beginnings of a name finds what looking at each rule finds.
+    /// The prefix search finds the same rules as a scan of all rules.
     #[test]
     fn no_rule_is_overlooked(
         names in prop::collection::vec("[abé*]{1,4}", 0..12),

@@ -17,25 +17,25 @@ pub const CORDONED: &str = "cordoned.log.dirs";
 pub const DRAINED: &str = "broker.drained";
 
 /// Whether a broker leaves the cluster. `false` means that a removal was cancelled, and that the
-/// controller has not given the broker its vote back yet.
+/// controller has not yet made the broker a voter again.
 pub const LEAVING: &str = "broker.leaving";
 
-/// See the module's documentation. The later variants take more from the broker.
+/// See the module's documentation. Each variant includes the restrictions of the earlier ones.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Duty {
-    /// Everything.
+    /// No restrictions.
     #[default]
     Full,
     /// It gets no new replicas.
     Cordoned,
-    /// It also leads nothing that another replica in sync can lead.
+    /// It also leads no partition that another in-sync replica can lead.
     Drained,
     /// It also gives away all replicas and its vote.
     Leaving,
 }
 
 impl Duty {
-    /// The keys that say it.
+    /// The config keys that set the duty.
     pub const KEYS: [&str; 3] = [CORDONED, DRAINED, LEAVING];
 
     /// The duty that the configuration of one broker sets.
@@ -58,11 +58,11 @@ impl Duty {
 pub enum DutyChange {
     /// It gets no new replicas.
     Cordon,
-    /// Others lead in its place.
+    /// Other brokers take over its leaderships.
     Drain,
     /// It leaves the cluster.
     Remove,
-    /// It does everything again.
+    /// It returns to full duty.
     Undrain,
 }
 
@@ -78,18 +78,18 @@ impl DutyChange {
         })
     }
 
-    /// The keys that change, with their new values; one without a value is removed.
+    /// The keys that change, with their new values. `None` removes the key.
     pub fn keys(self) -> Vec<(&'static str, Option<&'static str>)> {
         match self {
             Self::Cordon => vec![(CORDONED, Some("*"))],
             Self::Drain => vec![(DRAINED, Some("true"))],
             Self::Remove => vec![(LEAVING, Some("true"))],
-            // The controller removes the last one when the broker has its vote again.
+            // The controller removes `LEAVING` when the broker is a voter again.
             Self::Undrain => vec![(CORDONED, None), (DRAINED, None), (LEAVING, Some("false"))],
         }
     }
 
-    /// Whether a broker with that duty is what was asked for.
+    /// Whether a broker with `duty` already satisfies this change.
     pub fn has_come_true(self, duty: Duty) -> bool {
         match self {
             Self::Cordon => Duty::Cordoned <= duty,

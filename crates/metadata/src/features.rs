@@ -1,9 +1,8 @@
 //! Features: levels that the whole cluster has agreed on (KIP-584).
 //!
-//! `metadata.version` says which records the controllers may write. A record that earlier programs
-//! do not know comes with a new level, and is written once every broker knows it. The levels have
-//! the numbers and names of Apache Kafka's, so that Kafka's tools can show them; what each brings
-//! is ours:
+//! `metadata.version` says which records the controllers may write. A new record type needs a new
+//! level, and is written only when every broker supports that level. The levels have Apache Kafka's
+//! numbers and names, so that Kafka's tools can show them. Their contents are our own:
 //!
 //! | Level | Name | Records |
 //! |---|---|---|
@@ -11,8 +10,8 @@
 //! | 25 | 4.0-IV3 | UnregisterBroker; partitions on their way to other brokers |
 //! | 26 | 4.1-IV0 | users with SCRAM, ACLs, quotas |
 //!
-//! `transaction.version` says how transactional clients may speak. From level 2 on each transaction
-//! has an epoch of its own, and partitions are added by their leaders (KIP-890).
+//! `transaction.version` selects the protocol of transactional clients. From level 2 on, each
+//! transaction has its own epoch, and partitions are added by their leaders (KIP-890).
 
 use std::ops::RangeInclusive;
 
@@ -84,7 +83,7 @@ impl BrokerImage {
     }
 }
 
-/// The levels of a feature that a broker can work with that has registered with `features`.
+/// The levels of `feature` that a broker supports, given the `features` of its registration.
 pub(crate) fn supported(features: &[BrokerFeature], feature: &str) -> Option<RangeInclusive<i16>> {
     let known = features.iter().find(|known| known.name == feature);
     match known {

@@ -7,14 +7,14 @@
 //! - [`image`]: the state that all committed records make, as one immutable value
 //! - [`delta`]: the differences between two images
 //!
-//! and beside them
-//! - [`authorization`]: who may do what
-//! - [`duty`]: what operators have taken from brokers
+//! Other modules:
+//! - [`authorization`]: authorizes operations by ACLs
+//! - [`duty`]: whether a broker is cordoned, drained or leaving
 //! - [`features`]: which records all brokers of a cluster can read
 //! - [`topic_name`]: which names are legal, and which belong to the broker itself
 //!
-//! Deliberately absent: files, sockets, clocks and randomness. `odradek-quorum` stores the bytes,
-//! and the broker connects the two.
+//! This crate uses no files, sockets, clocks or randomness. `odradek-quorum` stores the bytes, and
+//! the broker connects the two crates.
 
 pub mod authorization;
 pub mod decide;

@@ -24,7 +24,7 @@ use uuid::Uuid;
 const BATCH_FORMAT: u8 = 1;
 
 message! {
-    /// The id of the cluster; the first record there is, written once.
+    /// The id of the cluster. This is the first record, and it is written once.
     pub struct ClusterIdRecord {
         /// 22 characters of URL-safe base64.
         pub cluster_id: String;
@@ -42,7 +42,7 @@ message! {
     pub struct RegisterBrokerRecord {
         /// `node.id`.
         pub broker_id: i32;
-        /// Drawn anew at each start of the process.
+        /// Random, and new at each start of the process.
         pub incarnation_id: Uuid;
         /// One for each listener.
         pub endpoints: Vec<BrokerEndpoint>;
@@ -153,7 +153,7 @@ message! {
         pub next: i64;
     }
 
-    /// What a user logs in with by SCRAM was set.
+    /// A user's SCRAM credential was set.
     pub struct ScramCredentialRecord {
         /// The user's name.
         pub user: String;
@@ -165,11 +165,11 @@ message! {
         pub stored_key: Bytes;
         /// Makes the server's proof.
         pub server_key: Bytes;
-        /// How often the password was hashed.
+        /// The number of hash iterations.
         pub iterations: i32;
     }
 
-    /// A user cannot log in by that mechanism any more.
+    /// A user's SCRAM credential for one mechanism was removed.
     pub struct RemoveScramCredentialRecord {
         /// The user's name.
         pub user: String;
@@ -177,7 +177,7 @@ message! {
         pub mechanism: i8;
     }
 
-    /// The secret from which answers to unknown users are made; written once.
+    /// The secret for making fake responses to unknown users. It is written once.
     pub struct ScramDecoyKeyRecord {
         /// The secret.
         pub key: Bytes;
@@ -187,19 +187,19 @@ message! {
     pub struct AccessRuleRecord {
         /// The type of resource, such as 2 for a topic.
         pub resource_type: i8;
-        /// The resource's name, or how it begins.
+        /// The resource's name, or a prefix of names.
         pub resource_name: String;
-        /// Which of the two: 3 for the name, 4 for the beginning.
+        /// 3 for a literal name, 4 for a prefix.
         pub pattern_type: i8;
-        /// Whom it is about, such as `User:alice`.
+        /// The principal, such as `User:alice`.
         pub principal: String;
-        /// Where the principal comes from; `*` for anywhere.
+        /// The client's host. `*` matches all hosts.
         pub host: String;
         /// The operation.
         pub operation: i8;
         /// Whether it is denied (2) or allowed (3).
         pub permission: i8;
-        /// Whether the rule with these fields is gone.
+        /// Whether the rule with these fields is removed.
         pub is_removed: bool;
     }
 
@@ -219,13 +219,13 @@ message! {
 /// Why a batch of records cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum RecordError {
-    /// The batch has another format.
+    /// The batch has an unknown format.
     #[error("metadata batch format {0} is unknown, this program knows {BATCH_FORMAT}")]
     UnknownFormat(u8),
     /// No record type has that number.
     #[error("metadata record type {0} is unknown: written by a later version")]
     UnknownType(u32),
-    /// The type has another version.
+    /// The version of the record is unknown.
     #[error("version {version} of {name} is unknown: written by a later version")]
     UnknownVersion {
         /// The type.
@@ -233,7 +233,7 @@ pub enum RecordError {
         /// Its version.
         version: u32,
     },
-    /// The bytes are not what the type says.
+    /// The bytes do not match the record type.
     #[error("read a metadata record")]
     Malformed(#[from] DecodeError),
     /// No resource has that number.
@@ -255,7 +255,7 @@ macro_rules! record_types {
         $number:literal $name:ident($body:ident) version $version:literal
         $(, since $level:literal)?;
     )*) => {
-        /// One committed fact.
+        /// One record of the metadata log.
         #[derive(Debug, Clone, PartialEq, Eq)]
         pub enum Record {
             $( #[doc = concat!("See [`", stringify!($body), "`].")] $name($body), )*
@@ -355,7 +355,7 @@ pub fn encode_batch<'a>(records: impl IntoIterator<Item = &'a Record>) -> Bytes 
     encoder.into_parts().0.into()
 }
 
-/// Reads what [`encode_batch`] wrote.
+/// Decodes a batch that [`encode_batch`] wrote.
 pub fn decode_batch(bytes: &Bytes) -> Result<Vec<Record>, RecordError> {
     let mut decoder = Decoder::new(bytes);
     let [format] = decoder.read_array()?;

@@ -17,7 +17,7 @@ fn any_batch_is_read_back() {
     }
 }
 
-/// One record with these head numbers and body.
+/// A batch of one record with this format, type number, version and body.
 fn batch(format: u8, number: u32, version: u32, body: &[u8]) -> Bytes {
     let mut encoder = Encoder::new();
     encoder.write_slice(&[format]);
@@ -52,7 +52,7 @@ fn an_unknown_tagged_field_is_skipped() {
     assert_eq!(records, [ProducerIdsRecord { next: 1000 }.into()]);
 }
 
-/// The first bytes were written before partitions had eligible replicas. Neither may ever change.
+/// The first encoding is from before eligible leader replicas. Both encodings must never change.
 #[test]
 fn partitions_of_all_versions_are_read_and_written_byte_for_byte() {
     let first = PartitionRecord {
@@ -109,7 +109,8 @@ fn a_cut_batch_is_refused() {
     let whole: Vec<_> = (0..bytes.len())
         .filter_map(|length| decode_batch(&bytes.slice(..length)).ok())
         .collect();
-    // Only where a record ends, which is why entries are framed and checksummed below.
+    // A truncated batch decodes only if it ends where a record ends. So the log that stores the
+    // entries must frame and checksum them.
     assert!(whole.iter().all(|found| records.starts_with(found)));
     assert_eq!(whole.len(), records.len());
 }

@@ -58,8 +58,8 @@ pub fn is_internal(name: &str) -> bool {
     INTERNAL.contains(&name)
 }
 
-/// The form under which two names collide: metrics write `.` as `_`, so `a.b` and `a_b` would
-/// report as one topic.
+/// Two names collide if their keys are equal. Metrics write `.` as `_`, so `a.b` and `a_b` would be
+/// reported as one topic.
 pub fn collision_key(name: &str) -> String {
     name.replace('.', "_")
 }

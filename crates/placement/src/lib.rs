@@ -1,10 +1,10 @@
-//! Placement: which brokers hold the replicas of partitions, and which of them leads. This file
-//! places new partitions; [`moves`] changes where those are that exist.
+//! Placement: chooses the brokers for the replicas of partitions, and their leaders. This file
+//! places new partitions, and [`moves`] moves existing ones.
 //!
 //! The controller uses this crate for topics that clients create, and the Kubernetes operator for
 //! its `KafkaTopic` resources. So both follow the same rules.
 //!
-//! The rules, the strongest first:
+//! The rules, in order of priority:
 //! 1. No broker gets two replicas of one partition.
 //! 2. Each partition has its replicas on as many racks as possible, evenly.
 //! 3. Within a topic, all brokers lead about the same number of partitions, and have about the same
@@ -15,12 +15,12 @@
 //! A stopped broker gets a replica only if there are too few others, and never becomes the
 //! preferred leader. So a topic can be created with all its replicas while a broker restarts.
 //!
-//! Rule 4 is the weakest on purpose. Otherwise a new, empty broker would get all partitions of the
-//! next topic, and would be the busiest broker.
+//! Rule 4 is last on purpose. Otherwise a new, empty broker would get all partitions of the next
+//! topic, and would be the busiest broker.
 //!
-//! [`Placement::replace`] finds who takes over a replica from a broker that gives it away.
+//! [`Placement::replace`] chooses a new broker for a replica that must move.
 //!
-//! Deliberately absent: I/O and randomness. The same question has the same answer.
+//! This crate has no I/O and no randomness. The same input gives the same result.
 
 pub mod moves;
 mod replacement;
@@ -29,7 +29,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use thiserror::Error;
 
-/// A broker that may get replicas, with what it holds already.
+/// A broker that may get replicas, with its current load.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Broker {
     /// `node.id`.
@@ -38,9 +38,9 @@ pub struct Broker {
     pub rack: Option<String>,
     /// Whether it is down or about to stop.
     pub is_away: bool,
-    /// Partitions of all topics whose preferred leader this broker is.
+    /// The number of partitions, of all topics, that have this broker as preferred leader.
     pub leaders: usize,
-    /// Replicas of all topics on this broker, those of the partitions that it leads included.
+    /// The number of replicas on this broker, of all topics. Leaders are included.
     pub replicas: usize,
 }
 
@@ -55,22 +55,22 @@ pub struct NewPartitions<'a> {
     pub existing: &'a [Vec<i32>],
 }
 
-/// A partition cannot have more replicas than there are brokers, and one of them has to serve.
+/// There are fewer brokers than replicas, or no broker is active.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error(
     "{replication_factor} replicas of a partition need as many brokers, but there are {brokers}"
 )]
 pub struct TooFewBrokers {
-    /// Replicas that were asked for.
+    /// The requested number of replicas.
     pub replication_factor: usize,
-    /// Brokers that may get replicas; 0 if none serves.
+    /// The number of brokers that may get replicas. It is 0 if no broker is active.
     pub brokers: usize,
 }
 
-/// Places the partitions of one topic after the other and remembers where they went.
+/// Places topics one after the other, and remembers the choices.
 #[derive(Debug, Clone)]
 pub struct Placement {
-    /// Sorted by id, so that the order in which brokers are named changes nothing.
+    /// Sorted by id, so that the order of the input does not change the result.
     candidates: Vec<Candidate>,
 }
 
@@ -83,18 +83,18 @@ struct Candidate {
     topic: TopicShare,
 }
 
-/// What one broker has of the topic that is being placed.
+/// One broker's share of the topic that is being placed.
 #[derive(Debug, Clone, Default)]
 struct TopicShare {
     leaders: usize,
     replicas: usize,
-    /// Of the partitions led here, how many each broker leads next if this one fails, by its
-    /// position in `Placement::candidates`; empty until this broker leads.
+    /// For each broker, how many of this broker's partitions it would lead if this broker failed.
+    /// Indexed like `Placement::candidates`. Empty until this broker leads a partition.
     heirs: Vec<usize>,
 }
 
 impl Placement {
-    /// Starts from these brokers and what they hold now.
+    /// Starts from these brokers and their current load.
     pub fn new(brokers: impl IntoIterator<Item = Broker>) -> Self {
         let by_id: BTreeMap<i32, Broker> = brokers.into_iter().map(|it| (it.id, it)).collect();
         let mut racks = HashMap::new();
@@ -144,8 +144,8 @@ impl Placement {
             let found = self.candidates.binary_search_by_key(id, |it| it.broker.id);
             found.ok()
         };
-        // Replicas on brokers that are no candidates now count for nobody. Where the preferred
-        // leader is one of these, the next replica leads.
+        // Ignore replicas on brokers that are not candidates. If the preferred leader is ignored,
+        // the next replica counts as the leader.
         let known: Vec<Vec<usize>> = existing
             .iter()
             .map(|replicas| replicas.iter().filter_map(position).collect())
@@ -175,14 +175,15 @@ impl Placement {
             chosen.push(next);
         }
         if let [leader, followers @ ..] = chosen.as_mut_slice() {
-            // The first follower is the heir. The sort is stable: equal ones stay in turn.
+            // The first follower is the heir: it takes over if the leader fails. The sort is
+            // stable, so equal brokers still take turns.
             let is_away = |at: usize| self.candidates[at].broker.is_away;
             followers.sort_by_key(|at| (is_away(*at), self.inherited(*leader, *at)));
         }
         chosen
     }
 
-    /// Orders brokers: the smallest leads next.
+    /// The sort key for choosing a leader. The smallest wins.
     fn burden_of_leader(&self, at: usize) -> impl Ord + use<> {
         let Candidate { broker, topic, .. } = &self.candidates[at];
         (
@@ -195,7 +196,7 @@ impl Placement {
         )
     }
 
-    /// Orders the brokers of equally used racks: the smallest follows next.
+    /// The sort key for choosing a follower among equally used racks. The smallest wins.
     fn burden_of_follower(&self, leader: usize, at: usize) -> impl Ord + use<> {
         let Candidate { broker, topic, .. } = &self.candidates[at];
         // Neighbours of the leader first, so that equal brokers take turns.
@@ -205,7 +206,7 @@ impl Placement {
         (topic.replicas, inherited, broker.replicas, distance)
     }
 
-    /// Of how many partitions of `leader` the broker at this position is the heir.
+    /// How many partitions of `leader` the broker at this position would take over.
     fn inherited(&self, leader: usize, at: usize) -> usize {
         let heirs = &self.candidates[leader].topic.heirs;
         heirs.get(at).copied().unwrap_or(0)
@@ -227,7 +228,7 @@ impl Placement {
         }
     }
 
-    /// Counts a new partition as part of what the brokers hold.
+    /// Adds a new partition to the load of its brokers.
     fn add_to_brokers(&mut self, replicas: &[usize]) {
         for at in replicas {
             self.candidates[*at].broker.replicas += 1;

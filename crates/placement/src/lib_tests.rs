@@ -45,7 +45,7 @@ fn three_brokers_in_three_zones_share_twelve_partitions_exactly() {
         tally(&brokers, placed.iter().map(|replicas| &replicas[0])),
         [4, 4, 4]
     );
-    // If broker 1 fails, the two others take over as many of its partitions.
+    // If broker 1 fails, the other two take over equal numbers of its partitions.
     let heirs = placed.iter().filter(|replicas| replicas[0] == 1);
     let heirs = tally(&brokers, heirs.map(|replicas| &replicas[1]));
     assert_eq!(heirs, [0, 2, 2]);

@@ -1,4 +1,4 @@
-//! Replacement: which broker takes over a replica from a leaving broker.
+//! Chooses the broker that takes over a replica from a leaving broker.
 //!
 //! The other replicas of the partition do not move.
 

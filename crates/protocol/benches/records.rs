@@ -1,6 +1,6 @@
-//! What a leader spends on a producer's batch: `cargo bench -p odradek-protocol --bench records`.
+//! The leader's time for one produced batch: `cargo bench -p odradek-protocol --bench records`.
 //!
-//! Prints the best of several rounds; for orientation, not for docs/benchmarks.md.
+//! Prints the best of several rounds. The numbers are rough, and not for docs/benchmarks.md.
 
 #![allow(
     clippy::print_stdout,
@@ -18,7 +18,7 @@ use odradek_protocol::records::{
 
 const ROUNDS: usize = 7;
 
-/// Runs `work` for about 30 ms a round; nanoseconds per call in the best round.
+/// Runs `work` for about 30 ms per round. Returns the nanoseconds per call in the best round.
 fn best_ns(mut work: impl FnMut()) -> f64 {
     let started = Instant::now();
     work();

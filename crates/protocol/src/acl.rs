@@ -1,15 +1,15 @@
-//! Kafka's numbers and names of what access rules speak of: operations, resources, patterns.
+//! Kafka's numbers and names in ACLs: operations, resource types and pattern types.
 
 /// Matches every type, operation, permission or pattern type in a filter.
 pub const ANY: i8 = 1;
 
-/// In a filter: every rule that counts for the name, whatever its pattern type.
+/// In a filter: every rule that applies to the name, whatever its pattern type.
 pub const MATCH: i8 = 2;
 
-/// The pattern type of a name itself.
+/// The pattern type of an exact name.
 pub const LITERAL: i8 = 3;
 
-/// The pattern type of the beginning of names.
+/// The pattern type of a name prefix.
 pub const PREFIXED: i8 = 4;
 
 /// A rule that denies.
@@ -24,7 +24,7 @@ pub const EVERY_OPERATION: i8 = 2;
 /// The literal name that stands for all names.
 pub const EVERY_NAME: &str = "*";
 
-/// The only name that the cluster has as a resource.
+/// The only valid name of the cluster resource.
 pub const CLUSTER_NAME: &str = "kafka-cluster";
 
 macro_rules! numbered {
@@ -37,7 +37,7 @@ macro_rules! numbered {
         }
 
         impl $name {
-            /// All of them.
+            /// All variants.
             pub const ALL: &[Self] = &[$(Self::$variant),*];
 
             /// Kafka's number.
@@ -45,7 +45,7 @@ macro_rules! numbered {
                 self as i8
             }
 
-            /// The one with that number.
+            /// The variant with this number.
             pub fn from_number(number: i8) -> Option<Self> {
                 Self::ALL.iter().copied().find(|it| it.number() == number)
             }
@@ -61,7 +61,7 @@ macro_rules! numbered {
 }
 
 numbered! {
-    /// What somebody wants to do.
+    /// An operation that ACLs allow or deny.
     Operation {
         Read = 3, "READ";
         Write = 4, "WRITE";
@@ -80,7 +80,7 @@ numbered! {
 }
 
 numbered! {
-    /// The kind of thing to which it is done.
+    /// The type of resource that an ACL applies to.
     ResourceType {
         Topic = 2, "TOPIC";
         Group = 3, "GROUP";
@@ -92,7 +92,7 @@ numbered! {
 }
 
 impl ResourceType {
-    /// What can be done to a resource of that type.
+    /// The operations on a resource of this type.
     pub const fn operations(self) -> &'static [Operation] {
         use Operation::{
             Alter, AlterConfigs, ClusterAction, Create, CreateTokens, Delete, Describe,

@@ -1,15 +1,15 @@
-//! The APIs this codec speaks: their numbers, versions, and where each becomes flexible.
+//! The APIs of this codec: their keys, their versions, and their first flexible version.
 //!
-//! The table says what can be read and written. What a broker *advertises* is its own decision: an
-//! API listed in an ApiVersions response is a promise to serve it. APIs marked `between brokers`
-//! are never promised to clients.
+//! The table lists the versions that can be decoded and encoded. A broker decides which of them it
+//! *advertises*, and must serve every API in its ApiVersions response. APIs marked `between
+//! brokers` are never advertised to clients.
 
 use crate::primitives::VersionRange;
 
 /// The lowest Produce version to advertise, although nothing below 3 is accepted.
 ///
-/// Older librdkafka takes "Produce starts at 3" for "knows no gzip, snappy or lz4" and refuses to
-/// compress (KAFKA-18659), so Kafka advertises from 0, and so must we.
+/// If Produce starts at version 3, older librdkafka assumes that the broker has no gzip, snappy or
+/// lz4, and does not compress (KAFKA-18659). So Kafka advertises from 0, and we do the same.
 pub const PRODUCE_ADVERTISED_VERSION_MIN: i16 = 0;
 
 macro_rules! api_keys {
@@ -19,7 +19,7 @@ macro_rules! api_keys {
         versions $min:literal..=$max:literal $(, flexible $flexible:literal..)?
         $(, between $brokers:ident)?;
     )*) => {
-        /// The number in a request header that says what is being asked.
+        /// The number in a request header that identifies the API.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
         #[repr(i16)]
         pub enum ApiKey {
@@ -44,8 +44,8 @@ macro_rules! api_keys {
                 }
             }
 
-            /// Whether only brokers of one cluster use it among themselves. Such an API is never
-            /// advertised to clients.
+            /// Whether this API is used only between the brokers of one cluster. Such an API is
+            /// never advertised to clients.
             pub const fn is_between_brokers(self) -> bool {
                 match self {
                     $( Self::$name => api_keys!(@between $($brokers)?), )*
@@ -82,15 +82,15 @@ api_keys! {
     Produce = 0, versions 3..=13, flexible 9..;
     /// Reads record sets from partitions.
     Fetch = 1, versions 4..=17, flexible 12..;
-    /// Finds offsets by timestamp, and the first and last of a partition.
+    /// Finds offsets by timestamp, and the first and last offset of a partition.
     ListOffsets = 2, versions 1..=10, flexible 6..;
     /// Brokers, topics, partitions and their leaders.
     Metadata = 3, versions 0..=13, flexible 9..;
-    /// Stores a group's positions.
+    /// Commits a group's offsets.
     OffsetCommit = 8, versions 2..=9, flexible 8..;
-    /// Reads a group's positions.
+    /// Reads a group's committed offsets.
     OffsetFetch = 9, versions 1..=9, flexible 6..;
-    /// Which broker coordinates a group or a transactional id.
+    /// Finds the coordinator of a group or a transactional id.
     FindCoordinator = 10, versions 0..=6, flexible 3..;
     /// Joins a group and waits for the next generation.
     JoinGroup = 11, versions 0..=9, flexible 6..;
@@ -104,9 +104,9 @@ api_keys! {
     DescribeGroups = 15, versions 0..=6, flexible 5..;
     /// The groups a broker coordinates.
     ListGroups = 16, versions 0..=5, flexible 3..;
-    /// How a client wants to log in.
+    /// Chooses the SASL mechanism of a login.
     SaslHandshake = 17, versions 0..=1;
-    /// Which APIs and versions the broker serves.
+    /// Lists the APIs and versions that the broker serves.
     ApiVersions = 18, versions 0..=5, flexible 3..;
     /// Creates topics.
     CreateTopics = 19, versions 2..=7, flexible 5..;
@@ -116,17 +116,17 @@ api_keys! {
     DeleteRecords = 21, versions 0..=2, flexible 2..;
     /// Gives a producer its id and epoch.
     InitProducerId = 22, versions 0..=5, flexible 2..;
-    /// Where a leader epoch ends, for finding a truncation.
+    /// Finds the end offset of a leader epoch, to detect log truncation.
     OffsetForLeaderEpoch = 23, versions 2..=4, flexible 4..;
     /// Adds partitions to a transaction.
     AddPartitionsToTxn = 24, versions 0..=5, flexible 3..;
-    /// Adds a group's positions to a transaction.
+    /// Adds a group's offsets to a transaction.
     AddOffsetsToTxn = 25, versions 0..=4, flexible 3..;
     /// Commits or aborts a transaction.
     EndTxn = 26, versions 0..=5, flexible 3..;
-    /// Notes in partitions how transactions ended.
+    /// Writes the commit or abort markers of transactions to partitions.
     WriteTxnMarkers = 27, versions 1..=2, flexible 1..;
-    /// Stores positions that count once their transaction is committed.
+    /// Commits offsets that take effect when their transaction commits.
     TxnOffsetCommit = 28, versions 0..=6, flexible 3..;
     /// Access control entries that match a filter.
     DescribeAcls = 29, versions 1..=3, flexible 2..;
@@ -146,25 +146,25 @@ api_keys! {
     CreatePartitions = 37, versions 0..=3, flexible 2..;
     /// Deletes empty groups.
     DeleteGroups = 42, versions 0..=2, flexible 2..;
-    /// Chooses the leaders of partitions anew.
+    /// Elects leaders for partitions.
     ElectLeaders = 43, versions 0..=2, flexible 2..;
     /// Changes single keys of the configuration of topics and brokers.
     IncrementalAlterConfigs = 44, versions 0..=1, flexible 1..;
     /// Moves partitions to other brokers.
     AlterPartitionReassignments = 45, versions 0..=1, flexible 0..;
-    /// Which partitions are moving.
+    /// Lists the partitions that are moving.
     ListPartitionReassignments = 46, versions 0..=0, flexible 0..;
-    /// Deletes single positions of a group.
+    /// Deletes single committed offsets of a group.
     OffsetDelete = 47, versions 0..=0;
     /// The limits of users, client ids and addresses.
     DescribeClientQuotas = 48, versions 0..=1, flexible 1..;
     /// Sets and removes the limits of users, client ids and addresses.
     AlterClientQuotas = 49, versions 0..=1, flexible 1..;
-    /// Which users can authenticate by SCRAM.
+    /// Lists the users that have SCRAM credentials.
     DescribeUserScramCredentials = 50, versions 0..=0, flexible 0..;
-    /// Sets and removes what users authenticate with by SCRAM.
+    /// Sets and removes the SCRAM credentials of users.
     AlterUserScramCredentials = 51, versions 0..=0, flexible 0..;
-    /// The voters of the metadata log and how far each has come.
+    /// The voters of the metadata log, and their replication progress.
     DescribeQuorum = 55, versions 0..=2, flexible 0..;
     /// Changes the in-sync replicas of partitions.
     AlterPartition = 56, versions 2..=3, flexible 0.., between brokers;
@@ -174,23 +174,23 @@ api_keys! {
     Envelope = 58, versions 0..=0, flexible 0.., between brokers;
     /// The brokers of the cluster, its controller and id.
     DescribeCluster = 60, versions 0..=2, flexible 0..;
-    /// What partitions remember of their producers.
+    /// The producer state of partitions.
     DescribeProducers = 61, versions 0..=0, flexible 0..;
     /// Adds a broker that has started to the cluster.
     BrokerRegistration = 62, versions 4..=4, flexible 0.., between brokers;
     /// Says that a broker is alive.
     BrokerHeartbeat = 63, versions 1..=1, flexible 0.., between brokers;
-    /// Forgets a broker that is gone for good.
+    /// Removes a broker from the cluster permanently.
     UnregisterBroker = 64, versions 0..=0, flexible 0..;
-    /// What a coordinator knows of transactional ids.
+    /// The coordinator's state of transactional ids.
     DescribeTransactions = 65, versions 0..=0, flexible 0..;
     /// The transactions a broker coordinates.
     ListTransactions = 66, versions 0..=2, flexible 0..;
     /// Gives a broker producer ids to hand out.
     AllocateProducerIds = 67, versions 0..=0, flexible 0.., between brokers;
-    /// State and members of groups whose coordinator assigns.
+    /// State and members of groups in which the coordinator assigns the partitions.
     ConsumerGroupDescribe = 69, versions 0..=1, flexible 0..;
-    /// What has a configuration.
+    /// Lists the resources that have a configuration.
     ListConfigResources = 74, versions 0..=1, flexible 0..;
     /// Topics and their partitions, in pages.
     DescribeTopicPartitions = 75, versions 0..=0, flexible 0..;
@@ -199,16 +199,16 @@ api_keys! {
     /// Removes a voter from the metadata quorum.
     RemoveRaftVoter = 81, versions 0..=0, flexible 0..;
 
-    // Ours, from 20001 on, far from the numbers that Kafka will use. They are stable.
-    /// Tells two brokers who the other one is.
+    // Our own APIs. Their keys are stable, and start at 20001, far from Kafka's keys.
+    /// Identifies two brokers to each other.
     PeerHello = 20001, versions 0..=0, flexible 0.., between brokers;
-    /// What voters of the metadata log say to each other.
+    /// A message between the voters of the metadata log.
     QuorumMessage = 20002, versions 0..=0, flexible 0.., between brokers;
     /// Reads the committed metadata log.
     MetadataLog = 20003, versions 0..=0, flexible 0.., between brokers;
 }
 
-/// A number that names no API this codec speaks.
+/// An API key that this codec does not know.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("unknown API key {0}")]
 pub struct UnknownApiKey(pub i16);
@@ -221,15 +221,16 @@ impl ApiKey {
 
     /// The version of the request header that precedes a request of this API and version.
     ///
-    /// Defined for any version, also an unsupported one: to answer that, the header must be read.
+    /// It is also defined for unsupported versions, because the broker must read the header to
+    /// respond.
     pub const fn request_header_version(self, api_version: i16) -> i16 {
         if self.is_flexible(api_version) { 2 } else { 1 }
     }
 
     /// The version of the response header that precedes a response of this API and version.
     ///
-    /// For ApiVersions it is always 0: a client that asked for a version the broker does not know
-    /// must be able to read the answer (KIP-511).
+    /// For ApiVersions it is always 0: a client that used a version that the broker does not know
+    /// must be able to read the response (KIP-511).
     pub const fn response_header_version(self, api_version: i16) -> i16 {
         match self {
             Self::ApiVersions => 0,

@@ -1,8 +1,8 @@
-//! What consumers of a classic group tell each other through the coordinator: whom they subscribe
-//! to, and what they are assigned. To the coordinator both are opaque bytes.
+//! The subscriptions and assignments that the consumers of a classic group exchange through the
+//! coordinator. To the coordinator both are opaque bytes.
 //!
-//! Both begin with a version. A reader takes what it knows of a newer one and leaves the rest, so
-//! that members of several versions share a group.
+//! Both begin with a version. A reader decodes the known fields of a newer version and ignores the
+//! rest, so that members with different versions can share a group.
 
 use bytes::Bytes;
 
@@ -13,41 +13,42 @@ use crate::primitives::{DecodeError, Decoder, EncodeError, Encoder, Format, Wire
 const VERSION_MAX: i16 = 3;
 
 message! {
-    /// What a member wants, as it says in JoinGroup.
+    /// A member's subscription, in JoinGroup.
     pub struct Subscription {
         /// The topics it subscribes to.
         pub topics: Vec<String>;
-        /// What its assignor adds.
+        /// Data for the assignor.
         pub user_data: Option<Bytes>;
-        /// What it owns, and gives up only when it is told to (KIP-429).
+        /// The partitions that the member owns, and keeps until they are revoked (KIP-429).
         pub owned_partitions: Vec<TopicPartitions>, in 1..;
-        /// The generation in which it got that; -1 before the first (KIP-792).
+        /// The generation in which it got these partitions; -1 before the first (KIP-792).
         pub generation_id: i32 = -1, in 2..;
-        /// Where it is (KIP-881).
+        /// The member's rack (KIP-881).
         pub rack_id: Option<String>, in 3..;
     }
 
-    /// What a member gets, as SyncGroup says.
+    /// A member's assignment, in SyncGroup.
     pub struct Assignment {
         /// Its partitions.
         pub assigned_partitions: Vec<TopicPartitions>;
-        /// What its assignor adds.
+        /// Data from the assignor.
         pub user_data: Option<Bytes>;
     }
 
-    /// What Java's `StickyAssignor` adds to a subscription: its members give everything up before
-    /// they join, so that the subscription itself says nothing of it (KIP-54, KIP-341). It begins
-    /// with no version.
+    /// The user data of Java's `StickyAssignor` in a subscription (KIP-54, KIP-341). Its members
+    /// revoke all partitions before they join, so `owned_partitions` is empty. It has no version
+    /// prefix.
     pub struct StickyUserData {
-        /// What the member had.
+        /// The member's partitions before the rebalance.
         pub previous_assignment: Vec<TopicPartitions>;
-        /// The generation in which it got that; the oldest members do not say.
+        /// The generation in which it got these partitions. The oldest clients do not send it.
         pub generation: i32 = -1, in 1..;
     }
 
-    /// What Java's `CooperativeStickyAssignor` adds to a subscription. It begins with no version.
+    /// The user data of Java's `CooperativeStickyAssignor` in a subscription. It has no version
+    /// prefix.
     pub struct CooperativeStickyUserData {
-        /// The generation in which the member got what it owns; -1 before the first.
+        /// The generation in which the member got its partitions; -1 before the first.
         pub generation: i32 = -1;
     }
 
@@ -66,7 +67,7 @@ impl Subscription {
         encode(self)
     }
 
-    /// Reads what a member said, in whatever version.
+    /// Decodes a subscription of any version.
     pub fn decode(bytes: &Bytes) -> Result<Self, DecodeError> {
         decode(bytes)
     }
@@ -78,7 +79,7 @@ impl Assignment {
         encode(self)
     }
 
-    /// Reads what the leader assigned, in whatever version. No bytes at all are no partitions.
+    /// Decodes an assignment of any version. Empty bytes mean no partitions.
     pub fn decode(bytes: &Bytes) -> Result<Self, DecodeError> {
         if bytes.is_empty() {
             return Ok(Self::default());
@@ -93,7 +94,7 @@ impl StickyUserData {
         encode_bare(self)
     }
 
-    /// Reads what a member added, with or without a generation.
+    /// Decodes the user data, with or without a generation.
     pub fn decode(bytes: &Bytes) -> Result<Self, DecodeError> {
         let with_generation = decode_bare(bytes, 1);
         with_generation.or_else(|_| decode_bare(bytes, 0))
@@ -106,7 +107,7 @@ impl CooperativeStickyUserData {
         encode_bare(self)
     }
 
-    /// Reads what a member added.
+    /// Decodes the user data.
     pub fn decode(bytes: &Bytes) -> Result<Self, DecodeError> {
         decode_bare(bytes, 0)
     }
@@ -126,7 +127,7 @@ fn encode<T: Wire>(body: &T) -> Result<Bytes, EncodeError> {
     Ok(encoder.into_parts().0.into())
 }
 
-/// The newest form, without a version before it.
+/// Encodes in the newest version, without a version prefix.
 fn encode_bare<T: Wire>(body: &T) -> Result<Bytes, EncodeError> {
     let mut encoder = Encoder::new();
     body.encode(&mut encoder, format(VERSION_MAX))?;

@@ -1,7 +1,7 @@
 //! Kafka's numbered errors, as they appear in responses.
 //!
-//! The table is complete up to Kafka 4.3. The numbers are the protocol; the texts are ours. Mapping
-//! internal errors to these codes is the broker's business and done there.
+//! The table is complete up to Kafka 4.3. The numbers are part of the protocol, and the texts are
+//! our own. The broker maps its internal errors to these codes.
 
 use crate::primitives::{DecodeError, Decoder, EncodeError, Encoder, Format, Wire};
 

@@ -1,27 +1,28 @@
 //! Frames: the four-byte length in front of every request and response.
 //!
-//! Pure: nothing here reads a socket. Half a frame is the caller's normal case and never gets here;
-//! the caller reads the four bytes, asks [`frame_len`] how much follows, and then reads that.
+//! Pure: nothing here reads a socket or sees a partial frame. The caller reads the four bytes, gets
+//! the length from [`frame_len`], and then reads that many bytes.
 
 use crate::primitives::{EncodeError, Encoder, Gap};
 use crate::{ErrorCode, Message, RequestHeader, ResponseHeader};
 
-/// How many bytes the length in front of a frame takes; the length does not count them.
+/// The size of the length prefix, in bytes. The length does not include the prefix.
 pub const LENGTH_PREFIX_LEN: usize = 4;
 
-/// What most frames fit into.
+/// The initial buffer size in bytes. Most frames fit into it.
 const CAPACITY: usize = 256;
 
-/// Why the length of a frame is refused. Both close the connection: what follows cannot be trusted.
+/// Why a frame length is refused. Both errors close the connection, because the following bytes
+/// cannot be trusted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
-    /// Fewer than no bytes.
+    /// The length is negative.
     #[error("negative frame length {0}")]
     Negative(i32),
     /// More than the limit (`socket.request.max.bytes`).
     #[error("frame of {len} bytes is larger than the limit of {len_max}")]
     TooLarge {
-        /// What the prefix says.
+        /// The length in the prefix.
         len: usize,
         /// The limit.
         len_max: usize,
@@ -41,11 +42,11 @@ pub fn frame_len(prefix: [u8; LENGTH_PREFIX_LEN], len_max: usize) -> Result<usiz
 /// A whole frame ready to be sent, length prefix included.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct EncodedFrame {
-    /// Everything but what belongs into the gaps.
+    /// The frame's bytes, without the contents of the gaps.
     pub bytes: Vec<u8>,
-    /// Where file ranges go, in rising order; positions count from the front of `bytes`.
+    /// The places for file ranges, in ascending order. Positions count from the start of `bytes`.
     pub gaps: Vec<Gap>,
-    /// The errors that the message tells, in the order of their fields.
+    /// The error codes in the message, in the order of their fields.
     pub errors: Vec<ErrorCode>,
 }
 
@@ -64,8 +65,7 @@ pub fn encode_request<R: Message>(
     encode_request_into(Vec::with_capacity(CAPACITY), header, request)
 }
 
-/// The same in memory that was used before: fresh memory costs the kernel a page fault for each
-/// 4 KiB.
+/// Like `encode_request`, but reuses `buffer`. Fresh memory costs a page fault for each 4 KiB.
 pub fn encode_request_into<R: Message>(
     buffer: Vec<u8>,
     header: &RequestHeader,

@@ -7,12 +7,12 @@
 //!         other kinds belong to protocols that are not served here (KIP-848, KIP-932)
 //! value:  version (i16), then the fields of that version; from version 4 in flexible form
 //! ```
-//! A record without a value is a tombstone: its key has no meaning any more.
+//! A record without a value is a tombstone: it deletes its key.
 //!
-//! Every version that Kafka ever wrote is read; what is written is what Kafka 4.3 writes, so a
-//! broker of either kind and every tool can read what the other left behind.
+//! This module reads every version that Kafka ever wrote, and writes the same versions as Kafka
+//! 4.3. So this broker, Kafka and all tools can read each other's records.
 //!
-//! Deliberately absent: when a record is written, and what follows from it.
+//! This module does not decide when records are written, or how they are applied.
 
 use bytes::Bytes;
 use uuid::Uuid;
@@ -34,10 +34,10 @@ const VALUE_VERSIONS: ValueVersions = ValueVersions {
 const OFFSET_KEY_VERSION: i16 = 1;
 const GROUP_KEY_VERSION: i16 = 2;
 
-/// What a record is about.
+/// The key of a record.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum StateKey {
-    /// The position of a group in one partition.
+    /// The committed offset of a group in one partition.
     Offset {
         /// `group.id`.
         group: String,
@@ -59,18 +59,18 @@ pub enum StateKey {
 }
 
 message! {
-    /// A committed position.
+    /// A committed offset.
     pub struct OffsetValue {
         /// The offset of the next record to read.
         pub offset: i64;
         /// The leader epoch of the last record read, or -1 (KIP-320).
         pub leader_epoch: i32 = -1, in 3..;
-        /// What the client keeps with the position.
+        /// The client's metadata for this offset.
         pub metadata: String;
         /// When it was committed, in ms since the Unix epoch.
         pub commit_timestamp_ms: i64;
-        /// When it expires whatever its group does, in ms since the Unix epoch, or -1. Only clients
-        /// from before KIP-211 ask for it.
+        /// A fixed expiry time, independent of the group's state, in ms since the Unix epoch, or
+        /// -1. Only clients from before KIP-211 set it.
         pub expire_timestamp_ms: i64 = -1, in 1..=1;
         /// The id of the topic that it was committed for, or zero where that is not known.
         pub topic_id: Uuid, tag 0 in 4..;
@@ -78,7 +78,7 @@ message! {
 
     /// A generation of a group.
     pub struct GroupValue {
-        /// `consumer`, `connect` or whatever the members have in common; empty in a group that has
+        /// The members' protocol type, such as `consumer` or `connect`. Empty in a group that has
         /// only offsets.
         pub protocol_type: String;
         /// The generation.
@@ -87,7 +87,7 @@ message! {
         pub protocol: Option<String>, null in 0..;
         /// The leader's member id, or null without members.
         pub leader: Option<String>, null in 0..;
-        /// Since when the group is in its state, in ms since the Unix epoch, or -1.
+        /// When the group entered its current state, in ms since the Unix epoch, or -1.
         pub current_state_timestamp_ms: i64 = -1, in 2..;
         /// The members; none in an empty group.
         pub members: Vec<MemberValue>;
@@ -97,19 +97,19 @@ message! {
     pub struct MemberValue {
         /// The member id.
         pub member_id: String;
-        /// The static member's lasting name, or null (KIP-345).
+        /// The `group.instance.id` of a static member, or null (KIP-345).
         pub group_instance_id: Option<String>, in 3.., null in 3..;
-        /// What the client calls itself.
+        /// The member's `client.id`.
         pub client_id: String;
-        /// Where it came from, with a slash in front.
+        /// The member's address, with a slash in front.
         pub client_host: String;
         /// How long a rebalance waits for it, in ms.
         pub rebalance_timeout_ms: i32, in 1..;
-        /// After which silence it is gone, in ms.
+        /// The session timeout, in ms.
         pub session_timeout_ms: i32;
-        /// What it subscribed to: its metadata for the chosen protocol.
+        /// The member's metadata for the chosen protocol.
         pub subscription: Bytes;
-        /// What the leader gave it.
+        /// The member's assignment from the group leader.
         pub assignment: Bytes;
     }
 }
@@ -137,7 +137,7 @@ impl StateKey {
     /// If a name is longer than Kafka's strings can be.
     ///
     /// # Panics
-    /// Never for keys made here: nobody writes a kind that is not known.
+    /// Never. Callers do not encode `Unknown` keys.
     pub fn encode(&self) -> Result<Bytes, EncodeError> {
         let mut encoder = Encoder::new();
         match self {
@@ -184,8 +184,8 @@ impl StateKey {
 }
 
 impl OffsetValue {
-    /// The value as bytes. A position with an expiry of its own needs the one version that has a
-    /// place for it, and loses its leader epoch, as in Kafka.
+    /// The value as bytes. An offset with its own expiry time needs version 1, the only version
+    /// with that field. It then loses its leader epoch, as in Kafka.
     pub fn encode(&self) -> Result<Bytes, EncodeError> {
         let version = if self.expire_timestamp_ms < 0 {
             OFFSET_VALUE_VERSION

@@ -14,23 +14,23 @@ const CLIENT_ID_FORMAT: Format = Format {
     flexible: false,
 };
 
-/// What precedes every request body (header versions 1 and 2).
+/// The header before every request body (header versions 1 and 2).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RequestHeader {
-    /// What is being asked.
+    /// The API of the request.
     pub api_key: ApiKey,
-    /// In which version; not yet checked against what is supported.
+    /// The API version. It is not yet checked against the supported versions.
     pub api_version: i16,
     /// Chosen by the client and returned with the response.
     pub correlation_id: i32,
-    /// How the client names itself, for logs and quotas.
+    /// The `client.id`, for logs and quotas.
     pub client_id: Option<String>,
 }
 
 /// Why a request header could not be read. All of these close the connection.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum HeaderError {
-    /// The API is not one of ours, so not even the layout of the header is known.
+    /// The API key is unknown, so the layout of the header is unknown too.
     #[error(transparent)]
     UnknownApiKey(#[from] UnknownApiKey),
     /// The bytes are not a header.
@@ -69,7 +69,7 @@ impl RequestHeader {
     }
 }
 
-/// What precedes every response body (header versions 0 and 1).
+/// The header before every response body (header versions 0 and 1).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ResponseHeader {
     /// The correlation id of the request that is answered.

@@ -1,28 +1,28 @@
 //! Kafka's wire protocol: bytes to types and back, without any I/O.
 //!
-//! Nothing here panics or allocates out of proportion, whatever the bytes; see [`Decoder`].
+//! No input causes a panic or an allocation out of proportion to its size; see [`Decoder`].
 //!
-//! Map, in the order bytes flow:
+//! The modules, in the order in which bytes pass them:
 //! - [`frame`]: the length in front of every request and response
 //! - [`primitives`]: numbers, strings, arrays, tagged fields
-//! - [`header`]: which API, which version, whose request
+//! - [`header`]: the headers of requests and responses
 //! - [`api_key`]: the APIs and versions we speak
 //! - [`messages`]: one file per API, declared with the macro of [`mod@message`]
-//! - [`request`]: which response answers which request
+//! - [`request`]: the response type of each request type
 //! - [`error_code`]: the numbered errors inside responses
 //! - [`acl`], [`quota`]: the names and numbers in requests about ACLs and quotas
-//! - [`uuid_text`]: how ids are written for people
-//! - [`consumer_protocol`]: what consumers of a group tell each other
-//! - [`group_records`]: what their coordinator remembers, as records of a topic
-//! - [`transaction_records`]: what the coordinator of transactions remembers
+//! - [`uuid_text`]: the text form of ids
+//! - [`consumer_protocol`]: the subscriptions and assignments in a consumer group
+//! - [`group_records`]: the records in which the group coordinator stores its state
+//! - [`transaction_records`]: the records in which the transaction coordinator stores its state
 //! - [`records`]: record batches, the unit of produce, storage, replication and fetch
 //!
-//! and two files without bytes, for everyone who works with what messages say:
+//! Two modules have common types and no encoding:
 //! - [`numbers`]: [`BrokerId`], [`LeaderEpoch`], [`PartitionEpoch`], [`Offset`]
 //! - [`topic_partition`] has [`TopicPartition`]: a topic and one of its partitions.
 //!
-//! This crate says what *can* be read and written; what a broker advertises and how it answers is
-//! decided in the broker.
+//! This crate defines what *can* be decoded and encoded. The broker decides which APIs it
+//! advertises and how it responds.
 
 pub mod acl;
 pub mod api_key;

@@ -1,4 +1,4 @@
-//! What every request and response is, and the macro that declares them.
+//! The trait of all requests and responses, and the macro that declares them.
 //!
 //! A file under `messages/` reads like a table: each field with its meaning, its type, its default
 //! and the versions that have it. The macro turns the table into structures and into the code that
@@ -6,8 +6,8 @@
 //!
 //! Rules that the generated code keeps:
 //! - Fields are on the wire in the order of declaration.
-//! - A field that the version at hand lacks is left at its default when reading and left out when
-//!   writing. A handler therefore fills in everything it knows, and the version decides.
+//! - A field that the current version lacks keeps its default when decoding, and is skipped when
+//!   encoding. So a handler fills in all fields that it knows, whatever the version.
 //! - A tagged field is written only if it differs from its default. Unknown tags are skipped.
 
 use crate::ApiKey;
@@ -77,8 +77,8 @@ pub trait Message: Wire + Default {
 /// - `in RANGE`, `null in RANGE` are ranges of versions, open ends allowed.
 /// - `tag NUMBER in RANGE` moves the field into the tagged block. Declare tags in rising order.
 ///
-/// A crate that uses the macro for records of its own needs a feature `test-util` that enables the
-/// one here.
+/// A crate that uses the macro for its own records needs a feature `test-util` that enables this
+/// crate's `test-util`.
 #[macro_export]
 macro_rules! message {
     ($(

@@ -1,19 +1,19 @@
 //! Kafka's numbers that are easily mistaken for each other, each with a type of its own.
 //!
-//! Messages and records on the wire and on the disk keep plain integers. Whoever reads or builds a
-//! message converts: `BrokerId(7)` where the number is known to be there, [`BrokerId::from_wire`]
-//! and [`BrokerId::to_wire`] where it may be absent.
+//! Messages and records on the wire and on disk keep plain integers. The code that reads or builds
+//! a message converts them: with `BrokerId(7)` if the number is always present, with
+//! [`BrokerId::from_wire`] and [`BrokerId::to_wire`] if it may be absent.
 //!
 //! **Invariant:** "none" is never a value of these types. On the wire Kafka writes -1 for "no
-//! leader" or "no epoch"; here that is `Option::None`, so that nobody compares with it, counts from
-//! it, or looks it up. `None` is less than every number, as -1 is.
+//! leader" or "no epoch". Here that is `Option::None`, so that no code compares with -1, counts
+//! from it, or looks it up by mistake. `None` is less than every number, as -1 is.
 
 use std::{
     fmt,
     ops::{Add, Sub},
 };
 
-/// What Kafka writes where a number is absent.
+/// The value that Kafka writes for an absent number.
 const ABSENT: i8 = -1;
 
 macro_rules! numbers {
@@ -42,7 +42,7 @@ macro_rules! numbers {
             }
         }
 
-        /// The other direction is not there: a bare number may be -1.
+        /// There is no `From` in the other direction, because a plain number may be -1.
         impl From<$name> for $inner {
             fn from(number: $name) -> Self {
                 number.0
@@ -62,13 +62,13 @@ numbers! {
     /// Counts the changes of a partition's state (leader, replicas, in-sync replicas), from 0.
     PartitionEpoch(i32);
 
-    /// The place of a record in its partition's log, from 0; or the place of the next one, where a
-    /// range or a log ends.
+    /// The position of a record in its partition's log, from 0. As the end of a range or a log, it
+    /// is the position of the next record.
     Offset(i64);
 }
 
 impl BrokerId {
-    /// The ids of a list on the wire, which has no place for "none".
+    /// Converts a list of ids from the wire. Such lists never contain "none".
     pub fn list_from_wire(ids: &[i32]) -> Vec<Self> {
         ids.iter().copied().map(Self).collect()
     }

@@ -7,14 +7,14 @@ pub const CLIENT_ID: &str = "client-id";
 /// The entity type of a client's IP address.
 pub const IP: &str = "ip";
 
-/// In a filter: the part of the entity has the given name.
+/// In a filter: this component of the entity has the given name.
 pub const MATCH_NAME: i8 = 0;
-/// In a filter: the part of the entity is the default.
+/// In a filter: this component of the entity is the default.
 pub const MATCH_DEFAULT: i8 = 1;
-/// In a filter: the entity has this part, with a name or as the default.
+/// In a filter: the entity has this component, with a name or as the default.
 pub const MATCH_ANY: i8 = 2;
 
-/// What a quota limits. Each broker enforces the whole limit by itself.
+/// The resource that a quota limits. Each broker enforces the whole limit by itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum QuotaKind {
     /// Bytes of produce requests per second (KIP-13).
@@ -25,7 +25,7 @@ pub enum QuotaKind {
     Request,
     /// Partitions created or deleted per second (KIP-599).
     ControllerMutation,
-    /// New connections per second (KIP-612). The only quota of an address.
+    /// New connections per second (KIP-612). This is the only quota for IP addresses.
     ConnectionCreation,
 }
 

@@ -1,11 +1,11 @@
-//! Which response answers which request.
+//! Pairs each request type with its response type.
 
 use crate::Message;
 use crate::messages;
 
-/// A request, and what comes back. Both have the same API and the same versions.
+/// A request that has a response. Both have the same API and the same versions.
 pub trait Request: Message {
-    /// What answers it.
+    /// The type of the response.
     type Response: Message;
 }
 

@@ -23,7 +23,7 @@ impl TopicPartition {
     }
 }
 
-/// The numbers of partitions by topic, where those of one topic stand together.
+/// Groups partition numbers by topic. The partitions of one topic must be adjacent in the input.
 pub fn by_topic<'a>(
     partitions: impl IntoIterator<Item = &'a TopicPartition>,
 ) -> Vec<(&'a str, Vec<i32>)> {

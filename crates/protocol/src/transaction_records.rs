@@ -6,10 +6,10 @@
 //! ```
 //! A record without a value is a tombstone: the transactional id has expired.
 //!
-//! Both versions are read; version 1 is written, as Kafka does since there are transaction
+//! Both versions are read. Version 1 is written, as Kafka has done since it introduced transaction
 //! versions (KIP-890).
 //!
-//! Deliberately absent: which state may follow which.
+//! Deliberately absent: the rules for state transitions.
 
 use bytes::Bytes;
 
@@ -19,7 +19,7 @@ use crate::versioned::{ValueVersions, classic, finish};
 
 const KEY_VERSION: i16 = 0;
 
-/// The version of a value as it is written.
+/// The version in which values are written.
 const VALUE_VERSION: i16 = 1;
 
 const VALUE_VERSIONS: ValueVersions = ValueVersions {
@@ -28,7 +28,7 @@ const VALUE_VERSIONS: ValueVersions = ValueVersions {
 };
 
 message! {
-    /// All that is known of a transactional id.
+    /// The stored state of a transactional id.
     pub struct TransactionValue {
         /// The producer id in use.
         pub producer_id: i64 = -1;
@@ -71,22 +71,22 @@ pub enum TransactionStatus {
     Empty,
     /// A transaction is open.
     Ongoing,
-    /// It is decided that the transaction is committed; not every partition may know it.
+    /// The coordinator has decided to commit. Some partitions may not have the marker yet.
     PrepareCommit,
-    /// It is decided that the transaction is aborted; not every partition may know it.
+    /// The coordinator has decided to abort. Some partitions may not have the marker yet.
     PrepareAbort,
     /// The last transaction was committed.
     CompleteCommit,
     /// The last transaction was aborted.
     CompleteAbort,
-    /// The transactional id is about to be forgotten.
+    /// The transactional id is about to be removed.
     Dead,
     /// The producer is about to be fenced, and its transaction to be aborted.
     PrepareEpochFence,
 }
 
 impl TransactionStatus {
-    /// All of them, in the order of their numbers.
+    /// All states, in the order of their numbers.
     pub const ALL: [Self; 8] = [
         Self::Empty,
         Self::Ongoing,

@@ -21,7 +21,7 @@ fn records() -> Vec<(Bytes, Bytes)> {
     records
 }
 
-/// What became of a transactional id, with the epochs.
+/// The states that a transactional id went through, each with its producer epoch.
 fn history(id: &str) -> Vec<(TransactionStatus, i16)> {
     let records = records().into_iter();
     let mine = records.filter(|(key, _)| decode_key(key).unwrap().as_deref() == Some(id));

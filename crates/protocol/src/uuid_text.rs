@@ -23,7 +23,7 @@ pub fn encode(id: Uuid) -> String {
         .collect()
 }
 
-/// The UUID behind a text that [`encode`] wrote; `None` for any other text.
+/// Parses a text that [`encode`] wrote; `None` for any other text.
 pub fn decode(text: &str) -> Option<Uuid> {
     if text.len() != TEXT_LEN {
         return None;

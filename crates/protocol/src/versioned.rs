@@ -1,20 +1,20 @@
-//! What the records of Kafka's internal topics have in common: a version in front of every value.
+//! Shared code for the records of Kafka's internal topics. Each value starts with its version.
 
 use bytes::Bytes;
 
 use crate::primitives::{DecodeError, Decoder, EncodeError, Encoder, Format, VersionRange, Wire};
 
-/// Which versions of a value there are.
+/// The versions of one kind of value.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ValueVersions {
-    /// Those that can be read.
+    /// The versions that can be read.
     pub(crate) readable: VersionRange,
-    /// Values are in flexible form from this one on (KIP-482).
+    /// The first version in flexible form (KIP-482).
     pub(crate) flexible_from: i16,
 }
 
 impl ValueVersions {
-    /// The version, and the value behind it.
+    /// Writes the version, and then the value.
     pub(crate) fn encode(self, value: &impl Wire, version: i16) -> Result<Bytes, EncodeError> {
         let mut encoder = Encoder::new();
         encoder.write_i16(version);
@@ -40,7 +40,7 @@ impl ValueVersions {
     }
 }
 
-/// The form without compact lengths and tagged fields, in which all keys are.
+/// The form without compact lengths and tagged fields. All keys use it.
 pub(crate) const fn classic(version: i16) -> Format {
     Format {
         version,
@@ -48,7 +48,7 @@ pub(crate) const fn classic(version: i16) -> Format {
     }
 }
 
-/// The bytes of a record, in which nothing is left out.
+/// Returns the encoded bytes. The encoder must have no gaps.
 pub(crate) fn finish(encoder: Encoder) -> Bytes {
     let (bytes, gaps) = encoder.into_parts();
     debug_assert!(gaps.is_empty(), "no field of these records is a gap");

@@ -1,6 +1,6 @@
 //! Decompression bombs in every codec, on several threads at once, within bounded memory.
 //!
-//! One test, because the memory of the process is what it measures.
+//! This file has only one test, because it measures the memory of the whole process.
 
 #![allow(clippy::unwrap_used)]
 #![cfg(target_os = "linux")]
@@ -71,7 +71,7 @@ fn lz4(len: usize) -> RecordBatch {
     batch(Compression::Lz4, &encoder.finish().unwrap())
 }
 
-/// Raw snappy has one block only; this is as large as it gets in a message of 1 MiB.
+/// A raw snappy batch, which has only one block. A message of 1 MiB limits how large it can get.
 fn raw_snappy(len: usize) -> RecordBatch {
     let mut record = Vec::new();
     write_record(&mut record, len);
@@ -99,7 +99,7 @@ fn framed_snappy(len: usize) -> RecordBatch {
     batch(Compression::Snappy, &body)
 }
 
-/// A line of the kernel's account of this process, in bytes.
+/// The value of one line of `/proc/self/status`, in bytes.
 fn memory(line: &str) -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
     let line = status
@@ -125,7 +125,7 @@ fn bombs_in_every_codec_stay_within_bounded_memory() {
         ("framed snappy", framed_snappy(300 * MIB)),
         ("raw snappy", raw_snappy(21 * MIB)),
     ]);
-    // Forget the peak of making them.
+    // Reset the peak memory, which building the bombs has raised.
     std::fs::write("/proc/self/clear_refs", "5").unwrap();
     let before = memory("VmRSS:");
     let threads: Vec<_> = (0..THREADS)

@@ -1,9 +1,11 @@
-//! Every API of Kafka's in every version against `kafka-protocol`, a codec generated from Kafka's
-//! own schemas.
+//! Compares every Kafka API in every version with `kafka-protocol` (the oracle), a codec generated
+//! from Kafka's own schemas.
 //!
-//! For random values: what we write, the oracle reads and writes back byte for byte; what the
-//! oracle writes, we read as the value we began with; and both print the same, so that fields have
-//! Kafka's names, order and defaults and not only its widths.
+//! For random values, the tests check that:
+//! - The oracle reads our bytes and writes the same bytes back.
+//! - We read the oracle's bytes and get the original value.
+//! - Both values print the same. So the fields have Kafka's names, order and defaults, and not only
+//!   its widths.
 //!
 //! Where the oracle cannot judge:
 //!
@@ -72,8 +74,8 @@ const BEYOND_THEIRS: &[(ApiKey, &str)] = &[
     ),
 ];
 
-/// Nullable fields that Kafka presets with an empty value where the version lacks them, and we with
-/// null, which says what is the case. As the oracle prints them, and as we do.
+/// Nullable fields with different defaults in versions that lack them: Kafka uses an empty value,
+/// and we use the more accurate null. Each entry has the oracle's text, then ours.
 const PRESET_EMPTY: &[(ApiKey, &str, &str)] = &[
     (
         ApiKey::CreateTopics,
@@ -102,7 +104,7 @@ const PRESET_EMPTY: &[(ApiKey, &str, &str)] = &[
     ),
 ];
 
-/// Structures that the oracle has twice, and we once.
+/// Structures for which the oracle has two types and we have one.
 const ONE_FOR_TWO: &[(&str, &str)] = &[
     ("OffsetFetchRequestTopics", "OffsetFetchRequestTopic"),
     ("OffsetFetchResponseTopics", "OffsetFetchResponseTopic"),
@@ -112,7 +114,8 @@ const ONE_FOR_TWO: &[(&str, &str)] = &[
     ),
 ];
 
-/// Structures of requests and responses that the oracle names alike, and we by what they are.
+/// Structures that have the same name in the oracle's request and response, but different names
+/// here.
 const TWO_FOR_ONE: &[(ApiKey, &str, &str)] = &[
     (ApiKey::AlterClientQuotas, "EntryResult", "EntryData"),
     (ApiKey::AlterPartition, "TopicRequest", "TopicData"),
@@ -234,7 +237,8 @@ fn our_text(key: ApiKey, text: &str) -> String {
         text = text.replace(field, "");
     }
     for (_, ours, one) in TWO_FOR_ONE.iter().filter(|(of, _, _)| *of == key) {
-        // With what stands before the name: `PartitionRequest` also ends `AlterPartitionRequest`.
+        // Match the character before the name too: `AlterPartitionRequest` also ends in
+        // `PartitionRequest`.
         for before in ["[", " "] {
             text = text.replace(&format!("{before}{ours} {{"), &format!("{before}{one} {{"));
         }
@@ -242,7 +246,7 @@ fn our_text(key: ApiKey, text: &str) -> String {
     preset_to_null(key, text.replace("Inline(", "Some("))
 }
 
-/// The oracle's value as we print it: without what we do not have.
+/// The oracle's value as we print it, without the fields that we lack.
 fn their_text(key: ApiKey, text: &str) -> String {
     let mut text = text
         .replace(", unknown_tagged_fields: {}", "")
@@ -258,7 +262,7 @@ fn their_text(key: ApiKey, text: &str) -> String {
     preset_to_null(key, text)
 }
 
-/// Done on both sides, for an empty value may also have been drawn.
+/// Applied to both texts, because the random value itself may be empty.
 fn preset_to_null(key: ApiKey, mut text: String) -> String {
     for (_, empty, null) in PRESET_EMPTY.iter().filter(|(of, _, _)| *of == key) {
         text = text.replace(empty, null);

@@ -32,7 +32,7 @@ fn files() -> impl Iterator<Item = (String, Compression)> {
     files.chain([("java-zstd22.log".to_owned(), Compression::Zstd)])
 }
 
-/// Undoes what the leader did, so that the batch is again as its producer sent it.
+/// Resets the fields that the leader set, so that the batch is as its producer sent it.
 fn as_produced(batch: &RecordBatch) -> RecordBatch {
     let header = BatchHeader {
         base_offset: 0,

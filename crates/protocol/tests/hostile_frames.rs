@@ -1,7 +1,7 @@
-//! Decoding any bytes as any message: an error or a value, never a panic, and never memory out of
-//! proportion to the bytes that arrived.
+//! Decodes arbitrary bytes as every message type. The result must be an error or a value, never a
+//! panic. Memory use must stay proportional to the bytes received.
 //!
-//! All of it is one test, because the allocator it measures counts for the whole process.
+//! This file has only one test, because the allocator counts the memory of the whole process.
 #![allow(clippy::unwrap_used)]
 
 #[macro_use]
@@ -18,15 +18,15 @@ use peak_alloc::PeakAlloc;
 #[global_allocator]
 static ALLOCATOR: PeakAlloc = PeakAlloc;
 
-/// At most this much memory for each byte of a frame, and this much for any frame: 8 for array
-/// elements and half of that again while an array grows, 3 for replacement characters in strings.
+/// The memory limits: per byte of a frame, and the minimum for any frame. Array elements take 8
+/// bytes per frame byte, and 4 more while an array grows. Replacement characters in strings take 3.
 const BYTES_PER_FRAME_BYTE: usize = 16;
 const BYTES_MIN: usize = 32 * 1024;
 
 type Decode = fn(&Bytes, i16) -> Result<(), DecodeError>;
 type SampleBytes = fn(u64, i16) -> Bytes;
 
-/// How to read and how to make up a message, whatever its type.
+/// Functions that decode and generate a message of one type.
 struct Kind {
     name: &'static str,
     key: ApiKey,
@@ -105,7 +105,7 @@ fn no_bytes_make_decoding_panic_or_take_memory_out_of_proportion() {
     random_headers_are_bounded();
 }
 
-/// Decodes and measures.
+/// Decodes `frame` and checks the memory used.
 fn bounded(kind: &Kind, version: i16, frame: &Bytes) -> Result<(), DecodeError> {
     ALLOCATOR.reset_peak_usage();
     let before = ALLOCATOR.current_usage();
@@ -121,7 +121,7 @@ fn bounded(kind: &Kind, version: i16, frame: &Bytes) -> Result<(), DecodeError> 
     result
 }
 
-/// A message is exactly as long as it is: without its last byte it is not one.
+/// Every truncated copy of a valid message must fail to decode.
 fn every_cut_is_an_error(kind: &Kind, version: i16, frame: &Bytes) {
     bounded(kind, version, frame).unwrap();
     for len in 0..frame.len() {
@@ -130,7 +130,8 @@ fn every_cut_is_an_error(kind: &Kind, version: i16, frame: &Bytes) {
     }
 }
 
-/// Wherever the lengths are: the largest, the most negative and a wrong one in every place.
+/// Writes the largest, the most negative and a wrong length at every position, so that every length
+/// field is hit.
 fn lies_about_lengths_are_bounded(kind: &Kind, version: i16, frame: &Bytes) {
     let lies: &[&[u8]] = &[
         &[0x7f, 0xff, 0xff, 0xff],       // i32::MAX
@@ -160,8 +161,9 @@ fn flipped_bytes_are_bounded(kind: &Kind, version: i16, frame: &Bytes, seed: u64
     }
 }
 
-/// Long runs of one byte are arrays of the smallest possible elements at some depth, or endless
-/// tagged fields; behind a valid message's own start they reach every part of it.
+/// A long run of one byte decodes as an array of the smallest possible elements, or as endless
+/// tagged fields. The run follows the start of a valid message, so that it reaches every part of
+/// the message.
 fn floods_are_bounded(kind: &Kind, version: i16) {
     const LEN: usize = 20_000;
     let start = (kind.sample)(1, version);

@@ -1,7 +1,8 @@
-//! The fuzz targets' checks on mutated valid input: a seeded, bounded run for every `cargo test`.
+//! Runs the checks of the fuzz targets on mutated valid input. The run is seeded and bounded, and
+//! is part of every `cargo test`.
 //!
-//! The real fuzzing is `cargo xtask fuzz`, which takes its time and follows coverage. This run
-//! needs no tool, takes a few seconds, and finds again what a fuzzer would find first.
+//! The real fuzzing is `cargo xtask fuzz`, which is slow and guided by coverage. This run needs no
+//! tool, takes a few seconds, and catches the bugs that a fuzzer would find first.
 
 #![allow(clippy::unwrap_used)]
 
@@ -100,7 +101,8 @@ for_each_api! { samples }
 const REQUEST: usize = 0;
 const RESPONSE: usize = 1;
 
-/// A sample of every API and version, behind the two bytes that choose them.
+/// A sample of every API and version. Each starts with two bytes that select the API and the
+/// version.
 fn bodies(side: usize) -> Vec<Vec<u8>> {
     let mut bodies = Vec::new();
     for (number, key) in ApiKey::ALL.iter().enumerate() {

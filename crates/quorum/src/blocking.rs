@@ -9,7 +9,7 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use thiserror::Error;
 
-/// Runs closures that may block. Clones do the same.
+/// Runs closures that may block. Clones behave the same.
 #[derive(Debug, Clone, Default)]
 pub(crate) enum Blocking {
     /// Uses the runtime's threads for blocking work.

@@ -17,7 +17,7 @@ use crate::{
     },
 };
 
-/// A voter with what a test looks at.
+/// A voter, with the parts that tests inspect.
 struct Node {
     disk: MemoryDisk,
     quorum: Quorum,
@@ -57,7 +57,7 @@ async fn three(board: &Switchboard) -> Vec<Node> {
     nodes
 }
 
-/// The node that may decide; nodes in `but` are not asked.
+/// Waits for the active leader. Nodes in `but` are skipped.
 async fn leader<'a>(nodes: &'a [Node], but: &[ReplicaKey]) -> &'a Node {
     let found = async {
         loop {
@@ -91,7 +91,7 @@ async fn three_voters_agree_and_go_on_without_their_leader() {
     let second = leader(&nodes, &[gone]).await;
     commit(&second.quorum, payloads(5..7)).await;
     assert!(epoch < second.quorum.view().active_epoch().unwrap());
-    // The old leader still believes it leads, and knows better than to act on it.
+    // The old leader still thinks that it leads, but it must stop acting as the leader.
     let doubts = first.quorum.view().wait_for(|it| it.active_epoch.is_none());
     timeout(SOON, doubts).await.unwrap();
     let refused = first
@@ -111,7 +111,8 @@ async fn three_voters_agree_and_go_on_without_their_leader() {
     stop(&nodes);
 }
 
-/// Brokers that read the log from this voter leave it then: it would never tell them more.
+/// Brokers that read the log from such a voter switch to another one, because this one gets no new
+/// entries.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_voter_that_others_do_not_reach_knows_it() {
     let board = Switchboard::default();
@@ -165,7 +166,7 @@ async fn a_voter_alone_grows_to_three_and_shrinks_again() {
     assert!(status.members.len() == 3 && status.members.iter().all(|member| member.is_voter));
     commit(&first.quorum, payloads(1000..1001)).await;
     for node in &others {
-        // Most of it came as a snapshot.
+        // Most of the log came as a snapshot.
         node.wait_for_lines(&lines(0..1001)).await;
     }
     first
@@ -199,7 +200,8 @@ async fn a_wiped_voter_is_a_stranger_until_it_is_named() {
     };
     nodes[victim] = Node::start(&board, disk(), new);
     let wiped = &nodes[victim];
-    // It does not answer for its predecessor, and cannot begin the quorum again.
+    // The wiped node refuses messages for its old directory id, and cannot bootstrap the quorum
+    // again.
     let request = PeerRequest {
         from: led,
         to: old,
@@ -269,7 +271,8 @@ async fn a_leader_that_stops_hands_over_first() {
     stop(&nodes);
 }
 
-/// Whoever asked for it may go in the middle. The voter could never act as a leader again.
+/// The caller may be cancelled midway. If that interrupted the hand-over, the voter could never
+/// lead again.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hand_over_that_nobody_waits_for_is_carried_out() {
     let board = Switchboard::default();
@@ -349,7 +352,7 @@ async fn one_voter_after_the_other_is_added_and_removed() {
         matches!(unknown, Err(ChangeVotersError::NotFound { .. })),
         "{unknown:?}"
     );
-    // A leader does not remove itself; the next one does, and it hears of everything all the same.
+    // A leader does not remove itself. The next leader removes it, and it still receives the log.
     let gone = first.quorum.view().me();
     let refused = first.quorum.remove_voter(gone).await;
     assert!(

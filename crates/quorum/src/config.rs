@@ -14,7 +14,8 @@ const SNAPSHOT_AFTER_BYTES: usize = 4 << 20;
 /// a moment.
 const SNAPSHOT_ENTRIES_KEPT: u64 = 200;
 
-/// The times that decide how fast a dead leader is replaced. Slow voters wait longer for answers.
+/// The times that decide how fast a dead leader is replaced. On slow machines, voters wait longer
+/// for responses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Timing {
     /// The time between two heartbeats of a leader.
@@ -43,7 +44,7 @@ impl Default for Timing {
 /// The settings of a voter.
 #[derive(Debug, Clone)]
 pub struct QuorumConfig {
-    /// The log's own directory; created if it is not there, in a parent that is.
+    /// The log's own directory. It is created if missing, but its parent must exist.
     pub directory: PathBuf,
     /// The identity of this voter.
     pub key: ReplicaKey,

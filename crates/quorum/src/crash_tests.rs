@@ -1,8 +1,8 @@
-//! Power loss at every point of a workload: what the log acknowledged must be there afterwards.
+//! Power loss at every point of a workload. Every acknowledged write must survive.
 //!
-//! A workload runs on a recording disk. At each point of the record, every disk that a power loss
-//! could leave (see `power_loss`) is opened and compared with what was acknowledged by then. The
-//! same sweep must fail when the syncs of any one place in the code are left out.
+//! A workload runs on a disk that records its events. After each event, the test opens every disk
+//! that a power loss could leave (see `power_loss`), and compares it with the writes acknowledged
+//! so far. The same sweep must fail if the syncs of any one call site are left out.
 #![allow(clippy::unwrap_used)]
 #![expect(
     clippy::print_stdout,
@@ -31,10 +31,11 @@ use crate::{
 
 const DIRECTORY: &str = "/d/quorum";
 
-/// Small enough that a few entries fill one, and of sizes that put its end elsewhere each time.
+/// Segment sizes. A few entries fill a segment, and each size ends the segment at a different
+/// point.
 const SEGMENT_BYTES: [usize; 4] = [700, 1536, 2048, 4000];
 
-/// What a log holds, as far as its callers can tell.
+/// The content of a log, as its callers see it.
 #[derive(Debug, Clone, Default, PartialEq)]
 struct Content {
     state: HardState,
@@ -43,7 +44,7 @@ struct Content {
     snapshot: Option<Snapshot>,
 }
 
-/// One call: the events it made on the disk, and what held before and after it.
+/// One call: its disk events, and the log's content before and after it.
 #[derive(Debug)]
 struct Step {
     events: Range<usize>,
@@ -68,7 +69,7 @@ fn content(log: &QuorumLog) -> Result<Content, LogError> {
     })
 }
 
-/// A log under way, remembering its steps.
+/// A log under test, with a record of its steps.
 struct Workload {
     disk: MemoryDisk,
     segment_bytes: usize,
@@ -92,14 +93,14 @@ impl Workload {
         }
     }
 
-    /// Runs `call`, notes its events, and takes what the log then holds as acknowledged.
+    /// Runs `call` and records its events. The log's content afterwards counts as acknowledged.
     fn step(&mut self, call: impl FnOnce(&mut QuorumLog)) {
         let start = self.disk.event_count();
         call(self.log.as_mut().unwrap());
         self.acknowledge(start);
     }
 
-    /// The process dies and starts again: nothing is lost, nothing becomes durable by that.
+    /// The process dies and starts again. The process death loses no data, and makes none durable.
     fn restart(&mut self) {
         let start = self.disk.event_count();
         self.log = Some(open(&self.disk, self.segment_bytes).unwrap());
@@ -136,8 +137,8 @@ impl Workload {
         self.step(|log| log.append(&entries).unwrap());
     }
 
-    /// An append in whose middle the process dies: after one operation the entries are written to
-    /// the segment and not synced, or a new segment has only just been created.
+    /// The process dies in the middle of an append. After one operation, the entries are written to
+    /// the segment but not synced, or a new segment has only just been created.
     fn append_killed_after(&mut self, operations: usize, count: u64, bytes: usize) {
         let entries = self.entries(count, bytes);
         let start = self.disk.event_count();
@@ -166,8 +167,8 @@ impl Workload {
         self.step(|log| log.save_vote(vote).unwrap());
     }
 
-    /// The process dies after it has written a vote and before it has synced it. The next one finds
-    /// the vote, and may repeat it to whoever asks.
+    /// The process dies after it writes a vote and before it syncs it. The next process finds the
+    /// vote, and may report it to other voters.
     fn vote_killed(&mut self) {
         let (vote, start) = (self.next_vote(), self.disk.event_count());
         self.disk.stop_after(1);
@@ -188,7 +189,7 @@ impl Workload {
         self.step(|log| log.purge(last).unwrap());
     }
 
-    /// Everything a log is asked to do, in an order that lets each sync matter.
+    /// Runs every operation of the log, in an order that makes each sync necessary.
     fn run(segment_bytes: usize) -> Self {
         let disk = MemoryDisk::with_directory(Path::new("/d")).unwrap();
         disk.record_sync_callers(sync_caller);
@@ -221,7 +222,7 @@ impl Workload {
     }
 }
 
-/// The line of the log that wants a sync, and not the one that carries it out.
+/// The source line in the log that asks for a sync. Helpers that perform the sync are skipped.
 fn sync_caller() -> String {
     let trace = Backtrace::force_capture().to_string();
     let mut places = trace
@@ -238,7 +239,7 @@ fn sync_caller() -> String {
     place.map_or("the test", |(_, place)| place).to_owned()
 }
 
-/// Checks one crashed disk against the step that was under way; says what is wrong.
+/// Checks one crashed disk against the step that was in progress. The error describes the mismatch.
 fn check(log: Result<QuorumLog, LogError>, step: &Step, finished: bool) -> Result<(), String> {
     let found = log
         .and_then(|log| content(&log))
@@ -270,7 +271,7 @@ fn check(log: Result<QuorumLog, LogError>, step: &Step, finished: bool) -> Resul
     }
 }
 
-/// After a crash and a start, a further entry and a further crash.
+/// Restarts after a crash, appends another entry, and checks a second crash.
 fn check_second_crash(left: MemoryDisk, segment_bytes: usize) -> Result<usize, String> {
     let mut workload = Workload::on(left, segment_bytes);
     workload.epoch = 9;
@@ -280,8 +281,8 @@ fn check_second_crash(left: MemoryDisk, segment_bytes: usize) -> Result<usize, S
     sweep(&workload, opened, None, &mut |_| Ok(0))
 }
 
-/// Opens every disk that a crash after event `from` or later could leave, and hands it to `again`.
-/// Syncs at the place `ignored_site` are without effect. Gives how many disks there were.
+/// Opens every disk that a crash after event `from` or later could leave, and passes it to `again`.
+/// Syncs at `ignored_site` have no effect. Returns the number of disks.
 fn sweep(
     workload: &Workload,
     from: usize,
@@ -341,7 +342,7 @@ fn without_any_one_of_its_syncs_the_log_loses_something() {
     let [_, segment_bytes, ..] = SEGMENT_BYTES;
     let workload = Workload::run(segment_bytes);
     let mut sites = workload.disk.history().sync_sites();
-    // A start syncs the directory for the sake of renames. Removals need no sync.
+    // A start syncs the directory to make renames durable. Removals need no sync.
     sites.retain(|site| !site.contains(": remove"));
     assert!(10 <= sites.len(), "{sites:#?}");
     for site in &sites {

@@ -14,9 +14,9 @@
 //!      40     8  durable: entries below this index were synced before this one was written
 //!      48     n  payload, then zeros up to a multiple of 8
 //! ```
-//! Integers are big-endian. The chain keeps a frame that an interrupted clean-up left behind from
-//! being read as the successor of a new one. `durable` is what tells a torn tail, which is normal
-//! after a crash, from damage to bytes that were once safe.
+//! Integers are big-endian. The checksum chain ensures that a stale frame, left by an interrupted
+//! clean-up, is not read as the successor of a new frame. `durable` distinguishes a torn tail,
+//! which is normal after a crash, from damage to bytes that were already synced.
 
 use bytes::Bytes;
 
@@ -41,7 +41,7 @@ pub struct LogId {
 }
 
 impl LogId {
-    /// Epoch, index, [`NO_LEADER`], and four zero bytes: the form it has in every file.
+    /// The form used in all files: epoch, index, [`NO_LEADER`], and four zero bytes.
     pub(crate) fn to_bytes(self) -> [u8; 24] {
         let mut bytes = [0; 24];
         bytes[..8].copy_from_slice(&self.epoch.to_be_bytes());
@@ -94,8 +94,8 @@ pub(crate) struct Frame {
 /// Why bytes are not a frame.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum FrameError {
-    /// The length or the checksum is wrong: the frame was never written, only in part, or is
-    /// damaged.
+    /// The length or the checksum is wrong. The frame was never written, was written only in part,
+    /// or is damaged.
     Invalid,
     /// The checksum is right but the kind is unknown. A later version has written it.
     UnknownKind(u8),
@@ -169,7 +169,8 @@ impl Frame {
         Self::decode_checked(frame, crc).ok_or(FrameError::Invalid)?
     }
 
-    /// The fields of a frame whose checksum holds; `None` only if it is shorter than its header.
+    /// Reads the fields of a frame with a valid checksum. `None` only if it is shorter than its
+    /// header.
     fn decode_checked(frame: &[u8], crc: u32) -> Option<Result<Self, FrameError>> {
         let code = *frame.get(12)?;
         let Some(kind) = EntryKind::from_code(code) else {

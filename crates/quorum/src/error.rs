@@ -35,7 +35,7 @@ pub enum LogError {
     TooNew {
         /// The file.
         path: PathBuf,
-        /// What is unknown.
+        /// The unknown version or item.
         what: String,
     },
     /// A file is missing that other files refer to.

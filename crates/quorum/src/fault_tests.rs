@@ -1,5 +1,5 @@
-//! Every operation of the file system fails once, each in turn: what was committed stays, nothing
-//! panics, and a voter that goes on does so rightly.
+//! Makes each file system operation fail once, in turn. Committed entries must survive, nothing may
+//! panic, and a voter that keeps running must behave correctly.
 #![allow(clippy::unwrap_used)]
 
 use std::{io, sync::Arc, time::Duration};
@@ -13,7 +13,7 @@ use crate::{
     test_support::{Lines, SOON, config, disk, key},
 };
 
-/// What was proposed, in order, and whether that was acknowledged.
+/// The proposed lines in order, each with whether it was acknowledged.
 type Proposed = Vec<(String, bool)>;
 
 fn open(disk: &MemoryDisk) -> Result<(Quorum, Lines), StartError> {
@@ -29,7 +29,7 @@ fn open(disk: &MemoryDisk) -> Result<(Quorum, Lines), StartError> {
 
 async fn propose(quorum: &Quorum, line: &str) -> bool {
     let payload = vec![line.to_owned().into()];
-    // A voter that has failed leads no more, and then any epoch is refused.
+    // A failed voter no longer leads, so it refuses any epoch.
     let epoch = quorum.view().active_epoch().unwrap_or(0);
     quorum.proposer().propose(payload, epoch).await.is_ok()
 }
@@ -41,7 +41,7 @@ async fn has_failed(quorum: &Quorum) {
     }
 }
 
-/// Commits, takes snapshots, starts again: whatever fails is skipped.
+/// Commits, takes snapshots and restarts. Steps that fail are skipped.
 async fn work(disk: &MemoryDisk) -> Proposed {
     let mut proposed = Proposed::new();
     for start in 0..3 {
@@ -64,7 +64,7 @@ async fn work(disk: &MemoryDisk) -> Proposed {
     proposed
 }
 
-/// Whether `found` is what was proposed, in order, lacking at most what was not acknowledged.
+/// Checks that `found` has the proposed lines in order. Only unacknowledged lines may be missing.
 fn check(found: &[String], proposed: &Proposed) -> Result<(), String> {
     let mut found = found.iter().peekable();
     for (line, acknowledged) in proposed {
@@ -84,8 +84,8 @@ fn check_disk(disk: &MemoryDisk, proposed: &Proposed) -> Result<(), String> {
     check(&machine.all(), proposed)
 }
 
-/// Lets one operation after the other fail by `fail`, and looks at every disk that a power loss
-/// afterwards could leave. Gives how many operations there were.
+/// Uses `fail` to make each operation fail in turn, and checks every disk that a later power loss
+/// could leave. Returns the number of operations.
 async fn sweep(error: io::ErrorKind, fail: impl Fn(&MemoryDisk, usize)) -> usize {
     for operation in 0..1000 {
         let disk = disk();

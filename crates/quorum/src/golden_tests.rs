@@ -1,8 +1,8 @@
 //! The bytes of the metadata log on disk, compared with files that were written once.
 //!
-//! `tests/golden/quorum-v1` came from a broker whose log had one voter; entries there still name
-//! the node that led. `quorum-v2` is what this program writes. Neither may ever be written anew: a
-//! change of the format gets a directory of its own.
+//! `tests/golden/quorum-v1` came from a broker whose log had one voter; its entries still have the
+//! leader's node id. `quorum-v2` is the format that this program writes. Never regenerate either of
+//! them: a new format gets a new directory.
 #![allow(clippy::unwrap_used)]
 
 use std::{collections::BTreeMap, fs, path::Path, sync::Arc};
@@ -18,7 +18,8 @@ use crate::{
 
 const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/golden/quorum-v2");
 
-/// Files are written here instead of compared, for the next version.
+/// This environment variable names a directory. If it is set, the files are written there instead
+/// of compared. Use it for the next version.
 const WRITE: &str = "ODRADEK_WRITE_GOLDEN_QUORUM";
 
 fn entry(epoch: u64, index: u64, kind: EntryKind, payload: impl Into<Bytes>) -> Entry {

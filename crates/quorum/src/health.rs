@@ -3,7 +3,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-/// Whether this node still follows the log. Clones are the same health.
+/// Whether this node still follows the log. Clones share their state.
 #[derive(Debug, Clone, Default)]
 pub struct QuorumHealth {
     failure: Arc<OnceLock<String>>,

@@ -347,8 +347,8 @@ impl QuorumLog {
         }
     }
 
-    /// Refuses all later changes if `result` is an error. For a change that the caller has already
-    /// made in memory: without it, the files would be another log.
+    /// Refuses all later changes if `result` is an error. Use it for a change that the caller has
+    /// already made in memory: after a failure, the files no longer match the memory.
     pub(crate) fn require(&mut self, result: Result<(), LogError>) -> Result<(), LogError> {
         if self.poisoned.is_some() {
             return result;

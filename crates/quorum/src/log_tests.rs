@@ -211,7 +211,7 @@ fn the_end_of_a_segment_is_kept_for_the_day_the_disk_is_full() {
     let open = || QuorumLog::open(Arc::new(disk.clone()), Path::new(DIRECTORY), SEGMENT_BYTES);
     let mut log = open().unwrap();
     let reserve = log.reserve_bytes();
-    // Wherever the segment ends when the disk becomes full, there is room for small entries.
+    // A full disk still leaves room for small entries, at any fill level of the segment.
     while log.active().room() > reserve + entry(1, 0).padded_len() as u64 {
         log.append(&entries(1, log.next_index()..log.next_index() + 1))
             .unwrap();
@@ -250,7 +250,7 @@ fn after_a_failed_sync_nothing_is_accepted_until_a_restart() {
     open(&disk).unwrap();
 }
 
-/// Damages one byte of each entry in turn and tells which ones `open` still finds.
+/// Damages one byte of the entry `entry_index`. Returns the next index that `open` then finds.
 fn found_with_damage_in(entry_index: u64, commit: bool) -> Result<u64, LogError> {
     let disk = disk();
     let mut log = open(&disk).unwrap();

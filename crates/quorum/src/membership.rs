@@ -5,8 +5,8 @@
 //!  configs: count (1); each: voters: count (2); each: node id (4), directory id (16)
 //!  nodes:   count (2); each: node id (4), directory id (16), length (4), description
 //! ```
-//! One config is the normal case; two are a change on its way, when a majority of both must agree.
-//! `nodes` lists voters and learners with an opaque description of where each is reached.
+//! Normally there is one config. During a change there are two, and a majority of each must agree.
+//! `nodes` lists voters and learners, each with an opaque description of its address.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +23,8 @@ const VERSION: u8 = 1;
 pub struct Membership {
     /// One set of voters, or two during a change.
     pub configs: Vec<BTreeSet<ReplicaKey>>,
-    /// Every voter and learner, with bytes that say how to reach it; empty where nobody asks.
+    /// Every voter and learner, with its address as opaque bytes. The bytes are empty if no address
+    /// is needed.
     pub nodes: BTreeMap<ReplicaKey, Bytes>,
 }
 
@@ -33,7 +34,7 @@ pub enum MembershipError {
     /// Written by a later version.
     #[error("membership version {0} is unknown, this program knows {VERSION}")]
     UnknownVersion(u8),
-    /// Shorter than its counts say, or longer.
+    /// The payload's length does not match its counts.
     #[error("the membership's counts do not match its length")]
     Malformed,
 }

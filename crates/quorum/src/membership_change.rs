@@ -27,7 +27,7 @@ const LAG_MAX: u64 = 100;
 /// A node counts as alive if it has answered within this time. Heartbeats are much more frequent.
 const ALIVE_WITHIN: Duration = Duration::from_secs(5);
 
-/// Within this time a leader hears of every voter that is there.
+/// A leader hears from every running voter within this time.
 const HEARD_WITHIN: Duration = Duration::from_secs(3);
 
 /// Why a quorum was not created.
@@ -56,7 +56,7 @@ pub enum ChangeVotersError {
     /// This voter is not the leader.
     #[error("this voter does not lead the metadata quorum")]
     NotLeader {
-        /// Who leads, if known.
+        /// The leader, if known.
         leader: Option<ReplicaKey>,
     },
     /// Another change is in progress.
@@ -65,22 +65,23 @@ pub enum ChangeVotersError {
     /// The node votes already, with this directory or another one.
     #[error("voter {voter} belongs to the metadata quorum already")]
     Duplicate {
-        /// The voter with its node id.
+        /// The existing voter with the same node id.
         voter: ReplicaKey,
     },
     /// The node to remove is not a voter.
     #[error("{voter} is not a voter of the metadata quorum")]
     NotFound {
-        /// Who was to be removed.
+        /// The node that was to be removed.
         voter: ReplicaKey,
     },
     /// The list of voters would be empty, or would have a node twice.
     #[error("a quorum needs voters, and each node once")]
     Impossible,
-    /// Most of those that would remain are away. They could decide nothing, not even this change.
+    /// Most of the remaining voters are unreachable. The rest could commit nothing, not even this
+    /// change.
     #[error("most of the other voters are away, {voter} among them: start them first")]
     MostAreAway {
-        /// The first of them.
+        /// The first unreachable voter.
         voter: ReplicaKey,
     },
     /// New voters cannot be reached, or are too slow to receive the log. Nothing was changed.
@@ -89,7 +90,7 @@ pub enum ChangeVotersError {
          that address?"
     )]
     NotCaughtUp {
-        /// The first of them.
+        /// The first voter that has not caught up.
         voter: ReplicaKey,
     },
     /// The leader changed meanwhile. The membership shows whether the change was made.
@@ -276,7 +277,7 @@ impl Change {
         changed.map(drop).map_err(|error| of_error(&error))
     }
 
-    /// Takes out a member that does not vote.
+    /// Removes a member that does not vote.
     pub(crate) async fn forget(self, observer: ReplicaKey) -> Result<(), ChangeVotersError> {
         let members = self.members()?;
         let mut observers = members.iter().filter(|member| !member.is_voter);
@@ -351,7 +352,7 @@ async fn wait_for_majority(
         away = all_away.first().map(|key| **key).filter(|_| !has_majority);
         has_majority || status.leader != Some(view.me())
     });
-    // Others are found out about by the next step.
+    // The next step detects the other failures: a lost leadership or a stopped voter.
     let waited = tokio::time::timeout(HEARD_WITHIN, majority).await;
     match (waited, away) {
         (Err(_), Some(voter)) => Err(ChangeVotersError::MostAreAway { voter }),

@@ -28,7 +28,7 @@ pub struct PeerRequest {
 pub enum PeerMessage {
     /// Entries of the leader. Without entries it is a heartbeat.
     AppendEntries {
-        /// The leader's vote: committed, for itself.
+        /// The leader's vote. It is a committed vote for the leader itself.
         vote: Vote,
         /// The entry before the first of `entries`.
         previous: Option<LogId>,

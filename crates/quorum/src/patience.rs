@@ -16,8 +16,8 @@ use crate::config::Timing;
 /// The largest allowance. A voter that needs longer for an answer counts as gone.
 pub(crate) const ALLOWANCE_MAX: Duration = Duration::from_secs(8);
 
-/// The allowance is this many usual delays. A leader's last answered heartbeat may be two round
-/// trips old, and each of them may take twice as long as usual.
+/// The allowance is the usual delay times this factor. A leader's last answered heartbeat may be
+/// two round trips old, and each of them may take twice as long as usual.
 const DELAYS_ALLOWED: u32 = 4;
 
 /// The usual delay is forgotten if nothing was measured for this time.

@@ -38,7 +38,7 @@ pub enum ProposeError {
     NotLeader {
         /// The epoch in which the proposal was decided.
         epoch: u64,
-        /// Who leads now, if known.
+        /// The current leader, if known.
         leader: Option<ReplicaKey>,
     },
     /// The leader changed meanwhile. The payloads, or the first of them, may have been committed.

@@ -183,8 +183,8 @@ impl Quorum {
         self.finish(change.replace(voters, catch_up_time_max)).await
     }
 
-    /// Adds a voter after it has received the log, for which it has `catch_up_time_max`. This voter
-    /// must be the leader. Completed even if the caller stops waiting.
+    /// Adds a voter after it has received the log, which must happen within `catch_up_time_max`.
+    /// This voter must be the leader. Completed even if the caller stops waiting.
     pub async fn add_voter(
         &self,
         voter: ReplicaKey,
@@ -211,8 +211,8 @@ impl Quorum {
         self.finish(change.remove(voter)).await
     }
 
-    /// Sends no log any more to a member that does not vote. Only for one that is gone: it would
-    /// never hear that it does not belong to the quorum.
+    /// Stops sending the log to a member that does not vote. Use this only for a member that is
+    /// gone: a running one would never learn that it was removed from the quorum.
     pub async fn forget_observer(&self, observer: ReplicaKey) -> Result<(), ChangeVotersError> {
         let change = self.begin_change()?;
         self.finish(change.forget(observer)).await
@@ -286,7 +286,7 @@ impl Quorum {
 
     /// Hands over if this voter leads other voters, and closes the log. Blocks until it is closed.
     ///
-    /// Proposals without an answer fail. They may have been committed all the same.
+    /// Pending proposals fail, although they may have been committed.
     pub fn stop(&self) {
         drop(self.shared.stop.lock().take());
         let thread = self.shared.thread.lock().take();

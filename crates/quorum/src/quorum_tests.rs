@@ -143,7 +143,7 @@ async fn concurrent_proposals_are_applied_whole_and_each_learns_its_own_index() 
         .collect();
     for task in tasks {
         let (last, number) = task.await.unwrap();
-        // Before the first line are the membership and the blank entry of this start.
+        // The membership entry and the blank entry of this start come before the first line.
         let at = usize::try_from(last.index).unwrap() - 2;
         assert_eq!(machine.all()[at - 1..=at], lines(number..number + 2));
     }
@@ -212,7 +212,8 @@ async fn an_oversized_entry_fails_alone() {
 #[tokio::test]
 async fn committed_payloads_survive_a_power_loss_at_any_point() {
     let disk = disk();
-    // After so many events, so many lines were acknowledged, in this epoch.
+    // Each item is: the number of disk events, the number of lines acknowledged by then, and the
+    // epoch.
     let mut acknowledged = vec![(0, 0, 0)];
     let mut written = 0;
     for _ in 0..3 {

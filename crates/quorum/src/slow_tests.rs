@@ -17,7 +17,7 @@ use crate::{
 const FAST_MS: Range<u64> = 1..3;
 const SLOW_MS: Range<u64> = 300..2000;
 
-/// The voters, their disks and their network. Clones are the same.
+/// The voters, their disks and their network. Clones share their state.
 #[derive(Clone, Default)]
 struct World(Arc<Mutex<State>>);
 

@@ -16,7 +16,7 @@ use crate::{
 };
 use odradek_disk::Disk;
 
-/// The snapshots of one voter. Clones are the same.
+/// The snapshots of one voter. Clones share their state.
 #[derive(Debug, Clone)]
 pub(crate) struct Snapshots {
     newest: Arc<Mutex<Option<Snapshot>>>,
@@ -68,7 +68,7 @@ impl Snapshots {
         self.taken.notified().await;
     }
 
-    /// Tells those who wait that this voter has taken a snapshot.
+    /// Wakes the caller of [`Self::taken`].
     pub(crate) fn notify_taken(&self) {
         self.taken.notify_one();
     }
@@ -83,7 +83,7 @@ impl Snapshots {
         let (prepared, snapshot) = self.blocking.run(prepare).await?.map_err(Arc::new)?;
         let (published, outcome) = oneshot::channel();
         let done = Box::new(move |result| {
-            // The caller may be gone. The snapshot is valid all the same.
+            // The caller may be gone. The snapshot is still valid.
             let _ = published.send(result);
         });
         let sent = self.writes.send(Write::Snapshot { prepared, done }).await;

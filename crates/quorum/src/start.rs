@@ -63,7 +63,7 @@ pub enum StartError {
     /// entry.
     #[error("start the metadata quorum: {reason}")]
     Failed {
-        /// What failed.
+        /// The cause of the failure.
         reason: String,
     },
     /// The thread or the runtime cannot be started.

@@ -153,7 +153,7 @@ impl StateFile {
         &self.state
     }
 
-    /// The file, for messages.
+    /// The file's path, for error messages.
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }

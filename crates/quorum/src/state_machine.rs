@@ -11,7 +11,8 @@ pub type StateMachineError = Box<dyn std::error::Error + Send + Sync>;
 /// Applies committed entries in the order of the log. Each entry is applied once in the life of a
 /// process.
 ///
-/// Called on the quorum's thread only; must not block on anything that waits for a commit.
+/// Called on the quorum's threads for blocking work, one call at a time. It must not block on
+/// anything that waits for a commit.
 pub trait StateMachine: Send + 'static {
     /// Applies the payload of a normal entry. A refusal is final: this voter stops.
     fn apply(&mut self, id: LogId, payload: &Bytes) -> Result<(), StateMachineError>;

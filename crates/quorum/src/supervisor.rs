@@ -1,4 +1,4 @@
-//! Does what the library does not do: finishes changes of voters, and reports failures.
+//! Adds two things that the library lacks: it finishes changes of voters, and reports failures.
 
 use std::{collections::BTreeSet, time::Duration};
 

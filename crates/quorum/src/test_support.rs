@@ -1,4 +1,4 @@
-//! What the tests of voters share: a state machine of lines, and voters that hear each other.
+//! Helpers for the tests of voters: a state machine of text lines, and an in-process transport.
 #![allow(clippy::unwrap_used)]
 
 use std::{
@@ -19,10 +19,10 @@ use crate::{
     StateMachineError, Transport, TransportError,
 };
 
-/// How long a test waits for what must happen soon.
+/// The timeout for events that must happen soon.
 pub(crate) const SOON: Duration = Duration::from_secs(20);
 
-/// Remembers payloads, one a line; refuses the payload "refuse". Clones look at the same lines.
+/// Stores each payload as a line, and refuses the payload "refuse". Clones share the lines.
 #[derive(Debug, Default, Clone)]
 pub(crate) struct Lines(Arc<Mutex<Vec<String>>>);
 
@@ -65,7 +65,7 @@ pub(crate) fn payloads(range: std::ops::Range<u64>) -> Vec<Bytes> {
     lines(range).into_iter().map(Bytes::from).collect()
 }
 
-/// The voter `node_id` as it was before its disk was ever wiped.
+/// The key of the voter `node_id` with its original disk.
 pub(crate) fn key(node_id: i32) -> ReplicaKey {
     ReplicaKey {
         node_id,
@@ -86,7 +86,7 @@ pub(crate) fn disk() -> MemoryDisk {
     MemoryDisk::with_directory(Path::new("/d")).unwrap()
 }
 
-/// Proposes until it is committed, whoever leads; gives the leader's view of it.
+/// Waits until `quorum` leads, and commits the payloads. Returns the id of the last entry.
 pub(crate) async fn commit(quorum: &Quorum, payloads: Vec<Bytes>) -> LogId {
     let leads = quorum
         .view()
@@ -104,7 +104,7 @@ pub(crate) struct Switchboard(Arc<Mutex<Connected>>);
 #[derive(Debug, Default)]
 struct Connected {
     voters: BTreeMap<ReplicaKey, Quorum>,
-    /// Nodes that hear and reach nobody.
+    /// Nodes that can neither send nor receive.
     cut_off: BTreeSet<i32>,
 }
 
@@ -118,12 +118,12 @@ impl Switchboard {
         (quorum, machine)
     }
 
-    /// Nobody hears `node_id` any more, and it hears nobody.
+    /// Disconnects `node_id` from all other nodes, in both directions.
     pub(crate) fn cut_off(&self, node_id: i32) {
         self.0.lock().cut_off.insert(node_id);
     }
 
-    /// Everybody hears everybody.
+    /// Reconnects all nodes.
     pub(crate) fn heal(&self) {
         self.0.lock().cut_off.clear();
     }
@@ -164,7 +164,7 @@ pub(crate) fn address_of(key: ReplicaKey) -> Bytes {
     format!("host-{}", key.node_id).into()
 }
 
-/// These voters, each with how it is reached.
+/// These voters, each with its address.
 pub(crate) fn members(keys: &[ReplicaKey]) -> BTreeMap<ReplicaKey, Bytes> {
     keys.iter().map(|key| (*key, address_of(*key))).collect()
 }

@@ -1,9 +1,9 @@
 //! Starts heartbeats and elections. The library's own timers are not used, because their times
 //! cannot change while it runs.
 //!
-//! A voter that hears no leader asks all voters for a pre-vote, also the leader. A leader that is
-//! only slow objects, and the voter waits for this answer as long as `patience` says. The call to a
-//! dead process fails at once, so patience does not delay its replacement.
+//! A voter that hears no leader asks all voters for a pre-vote, including the leader. A leader that
+//! is only slow objects, and the voter waits for this response as long as `patience` says. A call
+//! to a dead process fails at once, so this wait does not delay the replacement of a dead leader.
 //!
 //! The library counts the real votes. A wrong decision here cannot give an epoch two leaders.
 
@@ -31,7 +31,8 @@ use crate::{
     transport::Transport,
 };
 
-/// A longer stall of this process counts as this long. One SIGSTOP does not show a slow machine.
+/// Longer stalls of this process are capped at this value, because one SIGSTOP does not mean that
+/// the machine is slow.
 const STALL_MAX: Duration = Duration::from_millis(500);
 
 /// The timers of one voter.
@@ -107,7 +108,8 @@ impl<T: Transport> Timers<T> {
         }
     }
 
-    /// A voter stands until its removal is committed, because it may have the longest log.
+    /// A voter may be a candidate until its removal is committed, because it may have the longest
+    /// log.
     fn may_stand(&self, state: &RaftMetrics<TypeConfig>) -> bool {
         let committed = state.committed_membership_config.voter_ids();
         let mut voters = state.membership_config.voter_ids().chain(committed);

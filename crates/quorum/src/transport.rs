@@ -22,7 +22,7 @@ pub enum Lane {
     Snapshot,
 }
 
-/// A message got no answer. It may have arrived all the same.
+/// A message got no response. It may still have arrived.
 #[derive(Debug, Error)]
 pub enum TransportError {
     /// There is no connection, or it broke.
@@ -30,7 +30,7 @@ pub enum TransportError {
     Unreachable {
         /// The receiver.
         to: ReplicaKey,
-        /// What went wrong.
+        /// The I/O error.
         source: io::Error,
     },
 }
@@ -40,8 +40,8 @@ pub enum TransportError {
 /// Called on the quorum's own runtime, with several calls at the same time. The quorum drops a call
 /// after a time limit. Then the transport must not use a late answer for a later message.
 pub trait Transport: Send + Sync + 'static {
-    /// Sends `request` to the voter `request.to` and returns its answer. `address` is the address
-    /// of this voter in the membership.
+    /// Sends `request` to the voter `request.to` and returns its response. `address` is the
+    /// receiver's address in the membership.
     fn send(
         &self,
         address: &Bytes,

@@ -54,9 +54,9 @@ pub struct QuorumStatus {
     pub leader: Option<ReplicaKey>,
     /// The latest epoch that this voter knows. An epoch has at most one leader.
     pub epoch: u64,
-    /// The epoch in which this voter may make decisions. It is the leader, most voters have
-    /// answered lately, and its state machine has applied all entries of earlier epochs. Another
-    /// leader may exist all the same: only a proposal in this epoch, or
+    /// The epoch in which this voter may make decisions. It is set if this voter is the leader,
+    /// most voters have responded recently, and its state machine has applied all entries of
+    /// earlier epochs. Another leader may still exist: only a proposal in this epoch, or
     /// [`crate::Proposer::confirm`], proves that a decision was valid.
     pub active_epoch: Option<u64>,
     /// The end of this voter's log: the index of its next entry.

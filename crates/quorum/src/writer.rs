@@ -214,8 +214,8 @@ impl Writer {
         }
     }
 
-    /// Reports the result to the callers. If the log has failed for good, first notes this for the
-    /// whole process.
+    /// Reports the result to the callers. If the log has failed permanently, first records the
+    /// failure in `health`.
     fn answer(&self, whom: impl IntoIterator<Item = Done>, result: Result<(), LogError>) {
         if let Some(reason) = self.log.failure() {
             self.health.fail(reason);
@@ -236,7 +236,8 @@ impl Writer {
         is_full && self.log.failure().is_none() && !self.is_stopping.load(Ordering::Relaxed)
     }
 
-    /// Does work without a caller that waits. If the log fails, the next request gets the error.
+    /// Runs `work` for a request that no caller waits for. If the log fails, the next request gets
+    /// the error.
     fn note(&mut self, work: impl FnOnce(&mut QuorumLog) -> Result<(), LogError>) {
         let worked = work(&mut self.log);
         if let Some(reason) = self.log.failure() {

@@ -1,9 +1,8 @@
 //! The subject of a certificate as Java prints it: `X500Principal.getName()`, which is RFC 2253
 //! with Java's choices.
 //!
-//! Kafka's principals are these texts, and access rules are written for them. So the order, every
-//! backslash and the cases in which Java prints hexadecimal digits have to be the same. Java's own
-//! answers are in the tests.
+//! Kafka uses these strings as principals, and ACLs refer to them. So the order, every backslash
+//! and the use of hexadecimal digits must match Java exactly. The tests contain Java's own output.
 
 use std::fmt::Write as _;
 
@@ -14,7 +13,7 @@ use x509_cert::{
     name::Name,
 };
 
-/// The attributes that RFC 2253 gives a short name. Java prints the numbers of all others.
+/// The attributes that have a short name in RFC 2253. Java prints all others as OID numbers.
 const KEYWORDS: [(&str, &str); 9] = [
     ("2.5.4.3", "CN"),
     ("2.5.4.6", "C"),
@@ -45,7 +44,7 @@ pub fn expiry(certificate: &[u8]) -> Result<u64, UnreadableCertificate> {
     Ok(validity.not_after.to_unix_duration().as_secs())
 }
 
-/// The most specific part comes first, which is the opposite of the certificate's order.
+/// Formats a name with its most specific part first. The certificate has the opposite order.
 fn print(name: &Name) -> x509_cert::der::Result<String> {
     let mut parts = Vec::new();
     for part in name.iter_rdn() {
@@ -72,8 +71,8 @@ fn attribute(attribute: &AttributeTypeAndValue) -> x509_cert::der::Result<String
     Ok(format!("{keyword}={}", escaped(&text)))
 }
 
-/// The value as text, if it is of one of the types that Java takes for text. Java reads the bytes
-/// of all of them as UTF-8, also where that is wrong.
+/// The value as text, if Java treats its type as text. Java reads all these types as UTF-8, even
+/// where that is wrong.
 fn text_of(attribute: &AttributeTypeAndValue) -> Option<String> {
     let is_text = matches!(
         attribute.value.tag(),

@@ -1,4 +1,4 @@
-//! Names whose text `javax.security.auth.x500.X500Principal` of Java 17 has printed.
+//! Compares our names with the output of `javax.security.auth.x500.X500Principal` in Java 17.
 #![allow(clippy::unwrap_used)]
 
 use super::*;
@@ -29,7 +29,7 @@ const PRINTED_BY_JAVA: &[(&str, &str)] = &[
         "30163114301206092a864886f70d0109010c0576616c7565",
         "1.2.840.113549.1.9.1=#0c0576616c7565",
     ),
-    // Types of text, and types that are none.
+    // Text types and other types.
     ("300d310b3009060355040313023132", "CN=12"),
     ("300d310b3009060355040316023132", "CN=12"),
     ("300d310b3009060355040314023132", "CN=12"),
@@ -41,7 +41,7 @@ const PRINTED_BY_JAVA: &[(&str, &str)] = &[
         "3011310f300d06035504031e06005a006f00eb",
         "CN=\\00Z\\00o\\00\u{fffd}",
     ),
-    // What is escaped, and what is not.
+    // Characters that are escaped, and characters that are not.
     ("300e310c300a06035504030c03612c62", "CN=a\\,b"),
     ("300e310c300a06035504030c03613d62", "CN=a\\=b"),
     ("300e310c300a06035504030c03612b62", "CN=a\\+b"),

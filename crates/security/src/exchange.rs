@@ -47,12 +47,12 @@ pub enum Step {
     Done {
         /// The name of the user.
         user: String,
-        /// The end of its token, in milliseconds since 1970.
+        /// When the user's token expires, in milliseconds since 1970.
         expires_at_ms: Option<i64>,
     },
 }
 
-/// Why a login failed. The client gets the message, so it has Kafka's words.
+/// Why a login failed. The client sees the message, so it uses Kafka's wording.
 #[derive(Debug, thiserror::Error)]
 pub enum LoginFailure {
     /// The message of PLAIN cannot be used.
@@ -73,7 +73,7 @@ pub enum LoginFailure {
     /// The client has a delegation token.
     #[error("delegation tokens are not supported")]
     DelegationToken,
-    /// The token is bad. [`Exchange::refused_token`] had the reason one message earlier.
+    /// The token is invalid. [`Exchange::refused_token`] gave the reason one message earlier.
     #[error("{}", oauth::INVALID_TOKEN)]
     Token,
 }

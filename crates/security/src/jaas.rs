@@ -1,11 +1,11 @@
-//! `sasl.jaas.config`: the lines in which Java's programs are told users and passwords.
+//! `sasl.jaas.config`: Java's format for configuring users and passwords.
 //!
 //! ```text
 //! org.apache.kafka.common.security.plain.PlainLoginModule required
 //!     username="me" password="secret" user_me="secret" user_alice="another";
 //! ```
 //!
-//! The class of the login module is checked for the mechanism that it stands for, and never loaded.
+//! The class name of the login module only identifies the mechanism. The class is never loaded.
 
 use std::str::FromStr;
 
@@ -28,10 +28,10 @@ enum Module {
 /// Why the text cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum JaasError {
-    /// The text has another form. What is wrong is told without the text, which holds passwords.
+    /// The text is malformed. The error does not quote the text, because it contains passwords.
     #[error("{0}: write CLASS required KEY=\"VALUE\" … ; with the semicolon at the end")]
     Malformed(&'static str),
-    /// The class stands for a mechanism that is not spoken here.
+    /// The class belongs to an unsupported mechanism.
     #[error("the login module {0} is not supported: use Kafka's for PLAIN, SCRAM or OAUTHBEARER")]
     UnknownModule(String),
 }
@@ -62,7 +62,7 @@ impl JaasConfig {
         options.filter_map(|(key, value)| Some((key.strip_prefix("extension_")?, value.reveal())))
     }
 
-    /// The users that a broker lets in by PLAIN: those of the options `user_NAME`.
+    /// The users that a broker accepts with PLAIN, from the options `user_NAME`.
     pub fn users(&self) -> impl Iterator<Item = (&str, &Secret)> {
         let options = self.options.iter();
         options.filter_map(|(key, value)| Some((key.strip_prefix("user_")?, value)))

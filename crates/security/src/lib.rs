@@ -1,13 +1,13 @@
 //! Authentication for brokers and clients: TLS and SASL.
 //!
-//! - [`tls`]: Kafka's `ssl.*` keys, the files that they name, and what TLS makes of them
+//! - [`tls`]: Kafka's `ssl.*` keys, the files that they name, and the resulting TLS configuration
 //! - [`distinguished_name`]: the subject of a certificate as Java prints it
 //! - [`mapping_rules`][]: `ssl.principal.mapping.rules`
 //! - [`jaas`][]: `sasl.jaas.config`
 //! - [`mechanism`]: the supported SASL mechanisms
 //! - [`exchange`]: the broker's side of a login, for all mechanisms
 //! - [`plain`]: the one message of PLAIN
-//! - [`scram`]: both sides of a SCRAM exchange, and what is stored of a password
+//! - [`scram`]: both sides of a SCRAM exchange, and the stored credentials
 //! - [`oauth`]: OAUTHBEARER: its message, tokens, and the keys that sign them
 //! - [`secret`]: text that no log shows
 //!

@@ -1,8 +1,9 @@
 //! `ssl.principal.mapping.rules`: from the subject of a certificate to the name of a user.
 //!
-//! `RULE:pattern/replacement/[LU]` and `DEFAULT`, separated by commas. The first rule whose pattern
-//! matches the whole subject gives the name; `L` and `U` change its case. If no rule matches, the
-//! client is refused. A comma inside a pattern separates nothing, and `\/` is a slash.
+//! The value is a comma-separated list of `RULE:pattern/replacement/[LU]` and `DEFAULT`. The first
+//! rule whose pattern matches the whole subject gives the name; `L` and `U` change its case. If no
+//! rule matches, the client is refused. A comma inside a pattern is not a separator, and `\/` is a
+//! slash.
 
 use std::str::FromStr;
 
@@ -17,9 +18,9 @@ enum Rule {
     /// The subject is the name.
     Default,
     Mapped {
-        /// The pattern, for the whole subject.
+        /// The pattern, anchored to match the whole subject.
         whole: Regex,
-        /// The same for parts of it: what Java replaces once the whole has matched.
+        /// The pattern without anchors. If `whole` matches, Java replaces every match of this one.
         pattern: Regex,
         replacement: String,
         case: Case,
@@ -36,13 +37,13 @@ enum Case {
 /// Why rules cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RuleError {
-    /// The text is no list of rules.
+    /// The text is not a list of rules.
     #[error(
         "\"{0}\" begins with no rule: write RULE:pattern/replacement/, with L or U at the end \
              for lower or upper case, or DEFAULT"
     )]
     Malformed(String),
-    /// The pattern is no regular expression that this program knows.
+    /// The pattern is not a supported regular expression.
     #[error(
         "the pattern \"{0}\" cannot be used: look-around and references back are not supported"
     )]
@@ -89,7 +90,7 @@ impl FromStr for MappingRules {
 }
 
 impl Rule {
-    /// Reads the rule at the beginning of `text`, and gives what follows it.
+    /// Reads the rule at the start of `text`. Returns it and the remaining text.
     fn parse(text: &str) -> Result<(Self, &str), RuleError> {
         if let Some(rest) = text.strip_prefix("DEFAULT") {
             return Ok((Self::Default, rest));
@@ -144,7 +145,7 @@ impl Rule {
     }
 }
 
-/// Parts the text at the first slash that no backslash precedes.
+/// Splits the text at the first slash that is not escaped by a backslash.
 fn split_at_slash(text: &str) -> Option<(&str, &str)> {
     let mut escaped = false;
     let (at, _) = text.char_indices().find(|&(_, character)| {
@@ -155,8 +156,8 @@ fn split_at_slash(text: &str) -> Option<(&str, &str)> {
     Some((&text[..at], &text[at + 1..]))
 }
 
-/// Replaces every match, as Java's `String.replaceAll` does: an empty match right behind another
-/// one counts, too.
+/// Replaces every match, as Java's `String.replaceAll` does. An empty match directly after another
+/// match counts, too.
 fn replace_all(subject: &str, pattern: &Regex, replacement: &str) -> String {
     let (mut replaced, mut copied, mut from) = (String::new(), 0, 0);
     while let Some(groups) = pattern.captures_at(subject, from) {
@@ -176,8 +177,9 @@ fn replace_all(subject: &str, pattern: &Regex, replacement: &str) -> String {
     replaced
 }
 
-/// Inserts the groups by Java's rules. `${name}` and `$1` are groups; the number has as many digits
-/// as make an existing group. Any other `$`, and a character after a backslash, stay as they are.
+/// Inserts the groups by Java's rules. `${name}` and `$1` refer to groups; `$` takes as many digits
+/// as still name an existing group. Any other `$`, and a character after a backslash, stay as they
+/// are.
 fn expand(replacement: &str, groups: &Captures<'_>) -> String {
     let mut expanded = String::new();
     let mut characters = replacement.chars().peekable();
@@ -237,7 +239,7 @@ mod tests {
         check("RULE:^CN=(.*?),.*$/$1/U", SUBJECT, Some("ALICE"));
         check("RULE:CN=(.*?)/$1/", SUBJECT, Some("Alice,OU=Dev,O=Acme"));
         check("RULE:Alice/x/", SUBJECT, None);
-        // Once the whole has matched, Java replaces parts.
+        // If the whole subject matches, Java replaces every partial match.
         check(
             "RULE:CN=(.*?)(,.*)?/$1/",
             SUBJECT,

@@ -7,7 +7,7 @@ use crate::scram::Hash;
 /// How a client proves who it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mechanism {
-    /// Name and password as they are (RFC 4616).
+    /// User name and password in clear text (RFC 4616).
     Plain,
     /// A proof that the client knows the password, without sending it (RFC 5802).
     Scram(Hash),
@@ -16,7 +16,7 @@ pub enum Mechanism {
 }
 
 impl Mechanism {
-    /// All of them.
+    /// All supported mechanisms.
     pub const ALL: [Self; 4] = [
         Self::Plain,
         Self::Scram(Hash::Sha256),

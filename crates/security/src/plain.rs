@@ -2,19 +2,19 @@
 
 use crate::secret::Secret;
 
-/// What the client sends.
+/// The client's message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Login {
-    /// Who the client is.
+    /// The user name.
     pub user: String,
-    /// How it proves that.
+    /// The user's password.
     pub password: Secret,
 }
 
-/// Why a message is no login.
+/// Why a message is not a valid login.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PlainError {
-    /// Not three texts with a zero byte between them.
+    /// The message is not three strings separated by zero bytes.
     #[error("Invalid SASL/PLAIN response: expected 3 tokens")]
     Malformed,
     /// There is no name.
@@ -23,7 +23,7 @@ pub enum PlainError {
     /// There is no password.
     #[error("Authentication failed: password not specified")]
     NoPassword,
-    /// The client wants to act for somebody else (CVE-2017-12610).
+    /// The client wants to act for another user (CVE-2017-12610).
     #[error(
         "Authentication failed: Client requested an authorization id that is different from username"
     )]
@@ -31,7 +31,7 @@ pub enum PlainError {
 }
 
 impl Login {
-    /// Reads the message: `[who to act for] 0 user 0 password`.
+    /// Reads the message: `[authorization id] 0 user 0 password`.
     pub fn decode(message: &[u8]) -> Result<Self, PlainError> {
         let text = std::str::from_utf8(message).map_err(|_| PlainError::Malformed)?;
         let parts: Vec<_> = text.splitn(4, '\0').collect();
@@ -53,7 +53,7 @@ impl Login {
         })
     }
 
-    /// The message.
+    /// Encodes the message, with an empty authorization id.
     pub fn encode(&self) -> Vec<u8> {
         format!("\0{}\0{}", self.user, self.password.reveal()).into_bytes()
     }

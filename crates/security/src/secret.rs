@@ -15,8 +15,8 @@ impl Secret {
         &self.0
     }
 
-    /// Whether it is this text. It compares hashes, so its time does not tell whether the
-    /// beginning or the length of a guess is right.
+    /// Whether the secret equals `text`. It compares hashes, so the timing does not reveal whether
+    /// a guess has the right prefix or length.
     pub fn is(&self, text: &str) -> bool {
         let [own, given] = [self.reveal(), text].map(|text| digest(&SHA256, text.as_bytes()));
         own.as_ref().ct_eq(given.as_ref()).into()

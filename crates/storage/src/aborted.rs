@@ -1,15 +1,15 @@
-//! The transactions that were aborted: consumers that read committed records only skip theirs, and
+//! The aborted transactions of a log. Consumers with `read_committed` skip their records, and
 //! compaction drops them.
 //!
-//! All of them are in memory, about 40 bytes each, for as long as the log has their markers. The
-//! `.txnindex` files say the same, in Kafka's format: one for each segment with markers of aborted
-//! transactions. Like the leader epochs they are saved before a producer snapshot: whatever a
-//! recovery does not find in the files is behind the snapshot with which it begins.
+//! Each takes about 40 bytes of memory for as long as the log has its marker. The `.txnindex` files
+//! hold the same data in Kafka's format, with one file for each segment that has abort markers.
+//! Like the leader epochs, they are saved before a producer snapshot. So any entry that the files
+//! lack comes after the snapshot from which recovery starts.
 //!
 //! **Invariants:**
-//! - An entry goes before its marker does: a consumer that knew the entry would take all later
-//!   records of that producer for aborted.
-//! - An entry whose marker lies at or above the newest producer snapshot may be in a file or not.
+//! - An entry is removed before its marker. A consumer that got the entry but no marker would treat
+//!   all later records of that producer as aborted.
+//! - An entry whose marker is at or above the newest producer snapshot may or may not be in a file.
 
 use std::{collections::BTreeMap, io, ops::Range, path::Path};
 
@@ -29,7 +29,7 @@ use crate::{
 pub(crate) struct AbortedTransactions {
     /// In the order of their markers.
     entries: Vec<AbortedTransaction>,
-    /// The files say something else, or may do so.
+    /// Whether the files may differ from `entries`.
     is_unsaved: bool,
 }
 
@@ -51,7 +51,8 @@ impl AbortedTransactions {
         }
     }
 
-    /// The transactions with records or a marker among these offsets. None whose marker lies below.
+    /// The transactions whose range, from first record to marker, overlaps `offsets`. A transaction
+    /// whose marker is below `offsets` is never included.
     pub(crate) fn overlapping(&self, offsets: &Range<i64>) -> Vec<AbortedTransaction> {
         let mut found = Vec::new();
         let first = self
@@ -61,7 +62,7 @@ impl AbortedTransactions {
             if entry.first_offset < offsets.end {
                 found.push(*entry);
             }
-            // Nothing behind this one began before that.
+            // All later transactions began at or after this last stable offset.
             if offsets.end <= entry.last_stable_offset {
                 break;
             }
@@ -69,7 +70,7 @@ impl AbortedTransactions {
         found
     }
 
-    /// Every transaction, by its producer.
+    /// The offset ranges of all aborted transactions, by producer id.
     pub(crate) fn by_producer(&self) -> BTreeMap<i64, Vec<Range<i64>>> {
         let mut by_producer: BTreeMap<i64, Vec<Range<i64>>> = BTreeMap::new();
         for entry in &self.entries {
@@ -80,8 +81,7 @@ impl AbortedTransactions {
         by_producer
     }
 
-    /// Forgets the transactions with these markers, ascending, and those with a marker below
-    /// `log_start`.
+    /// Forgets the transactions whose marker is in `markers` (ascending) or below `log_start`.
     pub(crate) fn forget(&mut self, markers: &[i64], log_start: i64) {
         let before = self.entries.len();
         self.entries.retain(|entry| {
@@ -121,14 +121,14 @@ impl AbortedTransactions {
         found
             .entries
             .sort_unstable_by_key(|entry| entry.last_offset);
-        // Compaction joins segments, and a crash may leave the files of both.
+        // Compaction merges segments, and a crash may leave both the old and the new files.
         found.entries.dedup_by_key(|entry| entry.last_offset);
         found.is_unsaved = !files.is_empty();
         Ok(((!is_damaged).then_some(found), files))
     }
 
-    /// What the files have to say, by the base offset of their segment; `None` if they say it. The
-    /// caller saves it, or calls [`unsaved`](Self::unsaved).
+    /// The new content of the files, by the base offset of their segment; `None` if the files are
+    /// up to date. The caller must save it, or call [`unsaved`](Self::unsaved).
     pub(crate) fn take_unsaved(&mut self, segments: &Segments) -> Option<BTreeMap<i64, Vec<u8>>> {
         if !std::mem::take(&mut self.is_unsaved) {
             return None;
@@ -144,14 +144,14 @@ impl AbortedTransactions {
         Some(content)
     }
 
-    /// The files could not be written.
+    /// Notes that the files could not be written.
     pub(crate) fn unsaved(&mut self) {
         self.is_unsaved = true;
     }
 }
 
-/// Gives the files this content, by the base offset in their names, and removes the others. Durable
-/// when this returns.
+/// Writes the files in `content`, by base offset, and removes all others. Durable when this
+/// returns.
 pub(crate) fn save(
     disk: &dyn Disk,
     dir: &Path,

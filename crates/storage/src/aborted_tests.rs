@@ -14,7 +14,7 @@ use crate::{
     test_support::{NOW_MS, Place, append, batch, from_client, small_segments},
 };
 
-/// Appends a batch of a transaction, or what ends it. Returns the offset.
+/// Appends a transactional batch or a marker. Returns the offset.
 fn push(log: &mut Log, builder: BatchBuilder, admission: Admission) -> i64 {
     let request = AppendRequest {
         admission,
@@ -78,9 +78,9 @@ fn a_reader_is_told_of_the_transactions_that_it_meets() {
     fill(&mut log);
     assert_eq!(aborted(&log, 0..7), [(0, 2), (5, 6)]);
     assert_eq!(aborted(&log, 0..1), [(0, 2)]);
-    // In the middle of one: its marker is still to come.
+    // The read starts inside a transaction, whose marker is still to come.
     assert_eq!(aborted(&log, 2..5), [(0, 2)]);
-    // Behind the marker nobody would ever take the producer off the list again.
+    // After the marker it must not be listed: the consumer would wait for that marker for ever.
     assert_eq!(aborted(&log, 3..5), []);
     assert_eq!(log.view().first_unstable_offset(7), None);
 }
@@ -112,7 +112,7 @@ fn they_are_known_after_every_kind_of_stop() {
             let mut log = place.try_open(stop, 0).unwrap().0;
             assert_eq!(aborted(&log, 0..10), [(0, 2), (5, 6), (7, 8)], "{stop:?}");
             assert_eq!(log.view().first_unstable_offset(10), Some(9));
-            // What was open can still be ended.
+            // The transaction that was open can still be ended.
             assert_eq!(end(&mut log, 3, Outcome::Abort), 10);
             assert_eq!(aborted(&log, 9..11), [(9, 10)]);
         }

@@ -1,8 +1,8 @@
-//! What may enter a log, and as what: one group of requests at a time.
+//! The types of an append, and the validation of its requests. Requests are appended in groups.
 //!
-//! Everything here is checked without looking at the log. What depends on it comes later, in
-//! [`Log::append_group`](crate::log::Log::append_group): offsets, the producer's sequence, whether
-//! a new segment is due.
+//! The checks here do not need the log. The steps that need it come later, in
+//! [`Log::append_group`](crate::log::Log::append_group): offsets, the producer's sequence, and
+//! whether a new segment is due.
 
 use bytes::Bytes;
 use odradek_protocol::{
@@ -16,22 +16,23 @@ use smallvec::{SmallVec, smallvec};
 
 use crate::{config::LogConfig, error::AppendError, producer_state::Confirmation};
 
-/// Who assigned the offsets of what is appended.
+/// The source of the appended records. It decides which broker assigns the offsets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AppendOrigin {
     /// A producer: this replica is the leader, checks everything and assigns offsets.
     Client,
-    /// The partition's leader: offsets and epochs are given, and are only checked to continue.
+    /// The partition's leader: the batches already have offsets and epochs. This replica only
+    /// checks that they continue its log.
     Leader,
 }
 
-/// What holds for all requests of one group.
+/// The values that all requests of one group share.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AppendContext {
-    /// Who sent the records.
+    /// The source of the records.
     pub origin: AppendOrigin,
-    /// The epoch in which this replica leads, written into the batches of a client; or follows,
-    /// then batches of later epochs are left out.
+    /// The current leader epoch. A leader writes it into the batches of clients. A follower skips
+    /// batches of later epochs.
     pub leader_epoch: LeaderEpoch,
     /// The time now, in ms since the Unix epoch.
     pub now_ms: i64,
@@ -42,7 +43,7 @@ pub struct AppendContext {
 pub struct AppendRequest {
     /// The record set: a slice of the frame that it came in.
     pub records: Bytes,
-    /// What else the leader knows of it. Without meaning in a follower.
+    /// The leader's knowledge about the records' transaction. A follower ignores it.
     pub admission: Admission,
     /// The producer's batch before this one may have been refused. Then a producer that the log
     /// does not know must start at sequence 0; otherwise it may start anywhere.
@@ -50,7 +51,7 @@ pub struct AppendRequest {
 }
 
 impl AppendRequest {
-    /// Records of which nothing is known but their bytes.
+    /// A plain request, with no further information about the records.
     pub fn new(records: Bytes) -> Self {
         Self {
             records,
@@ -60,20 +61,22 @@ impl AppendRequest {
     }
 }
 
-/// As what a leader lets a record set in.
+/// The role of a record set in a transaction. It decides which checks the leader makes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Admission {
-    /// As what the batch says. If it belongs to a transaction, that is open here already.
+    /// The batch header decides. A transactional batch must belong to a transaction that is already
+    /// open in this partition.
     AsItSays,
-    /// A producer's batch that may begin a transaction here.
+    /// A producer's batch that may begin a transaction in this partition.
     Transaction(Confirmation),
-    /// The same for records of the broker itself in the name of a producer: they have no sequence
-    /// of their own. Without a confirmation the transaction must be open here already.
+    /// Like `Transaction`, for records that the broker writes on behalf of a producer. They have no
+    /// sequence numbers of their own. Without a confirmation, the transaction must already be open
+    /// in this partition.
     Staged(Option<Confirmation>),
     /// The end of a transaction, from its coordinator.
     Marker {
-        /// Each transaction of the producer has an epoch of its own, and the marker's is newer
-        /// still (KIP-890).
+        /// Each transaction of the producer has its own epoch, and the marker has a higher one
+        /// (KIP-890).
         raises_epoch: bool,
     },
 }
@@ -88,7 +91,7 @@ impl Admission {
     }
 }
 
-/// What happened to a group.
+/// The result of appending a group.
 #[derive(Debug)]
 pub struct AppendOutcome {
     /// One result for each request, in the same order.
@@ -112,8 +115,8 @@ pub struct Appended {
     pub duplicate: bool,
 }
 
-/// The batches of one request that passed all checks which need no log: one from a client, any
-/// number from a leader.
+/// The batches of one request, after the checks that do not need the log. A client sends one batch,
+/// a leader any number.
 pub(crate) type CheckedBatches = SmallVec<[RecordBatch; 1]>;
 
 /// Checks one request. The checksum of every batch is compared here, and never again.
@@ -180,13 +183,14 @@ fn check_client(
     Ok(smallvec![batch])
 }
 
-/// The broker has built the control batch itself.
+/// Only parses the control batch, because the broker has built it itself.
 fn check_marker(records: &Bytes) -> Result<CheckedBatches, AppendError> {
     let batch = RecordBatch::parse(records).map_err(AppendError::MalformedBatch)?;
     Ok(smallvec![batch])
 }
 
-/// A timestamp has to lie within the topic's limits around now (KIP-937). None at all is fine.
+/// A timestamp must be within the topic's limits around `now_ms` (KIP-937). A missing timestamp is
+/// accepted.
 fn check_timestamp(timestamp: i64, config: &LogConfig, now_ms: i64) -> Result<(), AppendError> {
     let earliest = now_ms.saturating_sub(config.timestamp_before_max_ms);
     let latest = now_ms.saturating_add(config.timestamp_after_max_ms);
@@ -201,8 +205,8 @@ fn check_timestamp(timestamp: i64, config: &LogConfig, now_ms: i64) -> Result<()
     }
 }
 
-/// A leader's batches were checked when they entered its log. The bytes may have suffered on the
-/// way; an incomplete batch at the end is what a fetch cut off.
+/// The leader validated these batches when it appended them, but the bytes may have been damaged in
+/// transit. An incomplete batch at the end is normal: the fetch cut it off.
 fn check_leader(records: &Bytes, leader_epoch: LeaderEpoch) -> Result<CheckedBatches, AppendError> {
     let mut checked = CheckedBatches::new();
     for batch in Batches::new(records.clone()) {

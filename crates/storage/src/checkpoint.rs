@@ -6,8 +6,8 @@
 //! - [`PartitionMetadata`]: `partition.metadata`, one per partition;
 //! - [`write_identity`], [`read_identity`]: `meta.properties`, one per log directory.
 //!
-//! After a crash a file has either its old content or its new one. A file that does not read as
-//! written is an error, never a guess; a missing one is an ordinary answer.
+//! After a crash a file has either its old content or its new one. A malformed file is an error;
+//! its content is never guessed. A missing file is not an error.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -25,12 +25,12 @@ use crate::uuid_text;
 /// A checkpoint file that cannot be read or written.
 #[derive(Debug, Error)]
 pub enum CheckpointError {
-    /// The file system refused.
+    /// A file operation failed.
     #[error("access {}", path.display())]
     Io {
         /// The file.
         path: PathBuf,
-        /// What the file system said.
+        /// The error of the operating system.
         source: io::Error,
     },
     /// The content is not in the expected format.
@@ -38,9 +38,9 @@ pub enum CheckpointError {
     Malformed {
         /// The file.
         path: PathBuf,
-        /// Counted from one.
+        /// The line number, from 1.
         line: usize,
-        /// What should have stood there.
+        /// The expected content of the line.
         expected: &'static str,
     },
 }
@@ -49,14 +49,14 @@ pub enum CheckpointError {
 /// entry has offset 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Checkpoint {
-    /// Everything below is synced. The log must be synced up to there before this is written.
+    /// Everything below the offset is synced. Sync the log up to it before writing this file.
     RecoveryPoint,
-    /// Everything below is committed.
+    /// Everything below the offset is committed.
     HighWatermark,
-    /// Everything below was deleted. Differs from the first segment's base offset where records
-    /// were deleted up to the middle of a segment.
+    /// Everything below the offset was deleted. It differs from the first segment's base offset if
+    /// records were deleted up to the middle of a segment.
     LogStart,
-    /// Everything below is compacted.
+    /// Everything below the offset is compacted.
     Cleaned,
 }
 
@@ -151,8 +151,8 @@ impl PartitionMetadata {
     /// The file's name in the partition directory.
     pub const FILE_NAME: &str = "partition.metadata";
 
-    /// Writes the file. It is durable after the log's first flush, which syncs the names in the
-    /// directory; before, there are no records that could be taken for another topic's.
+    /// Writes the file. It is durable after the log's first flush, which syncs the directory. Until
+    /// then, there are no records that could be mistaken for another topic's.
     pub fn write(&self, disk: &dyn Disk, partition_dir: &Path) -> Result<(), CheckpointError> {
         let path = partition_dir.join(Self::FILE_NAME);
         let text = format!(
@@ -177,14 +177,14 @@ impl PartitionMetadata {
     }
 }
 
-/// Whom a log directory belongs to: `meta.properties`.
+/// The content of `meta.properties`: the cluster and broker that own a log directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DirIdentity {
     /// The cluster.
     pub cluster_id: String,
     /// The broker.
     pub node_id: BrokerId,
-    /// This directory: a wiped disk comes back with another one.
+    /// The id of this directory. A wiped disk gets a new one.
     pub directory_id: Uuid,
 }
 
@@ -235,7 +235,7 @@ pub fn read_identity(disk: &dyn Disk, path: &Path) -> Result<Option<DirIdentity>
     }))
 }
 
-/// A version line, a line with the number of rows, the rows.
+/// Writes a version line, a line with the number of rows, and the rows.
 fn write_table(
     disk: &dyn Disk,
     path: &Path,
@@ -267,7 +267,7 @@ fn read_table<T>(
     Ok(rows)
 }
 
-/// The lines of a file, with the place for error messages.
+/// The lines of a file, with the path and line number for error messages.
 struct Lines<'a> {
     path: &'a Path,
     rest: std::str::Lines<'a>,
@@ -315,7 +315,7 @@ fn fields<const N: usize>(row: &str) -> Option<[&str; N]> {
     row.split(' ').collect::<Vec<_>>().try_into().ok()
 }
 
-/// A number of digits alone: no sign, no blank.
+/// Parses a number that consists only of digits, without a sign or spaces.
 fn natural<T: FromStr>(text: &str) -> Option<T> {
     text.bytes()
         .all(|byte| byte.is_ascii_digit())

@@ -1,7 +1,7 @@
-//! What a topic's configuration means to the log engine, already parsed and typed.
+//! The topic settings that the log engine uses, parsed and typed.
 //!
 //! The names are Kafka's, with `.` written as `_`. Defaults are Kafka's defaults. Settings that
-//! others act upon (`min.insync.replicas`, `compression.type`, …) are not here.
+//! other modules use (`min.insync.replicas`, `compression.type`, …) are not here.
 
 use odradek_protocol::records::TimestampType;
 
@@ -29,24 +29,25 @@ pub struct LogConfig {
     pub timestamp_before_max_ms: i64,
     /// `message.timestamp.after.max.ms`: how far a record's timestamp may lie in the future.
     pub timestamp_after_max_ms: i64,
-    /// `cleanup.policy` holds `delete`: retention by time and size removes old segments.
+    /// `cleanup.policy` contains `delete`: retention by time and size removes old segments.
     pub cleanup_delete: bool,
-    /// `cleanup.policy` holds `compact`: every record must have a key, and of each key the last
-    /// record stays.
+    /// `cleanup.policy` contains `compact`: every record must have a key, and the last record of
+    /// each key is kept.
     pub cleanup_compact: bool,
     /// `retention.ms`; `None` (-1) keeps segments whatever their age.
     pub retention_ms: Option<u64>,
     /// `retention.bytes`; `None` (-1) keeps segments whatever the log's size.
     pub retention_bytes: Option<u64>,
-    /// `min.cleanable.dirty.ratio`: compaction is due when a larger part of the log than this, from
-    /// 0 to 1, was not compacted yet.
+    /// `min.cleanable.dirty.ratio`, from 0 to 1: compaction is due when the uncompacted fraction of
+    /// the log exceeds this.
     pub min_cleanable_dirty_ratio: f64,
-    /// `min.compaction.lag.ms`: a record younger than this is not compacted, nor what follows it.
+    /// `min.compaction.lag.ms`: a record younger than this, and all records after it, are not
+    /// compacted.
     pub min_compaction_lag_ms: u64,
-    /// `max.compaction.lag.ms`: compaction is due when a record is older than this and was not
-    /// compacted yet, whatever the ratio. `i64::MAX` is never.
+    /// `max.compaction.lag.ms`: compaction is due when an uncompacted record is older than this,
+    /// regardless of the ratio. `i64::MAX` means never.
     pub max_compaction_lag_ms: u64,
-    /// `delete.retention.ms`: how long compaction leaves a tombstone that it has come across.
+    /// `delete.retention.ms`: how long a tombstone stays after compaction first sees it.
     pub delete_retention_ms: u64,
     /// `file.delete.delay.ms`: time between marking a file as deleted and removing it.
     pub file_delete_delay_ms: u64,
@@ -58,8 +59,8 @@ pub struct LogConfig {
 }
 
 impl LogConfig {
-    /// A segment is rolled when its first record is older than this, in ms: what is active is not
-    /// compacted, so `max.compaction.lag.ms` bounds it too.
+    /// A segment is rolled when its first record is older than this, in ms. The active segment is
+    /// never compacted, so `max.compaction.lag.ms` also limits this time.
     pub fn roll_after_ms(&self) -> u64 {
         if self.cleanup_compact && 0 < self.max_compaction_lag_ms {
             self.segment_ms.min(self.max_compaction_lag_ms)

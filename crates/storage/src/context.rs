@@ -7,7 +7,7 @@ use crate::{
     producer_state::ProducerLimits,
 };
 
-/// What all logs of one log directory share.
+/// The caches, limits and health that all logs of one log directory share.
 #[derive(Debug, Clone)]
 pub struct LogContext {
     /// Open files.
@@ -16,7 +16,7 @@ pub struct LogContext {
     pub positions: Arc<PositionBudget>,
     /// How many producers a partition remembers, and for how long.
     pub producers: ProducerLimits,
-    /// Where a failed sync is reported; once it is, nothing is written any more.
+    /// Records a failed sync. After that, nothing more is written.
     pub health: Arc<DirHealth>,
 }
 

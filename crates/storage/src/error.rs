@@ -1,6 +1,6 @@
 //! Why an operation on a log failed: one enum per operation.
 //!
-//! Which Kafka error code a client sees for each is decided in the broker, nowhere here.
+//! The broker maps these errors to Kafka's error codes. This crate does not.
 
 use std::{
     io,
@@ -16,21 +16,21 @@ use crate::{
     producer_state::{SequenceError, SnapshotError, TransactionError},
 };
 
-/// A file operation that failed: what was tried, on which file, and what the system said.
+/// A failed file operation: the action, the file, and the error of the operating system.
 #[derive(Debug, thiserror::Error)]
 #[error("{action} {}", path.display())]
 pub struct IoError {
-    /// What was tried, for example "append to".
+    /// The action, for example "append to".
     pub action: &'static str,
     /// The file or directory.
     pub path: PathBuf,
-    /// What the system said.
+    /// The error of the operating system.
     #[source]
     pub source: io::Error,
 }
 
 impl IoError {
-    /// Adds what was tried, and on which file, to a system error: for `map_err`.
+    /// Adds the action and the file to an I/O error. For use with `map_err`.
     pub(crate) fn on(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         move |source| Self {
             action,
@@ -39,7 +39,8 @@ impl IoError {
         }
     }
 
-    /// Whether the disk, or the quota on it, is full: the one failure that passes by itself.
+    /// Whether the disk, or the quota on it, is full. This is the only failure that can go away by
+    /// itself.
     pub fn is_no_space(&self) -> bool {
         is_no_space(&self.source)
     }
@@ -64,7 +65,8 @@ pub fn is_no_space(error: &io::Error) -> bool {
     )
 }
 
-/// Why one partition's part of a produce request was not appended. Nothing of it is in the log.
+/// Why one partition's part of a produce request was not appended. None of its records is in the
+/// log.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum AppendError {
     /// A produce request has exactly one batch for each partition.
@@ -125,7 +127,7 @@ pub enum AppendError {
     /// The disk is full. The log is as it was before, and a retry may succeed.
     #[error("no space left on the disk")]
     NoSpace,
-    /// The file system refused before anything was written. The log is as it was before.
+    /// A file operation failed before anything was written. The log is unchanged.
     #[error("prepare the append")]
     Io(#[source] Arc<IoError>),
     /// The log directory failed, now or earlier; nothing can be written to it any more.
@@ -136,17 +138,17 @@ pub enum AppendError {
 /// Why records could not be found or read.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// The file system refused.
+    /// A file operation failed.
     #[error("read the log")]
     Io(#[from] IoError),
-    /// The file does not hold what was written to it.
+    /// The file's content is damaged.
     #[error("{} is corrupt at position {position}", path.display())]
     Corrupt {
         /// The segment's file.
         path: PathBuf,
         /// Where in the file, in bytes.
         position: u64,
-        /// What is wrong there.
+        /// The kind of damage.
         #[source]
         source: BatchError,
     },
@@ -155,10 +157,10 @@ pub enum ReadError {
 /// Why a change other than an append failed: roll, flush, truncate, retention, delete, close.
 #[derive(Debug, thiserror::Error)]
 pub enum LogError {
-    /// The file system refused.
+    /// A file operation failed.
     #[error("change the log")]
     Io(#[from] IoError),
-    /// What has to be read for the change cannot be.
+    /// A read that the change needs has failed.
     #[error("read for a change")]
     Read(#[from] ReadError),
     /// The leader epoch checkpoint cannot be written.
@@ -204,18 +206,18 @@ impl CheckpointError {
 /// Why a log could not be opened. Only this partition is affected.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// The file system refused.
+    /// A file operation failed.
     #[error("open the log")]
     Io(#[from] IoError),
-    /// What was synced before is not what is there now: not a torn tail, but lost data. The
-    /// position is that of the batch which cannot be read.
+    /// Data that had been synced is damaged. This is data loss, not a torn tail. `position` is the
+    /// start of the unreadable batch.
     #[error("{} is corrupt at position {position}, below the recovery point", path.display())]
     Corrupt {
         /// The segment's file.
         path: PathBuf,
         /// Where in the file, in bytes.
         position: u64,
-        /// What is wrong there.
+        /// The kind of damage.
         #[source]
         source: BatchError,
     },
@@ -242,7 +244,7 @@ impl From<ReadError> for OpenError {
 }
 
 impl OpenError {
-    /// Whether the disk, or the quota on it, is full: with room the log opens.
+    /// Whether the disk, or the quota on it, is full. The log can be opened once there is space.
     pub fn is_no_space(&self) -> bool {
         match self {
             Self::Io(error) => error.is_no_space(),

@@ -1,14 +1,14 @@
 //! A bounded set of open files.
 //!
-//! A broker with thousands of partitions has far more files than descriptors. A [`CachedFile`] is
-//! the right to use one file; its descriptor is opened when it is needed and closed again when the
-//! cache is full and it has not been used for a while (the clock algorithm: one "used" bit per
-//! file, so that a hit touches nothing shared).
+//! A broker with thousands of partitions has far more files than descriptors. A [`CachedFile`]
+//! stands for one file. Its descriptor is opened on demand, and closed when the cache is full and
+//! the file has not been used for a while. The cache uses the clock algorithm: one "used" bit per
+//! file, so that a hit touches no shared state.
 //!
-//! A handle that somebody still holds is never closed: a transfer under way keeps its file, and a
-//! writer that holds its handle from the first unsynced write to the sync is certain to learn of a
-//! failed write-back, which the kernel reports reliably only to descriptors that were open then.
-//! If every handle is held, the cache exceeds its capacity rather than failing.
+//! A handle that is still held is never closed. So a running transfer keeps its file. And a writer
+//! that holds its handle from the first unsynced write to the sync always learns of a failed
+//! write-back: the kernel reports that reliably only to descriptors that were open at the time. If
+//! every handle is held, the cache exceeds its capacity rather than failing.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -38,7 +38,7 @@ pub struct FileCache {
     clock: Mutex<Clock>,
 }
 
-/// Every file that has a handle, and where the search for the next one to close goes on.
+/// The files that have a handle, and the position at which the search for one to close continues.
 #[derive(Debug, Default)]
 struct Clock {
     open: Vec<Weak<CachedFile>>,
@@ -74,7 +74,7 @@ impl FileCache {
         })
     }
 
-    /// As [`file`](Self::file), opened at once, so that an error shows now.
+    /// Like [`file`](Self::file), but opens the file at once, so that errors appear now.
     pub fn open(
         self: &Arc<Self>,
         path: impl Into<PathBuf>,
@@ -98,8 +98,8 @@ impl FileCache {
 }
 
 impl Clock {
-    /// Closes handles until fewer than `capacity` are open, or each was looked at twice: once to
-    /// clear its "used" bit, once to find it unused.
+    /// Closes handles until fewer than `capacity` are open. Gives up after visiting each file
+    /// twice: once to clear its "used" bit, once to find it unused.
     fn make_room(&mut self, capacity: usize) {
         let mut looks_left = 2 * self.open.len();
         while self.open.len() >= capacity && looks_left > 0 {
@@ -148,12 +148,14 @@ impl CachedFile {
             state.mode = OpenMode::Write;
         }
         state.handle = Some(Arc::clone(&handle));
-        // This file's lock is held while the cache looks at others; it only ever tries theirs.
+        // This file's lock is held here. The cache only tries the locks of other files, and never
+        // waits for them.
         self.cache.opened(self);
         Ok(handle)
     }
 
-    /// The open file, if it is open at the moment. Never opens it, nor waits for one who does.
+    /// The file's handle, if it is open now. Never opens the file, and never waits for another
+    /// thread that opens it.
     pub fn handle_if_open(&self) -> Option<Arc<dyn DiskFile>> {
         self.used.store(true, Ordering::Relaxed);
         self.state.try_lock()?.handle.clone()
@@ -169,7 +171,7 @@ impl CachedFile {
         path.clone_into(&mut self.state.lock().path);
     }
 
-    /// Renames the file. Whoever opens it meanwhile waits and opens it under its new name.
+    /// Renames the file. A concurrent open waits, and then uses the new name.
     pub(crate) fn rename_to(&self, path: &Path) -> io::Result<()> {
         let mut state = self.state.lock();
         self.cache.disk.rename(&state.path, path)?;
@@ -177,7 +179,7 @@ impl CachedFile {
         Ok(())
     }
 
-    /// Closes the handle if nobody uses it; `true` if none is open any more.
+    /// Closes the handle if it is unused. Returns `true` if the file is now closed.
     fn close_if_idle(&self) -> bool {
         if self.used.swap(false, Ordering::Relaxed) {
             return false;

@@ -1,8 +1,8 @@
 //! Making a log durable: before an acknowledgement, or in the background.
 //!
-//! The background flush bounds what recovery has to look at: it syncs the batches, moves the
+//! The background flush limits how much recovery must scan. It syncs the batches, advances the
 //! recovery point, and saves the aborted transactions and the producers as of the same offset. It
-//! runs beside the writer; what is appended meanwhile is the next flush's business.
+//! runs concurrently with the writer. Batches appended meanwhile are left to the next flush.
 //!
 //! **Invariant:** a failed sync takes the log directory offline and is not repeated.
 
@@ -34,8 +34,8 @@ impl LogFlusher {
         Self { state }
     }
 
-    /// Syncs what was appended before this call, while appends go on, and saves the producers known
-    /// then, so that recovery need not look further back. Returns the new recovery point.
+    /// Syncs the batches appended before this call, while appends continue. Also saves the producer
+    /// state as of that offset, so that recovery can start there. Returns the new recovery point.
     pub fn flush(&self, now_ms: i64) -> Result<i64, LogError> {
         let state = &*self.state;
         let mut flushing = state.flushing.lock();
@@ -51,7 +51,8 @@ impl LogFlusher {
             (end, (known_to < end).then(|| producers.clone()))
         };
         if !sync_up_to(state, Offset(end), now_ms)? {
-            // A later recovery looks for epochs behind the newest snapshot only.
+            // The epochs are not saved, so write no snapshot: recovery looks for epochs only after
+            // the newest snapshot.
             return Ok(state.recovery_point());
         }
         for (offset, producers) in state.take_roll_snapshots() {
@@ -73,7 +74,7 @@ pub(crate) fn flush_for_writer(state: &LogState, now_ms: i64) -> Result<i64, Log
     Ok(state.recovery_point())
 }
 
-/// Syncs the log up to `end` and moves the recovery point there. Only while holding
+/// Syncs the log up to `end` and moves the recovery point there. The caller must hold
 /// [`LogState::flushing`]. Returns whether the recovery point could be moved.
 fn sync_up_to(state: &LogState, end: Offset, now_ms: i64) -> Result<bool, LogError> {
     let Offset(end) = end;
@@ -83,12 +84,13 @@ fn sync_up_to(state: &LogState, end: Offset, now_ms: i64) -> Result<bool, LogErr
     let mut unsynced: Vec<&Arc<Segment>> = segments
         .iter()
         .rev()
-        // Whatever lies before a segment that is synced for good, is too.
+        // If a segment is synced for good, all earlier segments are too.
         .take_while(|segment| !segment.is_synced_for_good())
         .filter(|segment| has_new_batches || segment.is_sealed())
         .filter(|segment| segment.size() != 0)
         .collect();
-    // The oldest first, so that what is durable has no holes; and names before what they name.
+    // Sync the oldest segment first, so that the durable part has no gaps. Sync directories before
+    // files.
     unsynced.reverse();
     if !unsynced.is_empty() && state.dir_unsynced.swap(false, Ordering::AcqRel) {
         sync_names(state, state.parent_dir(), &state.dir_unsynced)?;
@@ -108,9 +110,9 @@ fn sync_up_to(state: &LogState, end: Offset, now_ms: i64) -> Result<bool, LogErr
     Ok(saved)
 }
 
-/// Saves epochs that began since the last flush. They must be on the disk before the recovery point
-/// passes their first batches. Returns whether it may: a full disk is no reason to fail, and the
-/// next flush tries again.
+/// Saves the epochs that began since the last flush. They must be on disk before the recovery point
+/// passes their first batches. Returns whether the recovery point may advance. A full disk gives
+/// `false`, not an error, and the next flush tries again.
 fn save_epochs(state: &LogState) -> Result<bool, LogError> {
     if !state.epochs_unsaved.swap(false, Ordering::AcqRel) {
         return Ok(true);
@@ -135,8 +137,8 @@ fn sync_names(state: &LogState, dir: &Path, unsynced: &AtomicBool) -> Result<(),
     })
 }
 
-/// Saves the producers as of `offset`, and removes the previous such snapshot unless it belongs to
-/// a segment. A full disk is no reason to fail: recovery then looks further back.
+/// Saves a producer snapshot as of `offset`, and removes the previous one unless it is at a
+/// segment's base offset. A full disk is not an error: recovery then starts further back.
 fn save_producers(
     state: &LogState,
     flushing: &mut FlushState,
@@ -174,7 +176,7 @@ fn save_producers(
             .iter()
             .any(|segment| segment.base_offset() == previous)
     {
-        // Only tidiness: a snapshot too many does no harm.
+        // Errors are ignored, because an extra snapshot does no harm.
         let _ = state
             .disk()
             .remove_file(&state.dir().join(snapshot_file_name(previous)));

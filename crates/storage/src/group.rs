@@ -1,8 +1,8 @@
-//! Appending a group of requests: each gets its place or its error, all share one write.
+//! Appends a group of requests with one shared write. Each request gets its offsets or an error.
 //!
-//! Batches are placed one behind the other in a *run*, which is written at once when the group
-//! ends or when the next batch needs a new segment. Bodies are never copied: the write takes each
-//! patched header and, from the frame it came in, the body.
+//! Batches are collected in a *run*. The run is written when the group ends, or when the next batch
+//! needs a new segment. Bodies are never copied: the write takes each patched header, and the body
+//! directly from the request frame.
 
 use std::sync::{Arc, atomic::Ordering};
 
@@ -27,9 +27,9 @@ use crate::{
 };
 
 impl Log {
-    /// Appends many requests with as few writes as possible: one, unless a segment is rolled in
-    /// between. Each request succeeds or fails on its own; a failed write fails it and those
-    /// behind it. What succeeded is readable when this returns.
+    /// Appends many requests with one write, or more if a segment is rolled in between. Each
+    /// request succeeds or fails on its own. A failed write fails its requests and all later ones.
+    /// The successful requests are readable when this returns.
     pub fn append_group(
         &mut self,
         requests: &[AppendRequest],
@@ -38,7 +38,7 @@ impl Log {
         let results = append_group(self, requests, context);
         let unflushed = self.state.log_end_offset() - self.state.recovery_point();
         let since_flush_ms = context.now_ms - self.state.last_flush_ms.load(Ordering::Relaxed);
-        // A repetition counts: what it repeats may have been appended by a process that died before
+        // A duplicate counts too: the original may have been appended by a process that died before
         // it could flush.
         let flush_required = results.iter().any(Result::is_ok)
             && 0 < unflushed
@@ -84,17 +84,18 @@ struct Group<'a> {
     context: AppendContext,
     run: Run,
     results: Vec<Result<Appended, AppendError>>,
-    /// A write failed: nothing more of this group is tried.
+    /// Set when a write has failed. The remaining requests of the group get this error.
     failed: Option<AppendError>,
 }
 
-/// Batches that are placed but not written.
+/// Batches that have their offsets but are not written yet.
 struct Run {
     batches: Vec<PlacedBatch>,
     bytes: u64,
     next_offset: i64,
     producers: PendingProducers,
-    /// The first request with batches in this run: it and those behind fail with the write.
+    /// The first request with batches in this run. If the write fails, this request and all later
+    /// ones fail.
     first_request: usize,
 }
 
@@ -127,7 +128,7 @@ impl Group<'_> {
         whole.ok_or(AppendError::NotOneBatch { found: 0 })
     }
 
-    /// Gives a batch its place in the run, after writing the run if the batch needs a new segment.
+    /// Adds a batch to the run. If the batch needs a new segment, the current run is written first.
     fn place(
         &mut self,
         mut batch: RecordBatch,
@@ -203,8 +204,8 @@ impl Group<'_> {
             .map_err(AppendError::Transaction)
     }
 
-    /// Checks that the batch continues what its producer has written. Returns the answer to an
-    /// earlier request if this is a repetition of it.
+    /// Checks the batch against its producer's state. If it is a duplicate, returns the result of
+    /// the original request.
     fn check_producer(
         &self,
         batch: &RecordBatch,
@@ -271,10 +272,10 @@ impl Group<'_> {
 
     /// Notes where an epoch begins, before its first batch is written.
     ///
-    /// In a log that was never flushed the epoch is saved at once, which also makes the name of the
-    /// first segment durable: without it, a later segment alone would look like a log whose
-    /// beginning was deleted. Otherwise the next flush saves the epoch, and no append waits for
-    /// that.
+    /// If the log was never flushed, the epoch is saved at once. This also makes the name of the
+    /// first segment durable. Without that, a crash could leave only a later segment, which would
+    /// look like a log whose beginning was deleted. In all other cases the next flush saves the
+    /// epoch, and no append waits for it.
     fn enter_epoch(&mut self, epoch: LeaderEpoch, start_offset: i64) -> Result<(), AppendError> {
         let state = Arc::clone(&self.log.state);
         if !state.begins_epoch(epoch, start_offset) {
@@ -285,7 +286,8 @@ impl Group<'_> {
             state.epochs_unsaved.store(true, Ordering::Release);
             return Ok(());
         }
-        // Saved even if `start_leader_epoch` has told of it: that is in memory.
+        // Save even if `start_leader_epoch` has added the epoch, because that changes only the
+        // memory.
         let enter = |epochs: &mut LeaderEpochCache| {
             epochs.assign(epoch, start_offset);
             true
@@ -295,7 +297,7 @@ impl Group<'_> {
             .map_err(|error| self.fail(error))
     }
 
-    /// Writes what is placed and shows it to readers.
+    /// Writes the run and makes it visible to readers.
     fn write_run(&mut self) -> Result<(), AppendError> {
         let fresh = Run::starting_at(self.run.next_offset, self.results.len());
         let run = std::mem::replace(&mut self.run, fresh);
@@ -343,7 +345,8 @@ impl Group<'_> {
         AppendError::Offline
     }
 
-    /// A change that an append needs first failed. Nothing was written for it.
+    /// Handles the failure of a step that must precede an append. Nothing of that append was
+    /// written.
     fn fail(&mut self, error: LogError) -> AppendError {
         let error = match error {
             error if error.is_no_space() => AppendError::NoSpace,

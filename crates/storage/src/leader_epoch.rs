@@ -1,11 +1,11 @@
-//! Which leader epoch each stretch of the log was written in (KIP-101).
+//! The leader epoch cache: the epoch in which each range of the log was written (KIP-101).
 //!
-//! A follower that comes back asks the leader where the last epoch it knows ended, and truncates
-//! to there; this cache gives the answer. Epochs and start offsets are both strictly ascending.
+//! A returning follower asks the leader where the follower's last epoch ended, and truncates to
+//! that offset. This cache gives the answer. Epochs and start offsets are both strictly ascending.
 //!
-//! The cache is plain state; [`LeaderEpochCache::save`] puts it into `leader-epoch-checkpoint`.
-//! Recovery re-learns epochs from the batches it scans, so a change must be saved only before the
-//! recovery point passes the batch that caused it.
+//! The cache is in memory; [`LeaderEpochCache::save`] writes it to `leader-epoch-checkpoint`.
+//! Recovery rebuilds epochs from the batches it scans. So a change need not be saved at once, only
+//! before the recovery point passes the batch that caused it.
 
 use std::path::Path;
 
@@ -21,8 +21,8 @@ pub const FILE_NAME: &str = "leader-epoch-checkpoint";
 /// Where an epoch ends: the answer to `OffsetForLeaderEpoch`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EpochEnd {
-    /// The newest known epoch that is not above the requested one; the requested one itself when
-    /// all known ones are above.
+    /// The newest known epoch that is not above the requested one. If all known epochs are above
+    /// it, the requested epoch itself.
     pub epoch: LeaderEpoch,
     /// The offset after that epoch's last record.
     pub end_offset: i64,
@@ -59,8 +59,8 @@ impl LeaderEpochCache {
         self.entries.last().copied()
     }
 
-    /// A batch of `epoch` is appended at `start_offset`. Entries that contradict it go: the log is
-    /// the truth. Returns whether the cache changed.
+    /// Notes that a batch of `epoch` is appended at `start_offset`. Entries that contradict this
+    /// are removed, because the log is authoritative. Returns whether the cache changed.
     pub fn assign(&mut self, epoch: LeaderEpoch, start_offset: i64) -> bool {
         let before = self.entries.len();
         let contradicts = |entry: &EpochEntry| {
@@ -113,8 +113,8 @@ impl LeaderEpochCache {
         self.entries.len() != before
     }
 
-    /// The log now starts at `start_offset`: epochs that ended before are forgotten, and the oldest
-    /// one left starts no earlier. Returns whether the cache changed.
+    /// The log now starts at `start_offset`. Epochs that ended before it are removed, and the
+    /// oldest remaining epoch starts no earlier than it. Returns whether the cache changed.
     pub fn truncate_from_start(&mut self, start_offset: i64) -> bool {
         let after = self
             .entries

@@ -47,7 +47,7 @@ fn entries_that_contradict_a_new_one_go() {
     check((4, 15), &[(1, 0), (2, 10), (4, 15)]);
     check((2, 5), &[(1, 0), (2, 5)]);
     check((0, 0), &[(0, 0)]);
-    // Epoch 4 turns out to have no records: those of epoch 2 go on.
+    // Epoch 4 turns out to have no records, and epoch 2 continues.
     check((2, 20), &[(1, 0), (2, 10)]);
 }
 

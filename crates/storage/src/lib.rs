@@ -2,25 +2,26 @@
 //! Synchronous: every call may block, except those of [`read::LogView`] that say otherwise.
 //!
 //! In the order bytes flow:
-//! - [`append`], `group`: what may enter a log, and as what; one write for a group of requests
+//! - [`append`], `group`: validation of appends; one write for a group of requests
 //! - [`log`]: one partition's writer, with `truncate` and [`retention`]
-//! - `context`, `open_options`: what a log is opened with
+//! - `context`, `open_options`: the inputs for opening a log
 //! - `pending_deletion`, `swap`: files that were taken out of a log, or replaced by compaction
-//! - `segments`, `segment`, `segment_writer`, `preallocation`, `index`: the files it consists of
+//! - `segments`, `segment`, `segment_writer`, `preallocation`, `index`: the files of a log
 //! - `aborted`: the transactions whose records consumers skip
-//! - `state`: what writer, readers and flusher share
+//! - `state`: the state that writer, readers and flusher share
 //! - [`flush`]: from the page cache to the disk
 //! - [`read`], [`timestamps`]: offsets and times to ranges of files
 //! - [`positions`]: batch positions in memory, so that reading fresh records reads no file
-//! - [`cleaner`]: of every key the last record stays
+//! - [`cleaner`]: compaction, which keeps the last record of each key
 //! - [`recovery`], `scan`, `replay`: opening a log after a clean stop or a crash
-//! - [`leader_epoch`], [`producer_state`]: what a log knows of its leaders and its producers
+//! - [`leader_epoch`], [`producer_state`]: a log's leader epochs and producer state
 //! - [`checkpoint`], [`log_dir`]: small files, and the directory that holds all logs
-//! - [`file_cache`]: open files; the only door to the file system is [`disk`]
+//! - [`file_cache`]: open files; all access to the file system goes through [`disk`]
 //! - [`config`], [`error`]
 //!
 //! **Invariant:** `log start offset <= last stable offset <= high watermark <= log end offset`.
-//! Start and end live here; the two between belong to the broker, which must keep the order.
+//! This crate owns the start and end offsets. The broker owns the other two and must keep the
+//! order.
 
 pub mod append;
 pub mod checkpoint;

@@ -1,11 +1,11 @@
-//! One partition's log: its only writer.
+//! The only writer of one partition's log.
 //!
-//! [`Log`] is plain state that changes under `&mut self`: whoever holds it decides when. Readers
-//! and the background flusher share [`LogState`](crate::state) with it and are never waited for,
-//! except where a change takes away what a flush relies on.
+//! [`Log`] changes only under `&mut self`, so its owner decides when. It shares
+//! [`LogState`](crate::state) with the readers and the background flusher. It never waits for them,
+//! except when a change removes something that a flush relies on.
 //!
-//! **Invariant:** what an append reports as done is in the file (in the page cache, not
-//! necessarily on the disk) and visible to readers; of what it reports as failed nothing is
+//! **Invariant:** records that an append reports as written are in the file (in the page cache, not
+//! necessarily on the disk) and visible to readers. Records that it reports as failed are not
 //! visible, now or after a restart.
 
 use std::sync::{Arc, atomic::Ordering};
@@ -40,7 +40,7 @@ pub struct Log {
 }
 
 impl Log {
-    /// Opens the log in a partition directory, or creates it, and recovers what a crash left.
+    /// Opens or creates the log in a partition directory, and runs recovery after a crash.
     pub fn open(context: &LogContext, options: OpenOptions) -> Result<(Self, Recovery), OpenError> {
         let (state, writer, recovery) = recovery::open(context, &options)?;
         let view = LogView::new(Arc::clone(&state));
@@ -61,12 +61,12 @@ impl Log {
         &self.view
     }
 
-    /// The side from which a background task flushes, without holding up appends.
+    /// A handle with which a background task flushes, without delaying appends.
     pub fn flusher(&self) -> LogFlusher {
         LogFlusher::new(Arc::clone(&self.state))
     }
 
-    /// The side from which a background task compacts, without holding up appends.
+    /// A handle with which a background task compacts, without delaying appends.
     pub fn cleaner(&self) -> LogCleaner {
         LogCleaner::new(Arc::clone(&self.state))
     }
@@ -81,10 +81,11 @@ impl Log {
         self.config = config;
     }
 
-    /// Remembers that this replica leads from here on in `epoch`.
+    /// Notes that this replica leads in `epoch`, from the log end offset on.
     ///
-    /// In memory: the flush of the epoch's first batch makes it durable. As long as there is no
-    /// batch nothing is lost with it, for whoever leads says it again after a restart.
+    /// This changes only the memory. The flush of the epoch's first batch makes it durable. Until
+    /// there is a batch, a crash loses nothing, because the leader calls this again after a
+    /// restart.
     pub fn start_leader_epoch(&mut self, epoch: LeaderEpoch) -> Result<(), LogError> {
         self.check_writable()?;
         let end = self.state.log_end_offset();
@@ -103,7 +104,7 @@ impl Log {
         if self.writer.segment().size() == 0 {
             return Ok(());
         }
-        // The old segment first: once there is a newer one, its files are taken to be complete.
+        // Complete the old segment first: once a newer one exists, its files are assumed complete.
         self.writer.complete_files()?;
         let base_offset = self.state.log_end_offset();
         let segment = self.create_segment(base_offset)?;
@@ -115,7 +116,7 @@ impl Log {
         Ok(())
     }
 
-    /// Gives back the disk space that was asked for in advance and is not used yet.
+    /// Releases preallocated disk space that is not used yet.
     pub fn give_back_preallocated(&mut self) -> Result<(), LogError> {
         self.check_writable()?;
         Ok(self.writer.trim()?)
@@ -126,9 +127,10 @@ impl Log {
         self.state.producers.lock().expire(now_ms);
     }
 
-    /// Makes `offset` the first one that may be read (`DeleteRecords`, or a follower's leader).
-    /// Segments wholly below go with the next [`delete_old_segments`](Self::delete_old_segments).
-    /// Returns whether the start moved. It is durable once the caller has checkpointed it.
+    /// Raises the log start offset to `offset`, for `DeleteRecords` or to follow the leader. The
+    /// next [`delete_old_segments`](Self::delete_old_segments) deletes the segments wholly below
+    /// it. Returns whether the offset moved. The change is durable once the caller has checkpointed
+    /// it.
     pub fn advance_log_start(&mut self, offset: i64) -> Result<bool, LogError> {
         self.check_writable()?;
         let log_start_offset = self.state.log_start_offset();
@@ -243,8 +245,8 @@ impl Log {
         now_ms.saturating_add_unsigned(self.config.file_delete_delay_ms)
     }
 
-    /// What is taken off `segment.ms` for the active segment: the same for one segment each time,
-    /// but another for each, so that not all roll at once.
+    /// The jitter that is subtracted from `segment.ms` for the active segment. It is constant for
+    /// one segment but differs between segments, so that they do not all roll at once.
     pub(crate) fn roll_jitter_ms(&self) -> u64 {
         let jitter_ms = self
             .config

@@ -1,4 +1,4 @@
-//! One log directory: whose it is, how it was left, whether it can still be trusted.
+//! One log directory: its owner, how the previous process stopped, and whether it is still online.
 //!
 //! ```text
 //! LOG_DIR/.lock                               held while a process uses the directory
@@ -14,8 +14,8 @@
 //!         TOPIC-PARTITION.UNIQUE-stray/       a log the cluster does not know
 //! ```
 //!
-//! **Invariant:** a clean stop is believed once. [`LogDir::open`] removes the marker durably before
-//! anything is written, and [`LogDir::mark_clean`] puts it back after everything is synced.
+//! **Invariant:** the marker of a clean stop is used only once. [`LogDir::open`] removes it durably
+//! before anything is written, and [`LogDir::mark_clean`] puts it back after everything is synced.
 //!
 //! **Invariant:** `.boot-identity` names the present kernel only after recovery is complete
 //! ([`LogDir::mark_recovered`]). A process that dies while it recovers from a power loss
@@ -52,16 +52,16 @@ const NAME_LEN_MAX: usize = 255;
 /// How the process that used the directory before this one ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PreviousStop {
-    /// There was none: the directory is new.
+    /// There was no previous process: the directory is new.
     Never,
     /// Everything was synced.
     Clean,
-    /// The process died, but the page cache lived: every completed write is still there.
+    /// The process died, but the page cache survived: every completed write is still there.
     ProcessDied,
-    /// The machine went down or the file system was mounted anew: what was not synced may be gone.
+    /// The machine went down or the file system was remounted. Unsynced data may be lost.
     PageCacheLost,
-    /// A sync had failed: the page cache may still hold what the disk does not. The same is assumed
-    /// if a process died before its first recovery was complete.
+    /// A sync had failed, so the page cache may hold data that is not on the disk. The same is
+    /// assumed if a process died before its first recovery was complete.
     SyncFailed,
 }
 
@@ -77,7 +77,7 @@ impl fmt::Display for PreviousStop {
     }
 }
 
-/// What the opener expects of a directory, and what to write into a new one.
+/// The ids expected in an existing directory, and the ids to write into a new one.
 #[derive(Debug, Clone)]
 pub struct DirExpectation {
     /// The broker's id.
@@ -93,17 +93,17 @@ pub struct DirExpectation {
 /// A log directory that cannot be used.
 #[derive(Debug, Error)]
 pub enum LogDirError {
-    /// The file system refused.
+    /// A file operation failed.
     #[error("{action} {}", path.display())]
     Io {
-        /// What was attempted.
+        /// The action that failed.
         action: &'static str,
-        /// Where.
+        /// The file or directory.
         path: PathBuf,
-        /// What the file system said.
+        /// The error of the operating system.
         source: io::Error,
     },
-    /// Another process has it.
+    /// Another process has locked the directory.
     #[error(
         "log directory {} is in use by another process: stop that one, or set log.dirs to another \
          directory", path.display()
@@ -112,7 +112,7 @@ pub enum LogDirError {
         /// The directory.
         path: PathBuf,
     },
-    /// There are logs in it, but nothing says whose.
+    /// The directory has logs but no `meta.properties`.
     #[error(
         "log directory {} contains logs but no {IDENTITY_FILE}: restore that file, or set log.dirs \
          to an empty directory", path.display()
@@ -121,7 +121,7 @@ pub enum LogDirError {
         /// The directory.
         path: PathBuf,
     },
-    /// It belongs to another cluster.
+    /// The directory belongs to another cluster.
     #[error(
         "log directory {} belongs to cluster {found}, but this broker is to join {expected}: set \
          log.dirs to this cluster's directory or to an empty one", path.display()
@@ -134,7 +134,7 @@ pub enum LogDirError {
         /// The cluster expected.
         expected: String,
     },
-    /// It belongs to another broker.
+    /// The directory belongs to another broker.
     #[error(
         "log directory {} belongs to broker {found}, but node.id is {expected}: set node.id to \
          {found}, or log.dirs to another directory", path.display()
@@ -163,11 +163,11 @@ impl LogDirError {
     }
 }
 
-/// Whether a log directory can still be trusted, and has room to waste; shared by everything that
-/// uses it.
+/// Whether a log directory is still online, and how much spare space it has. All users of the
+/// directory share it.
 ///
-/// After a failed sync nobody knows what is on the disk: the directory goes offline for as long as
-/// the process lives, and the sync is never tried again. [`LogDir::disk`] sees to it.
+/// After a failed sync the content of the disk is unknown. The directory goes offline until the
+/// process ends, and the sync is never retried. [`LogDir::disk`] enforces this.
 #[derive(Debug)]
 pub struct DirHealth {
     offline: OnceLock<String>,
@@ -175,7 +175,7 @@ pub struct DirHealth {
 }
 
 impl Default for DirHealth {
-    /// Trusted, with all the room in the world.
+    /// Online, with unlimited spare space.
     fn default() -> Self {
         Self {
             offline: OnceLock::new(),
@@ -185,12 +185,12 @@ impl Default for DirHealth {
 }
 
 impl DirHealth {
-    /// The disk can spare so many bytes: appends may ask for some of it in advance.
+    /// Sets the spare space of the disk. Appends may preallocate some of it.
     pub fn set_spare_bytes(&self, bytes: u64) {
         self.spare_bytes.store(bytes, Ordering::Relaxed);
     }
 
-    /// Bytes that the disk can spare, as far as anybody has looked.
+    /// The spare space of the disk, in bytes, as last measured.
     pub fn spare_bytes(&self) -> u64 {
         self.spare_bytes.load(Ordering::Relaxed)
     }
@@ -212,15 +212,16 @@ impl DirHealth {
 pub enum PartitionDir {
     /// A partition's log.
     Live(TopicPartition),
-    /// The name of what is left of a deleted log: remove it.
+    /// The directory name of a deleted log. The caller should remove it.
     Deleted(String),
-    /// The name of a log that the cluster does not know: kept until a person looks.
+    /// The directory name of a log that the cluster does not know. It is kept for an operator to
+    /// inspect.
     Stray(String),
 }
 
 impl PartitionDir {
-    /// The name that the directory of a partition's log gets before it is removed. It was never
-    /// used before, so that the topic can be created again at once.
+    /// The name that a partition's directory gets before it is removed. The name is unique, so that
+    /// the topic can be created again at once.
     pub fn deleted_name(partition: &TopicPartition, unique: Uuid) -> String {
         retired_name(partition, unique, DELETED_SUFFIX)
     }
@@ -231,7 +232,7 @@ impl PartitionDir {
         retired_name(partition, unique, STRAY_SUFFIX)
     }
 
-    /// The partition in a [`stray_name`](Self::stray_name). A long topic name lacks its end.
+    /// The partition in a [`stray_name`](Self::stray_name). A long topic name is truncated.
     pub fn partition_of_stray(name: &str) -> Option<TopicPartition> {
         partition_of(name.rsplit_once('.')?.0)
     }
@@ -248,7 +249,7 @@ impl PartitionDir {
     }
 }
 
-/// The partition whose log has its directory under this name; `None` for any other name.
+/// The partition whose log directory has this name; `None` for any other name.
 pub(crate) fn partition_of(name: &str) -> Option<TopicPartition> {
     let (topic, number) = name.rsplit_once('-')?;
     let partition = TopicPartition::new(topic, number.parse().ok()?);
@@ -273,14 +274,14 @@ pub struct LogDir {
     _lock: Box<dyn FileLock>,
 }
 
-/// Whether somebody has said whose the directory is: by formatting it, or by a first start. A
-/// directory that cannot be read is as good as none.
+/// Whether the directory has a `meta.properties`, from formatting or from a first start. An
+/// unreadable directory counts as not formatted.
 pub fn is_formatted(disk: &dyn Disk, path: &Path) -> bool {
     disk::exists(disk, &path.join(IDENTITY_FILE)).unwrap_or(false)
 }
 
-/// Creates a directory and those above it, unless it exists. The name of each is durable before the
-/// next is made.
+/// Creates a directory and its parents, unless it exists. Each is durable before the next is
+/// created.
 pub fn create(disk: &dyn Disk, path: &Path) -> Result<(), LogDirError> {
     if disk::exists(disk, path).map_err(io_error("look for", path))? {
         return Ok(());
@@ -296,8 +297,8 @@ pub fn create(disk: &dyn Disk, path: &Path) -> Result<(), LogDirError> {
 }
 
 impl LogDir {
-    /// Locks the directory, checks whom it belongs to, and finds out how it was left. Creates it if
-    /// it is missing.
+    /// Locks the directory, checks its owner, and finds out how the previous process stopped.
+    /// Creates the directory if it is missing.
     pub fn open(
         disk: Arc<dyn Disk>,
         path: &Path,
@@ -337,27 +338,27 @@ impl LogDir {
         })
     }
 
-    /// Where it is.
+    /// The directory's path.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// The file system it is on. A sync through it that fails takes the directory offline.
+    /// The directory's file system. A failed sync through it takes the directory offline.
     pub fn disk(&self) -> &Arc<dyn Disk> {
         &self.disk
     }
 
-    /// Whom it belongs to.
+    /// The cluster id, node id and directory id.
     pub fn identity(&self) -> &DirIdentity {
         &self.identity
     }
 
-    /// How it was left.
+    /// How the previous process stopped.
     pub fn previous_stop(&self) -> PreviousStop {
         self.previous_stop
     }
 
-    /// Whether it can still be trusted.
+    /// Whether the directory is still online.
     pub fn health(&self) -> &Arc<DirHealth> {
         &self.health
     }
@@ -367,20 +368,23 @@ impl LogDir {
         self.path.join(partition.to_string())
     }
 
-    /// The logs in it, live or not, in no particular order. Other directories are left alone.
+    /// The directories of live, deleted and stray logs, in no particular order. Other directories
+    /// are ignored.
     pub fn partitions(&self) -> Result<Vec<PartitionDir>, LogDirError> {
         partition_dirs(&*self.disk, &self.path)
     }
 
-    /// Every log is recovered: from now on the death of the process alone is recognised as such.
+    /// Call this when every log is recovered. From then on, the next start can tell a process crash
+    /// from a lost page cache.
     pub fn mark_recovered(&self) -> Result<(), LogDirError> {
         let path = self.path.join(BOOT_IDENTITY_FILE);
-        // It says so already. Written anew on a full disk, it would lose what it says.
+        // The file is already correct. Rewriting it on a full disk would lose its content.
         if self.previous_stop == PreviousStop::ProcessDied {
             return Ok(());
         }
         let current = current_boot_identity(&*self.disk, &self.path)?;
-        // Not synced: after a power loss the kernel has another identity, whatever is in the file.
+        // No sync is needed: after a power loss the kernel has a new identity, which the file
+        // cannot match.
         let written = self
             .disk
             .open(&path, OpenMode::CreateEmpty)
@@ -395,11 +399,11 @@ impl LogDir {
         written.map_err(io_error("write", &path))
     }
 
-    /// Every log is synced and closed: the next open finds a clean stop.
+    /// Call this when every log is synced and closed. The next open then finds a clean stop.
     pub fn mark_clean(&self) -> Result<(), LogDirError> {
         let path = self.path.join(CLEAN_STOP_FILE);
-        // Kafka's version 0 of the file; a broker epoch comes with the cluster. Only the name is
-        // synced: it alone is the sign.
+        // Kafka's version 0 of the file, without a broker epoch. Only the name is synced, because
+        // only the file's existence matters.
         overwrite(&*self.disk, &path, br#"{"version":0,"brokerEpoch":-1}"#)
             .and_then(|()| self.disk.sync_dir(&self.path))
             .map_err(io_error("write", &path))
@@ -449,7 +453,7 @@ fn check_identity(
     Ok(())
 }
 
-/// The identity for a directory that has none yet, and so must have no logs either.
+/// The identity for a directory that has none yet. Fails if the directory already has logs.
 fn adopt(
     disk: &dyn Disk,
     path: &Path,

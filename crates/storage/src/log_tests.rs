@@ -463,7 +463,7 @@ fn truncation_takes_back_records_and_what_was_known_of_them() {
         log.truncate_to(Offset(keep), NOW_MS).unwrap();
         assert_filled(log.view(), 0, keep);
         assert_eq!(log.view().recovery_point(), keep);
-        // The producer goes on where it is now.
+        // The producer continues from its last remaining batch.
         for n in keep..40 {
             append(
                 &mut log,
@@ -519,7 +519,7 @@ fn a_deleted_log_frees_its_name_at_once_and_its_space_later() {
         .path()
         .join(format!("topic-0.{}-delete", uuid.simple()));
     assert_eq!(pending.paths, std::slice::from_ref(&renamed));
-    // Reads under way go on, flushes do not.
+    // Existing readers continue to work, and flushes do nothing.
     assert_filled(&view, 0, 30);
     flusher.flush(NOW_MS).unwrap();
     let fresh = place.open();
@@ -547,6 +547,6 @@ fn nothing_is_written_to_an_offline_directory() {
     assert!(matches!(error, AppendError::Offline));
     assert!(matches!(log.flush(NOW_MS), Err(LogError::Offline)));
     assert!(matches!(log.roll(NOW_MS), Err(LogError::Offline)));
-    // What is in memory can still be read.
+    // The records in memory can still be read.
     assert_filled(log.view(), 0, 3);
 }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::{config::LogConfig, log_dir::PreviousStop};
 
-/// What is known about a log before it is opened.
+/// The inputs for opening one log.
 #[derive(Debug, Clone)]
 pub struct OpenOptions {
     /// The partition's directory, `topic-partition`; created if missing.
@@ -17,7 +17,7 @@ pub struct OpenOptions {
     pub recovery_point: i64,
     /// From `log-start-offset-checkpoint`; 0 if it has no entry.
     pub log_start_offset: i64,
-    /// How the log directory was left.
+    /// How the previous process that used the log directory stopped.
     pub previous_stop: PreviousStop,
     /// The time now, in ms since the Unix epoch.
     pub now_ms: i64,

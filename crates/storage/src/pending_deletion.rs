@@ -25,7 +25,7 @@ pub struct PendingDeletion {
 }
 
 impl PendingDeletion {
-    /// Removes the files now. What is gone already is not missed. Blocks.
+    /// Removes the files now. Missing files are not an error. Blocks.
     pub fn remove(self, disk: &Arc<dyn Disk>) -> Result<(), IoError> {
         for path in &self.paths {
             let removed = disk.stat(path).and_then(|stat| match stat.kind {

@@ -1,18 +1,18 @@
-//! Batch positions kept in memory, so that reading what was written lately reads no file.
+//! Keeps batch positions in memory, so that recent records can be located without reading a file.
 //!
-//! Of each segment that this process appends to, [`SegmentPositions`] knows where every one of the
-//! last batches starts, and before those one batch in every 64 KiB. A slice of the log that starts
-//! and ends at known positions holds whole batches, exactly from the wanted offset on, and nobody
-//! had to look. A consumer that starts at a known position ends at one, and so stays on known
-//! positions for as long as it keeps up.
+//! For each segment that this process appends to, [`SegmentPositions`] stores the start of every
+//! recent batch, and of one older batch in every 64 KiB. A slice between two known positions holds
+//! whole batches and starts exactly at the wanted offset, so no file has to be searched. A read
+//! that starts at a known position also ends at one. So a consumer stays on known positions for as
+//! long as it keeps up.
 //!
 //! **Invariants:**
 //! - Between two neighbouring known positions there is either a single batch or at most
 //!   [`SPARSE_BYTES`]: a larger distance is the exact length of the batch.
-//! - The memory of all positions in the process is bounded by a [`PositionBudget`]. When it is
-//!   used up, the oldest knowledge anywhere is forgotten, and reads there ask the disk.
+//! - A [`PositionBudget`] bounds the memory of all positions in the process. When it is used up,
+//!   the oldest positions of any log are dropped, and reads at those offsets use the disk.
 //!
-//! Nothing here touches a file, and no lock is held longer than a search in memory takes.
+//! This module touches no file, and holds no lock longer than a search in memory takes.
 
 use std::{
     collections::VecDeque,
@@ -27,19 +27,20 @@ use parking_lot::{Mutex, RwLock};
 /// Every batch start is known for this many batches at the end of an active segment.
 const RECENT_BATCHES: usize = 256;
 
-/// Before those, one batch start is known for each stretch of this many bytes.
+/// For older batches, one start is known for each stretch of this many bytes.
 const SPARSE_BYTES: u32 = 64 << 10;
 
 /// Sparse positions are allocated and forgotten in chunks of this many: 2 KiB, 16 MiB of log.
 const CHUNK_POSITIONS: usize = 256;
 
-/// Ends of slices that were handed out and are remembered, as reading goes on there.
+/// How many ends of served slices are remembered. The next reads start there.
 const SERVED_ENDS: usize = 16;
 
-/// What the process appended last is surely in the page cache, up to this many bytes.
+/// This many of the most recently appended bytes of the process are assumed to be in the page
+/// cache.
 const HOT_BYTES: u64 = 64 << 20;
 
-/// How exactly that is known.
+/// The granularity with which those hot bytes are tracked.
 const HOT_MARK_BYTES: u32 = 1 << 20;
 
 /// Bounds the memory of all known positions of a process, and counts what it appends.
@@ -53,7 +54,7 @@ pub struct PositionBudget {
 }
 
 impl PositionBudget {
-    /// At most about this many bytes for all logs together; 1 MiB knows about 8 GiB of log.
+    /// A budget of about `bytes_max` for all logs together. 1 MiB covers about 8 GiB of log.
     pub fn new(bytes_max: usize) -> Self {
         Self {
             chunks_max: (bytes_max / (CHUNK_POSITIONS * size_of::<BatchStart>())).max(1),
@@ -62,7 +63,7 @@ impl PositionBudget {
         }
     }
 
-    /// Accounts for a new chunk of `owner`, at the cost of the oldest one if there are too many.
+    /// Accounts for a new chunk of `owner`. Evicts the oldest chunk if there are too many.
     fn charge(&self, owner: &Arc<SegmentPositions>) {
         let oldest = {
             let mut chunks = self.chunks.lock();
@@ -88,20 +89,20 @@ pub(crate) struct BatchStart {
     pub(crate) position: u32,
 }
 
-/// What a reader wants of a segment.
+/// A read request, relative to one segment.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Wanted {
     /// The first offset, relative to the segment's base offset.
     pub(crate) relative_offset: u32,
     /// Batches must end at or below this offset, relative to the segment's base offset.
     pub(crate) upper_relative_offset: u32,
-    /// The most bytes.
+    /// The size limit, in bytes.
     pub(crate) max_bytes: u32,
-    /// The first batch may be larger.
+    /// Whether the first batch may exceed `max_bytes`.
     pub(crate) at_least_one: bool,
 }
 
-/// What memory tells about it.
+/// The result of a lookup in memory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Found {
     /// Whole batches from `start` to `end`.
@@ -110,7 +111,7 @@ pub(crate) enum Found {
         start: BatchStart,
         /// The batch after the last one.
         end: BatchStart,
-        /// It was appended so recently that it is surely in the page cache.
+        /// Whether the range was appended so recently that it is surely in the page cache.
         hot: bool,
     },
     /// No batch below the upper offset, or none that fits.
@@ -119,7 +120,7 @@ pub(crate) enum Found {
     Unknown,
 }
 
-/// Known positions of one segment. Written by the log's writer, read by everybody.
+/// The known positions of one segment. The log's writer updates them, and all readers use them.
 #[derive(Debug)]
 pub(crate) struct SegmentPositions {
     known: RwLock<Known>,
@@ -135,11 +136,11 @@ struct Known {
     /// Where the segment ends.
     end: BatchStart,
     hot_marks: VecDeque<HotMark>,
-    /// How often the segment was cut.
+    /// How often the segment was truncated.
     cuts: u64,
 }
 
-/// The state of the process-wide count of appended bytes when a position was written.
+/// The process-wide count of appended bytes at the time when `position` was written.
 #[derive(Debug)]
 struct HotMark {
     position: u32,
@@ -147,7 +148,7 @@ struct HotMark {
 }
 
 impl SegmentPositions {
-    /// Knows nothing but where the segment ends.
+    /// Starts with only the end of the segment.
     pub(crate) fn new(end: BatchStart) -> Arc<Self> {
         Arc::new(Self {
             known: RwLock::new(Known {
@@ -167,7 +168,8 @@ impl SegmentPositions {
         self.known.read().end
     }
 
-    /// Batches were written at `starts`, which begin where the segment ended, up to `end`.
+    /// Records newly written batches. The first of `starts` is the old end of the segment, and
+    /// `end` is the new one.
     pub(crate) fn append(
         self: &Arc<Self>,
         budget: &PositionBudget,
@@ -192,7 +194,7 @@ impl SegmentPositions {
         }
     }
 
-    /// Nothing will be appended any more: a sparse knowledge of everything will do.
+    /// Keeps only sparse positions, because nothing more will be appended.
     pub(crate) fn seal(self: &Arc<Self>, budget: &PositionBudget) {
         let mut known = self.known.write();
         let mut new_chunks = 0;
@@ -206,7 +208,7 @@ impl SegmentPositions {
         }
     }
 
-    /// The segment was cut and now ends at `end`, which is where a batch started.
+    /// The segment was truncated and now ends at `end`, which was the start of a batch.
     pub(crate) fn truncate(&self, end: BatchStart) {
         let mut known = self.known.write();
         let stays = |start: &BatchStart| start.position < end.position;
@@ -221,7 +223,7 @@ impl SegmentPositions {
         self.served.lock().clear();
     }
 
-    /// How often the segment was cut. A read that asks the disk notes this before it begins.
+    /// How often the segment was truncated. A read that uses the disk notes this before it begins.
     pub(crate) fn cuts(&self) -> u64 {
         self.known.read().cuts
     }
@@ -247,8 +249,9 @@ impl SegmentPositions {
         found
     }
 
-    /// A read that asked the disk ended here, and will go on here. `cuts` is from before it looked:
-    /// if the segment was cut since, another batch may have taken this place.
+    /// Remembers where a read from the disk ended, because the next read starts there. `cuts` is
+    /// the count from before that read. If the segment was truncated since, another batch may be at
+    /// this position, so nothing is remembered.
     pub(crate) fn remember_served(&self, end: BatchStart, cuts: u64) {
         let known = self.known.read();
         if known.cuts == cuts {
@@ -256,7 +259,7 @@ impl SegmentPositions {
         }
     }
 
-    /// Whoever calls this holds `known`, so that no cut comes in between.
+    /// The caller holds the lock on `known`, so that no truncation can intervene.
     fn remember(&self, _known: &Known, end: BatchStart) {
         let mut served = self.served.lock();
         if served.contains(&end) {
@@ -283,8 +286,8 @@ impl SegmentPositions {
 }
 
 impl Known {
-    /// Moves the oldest recent start to the sparse ones, or drops it if they do well without.
-    /// Returns the number of chunks that became necessary.
+    /// Moves the oldest recent start to `sparse`, or drops it if `sparse` does not need it. Returns
+    /// the number of new chunks.
     fn thin_out_oldest_recent(&mut self) -> usize {
         let Some(start) = self.recent.pop_front() else {
             return 0;
@@ -305,7 +308,7 @@ impl Known {
         usize::from(begins_chunk)
     }
 
-    /// Remembers how much the process had appended when this segment ended where it ends now.
+    /// Records the process-wide count of appended bytes for the current end of this segment.
     fn mark_hot(&mut self, appended: u64) {
         let position = self.end.position;
         let due = self
@@ -340,8 +343,8 @@ impl Known {
             .filter(|start| start.relative_offset == relative_offset)
     }
 
-    /// The last known position, the end included, for which `holds`; it must hold for all up to
-    /// some point, and for none from there on.
+    /// The last known position, including the end, for which `holds` is true. `holds` must be true
+    /// for all positions up to some point, and false for all later ones.
     fn last_such_that(&self, holds: impl Fn(&BatchStart) -> bool) -> Option<BatchStart> {
         if holds(&self.end) {
             return Some(self.end);
@@ -388,7 +391,7 @@ impl Known {
         if let Some(end) = end.filter(|end| start.position < end.position) {
             return Found::Range { start, end, hot };
         }
-        // Not even the first batch fits, as far as positions are known.
+        // No known position is within the limits. Perhaps not even the first batch fits.
         let next = self.first_above(start.position);
         let exact = self
             .recent

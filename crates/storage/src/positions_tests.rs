@@ -120,8 +120,8 @@ fn what_was_there_before_the_first_append_is_not_known() {
     assert!(matches!(positions.find(&budget, &new), Found::Range { .. }));
 }
 
-/// Small batches, large ones and mixtures: whatever is found must be true, and a reader that
-/// follows the ends of its ranges never needs the disk.
+/// With small, large and mixed batches, every range found must be correct. A reader that continues
+/// at the end of each range never needs the disk.
 #[test]
 fn a_reader_that_starts_at_a_known_batch_reads_to_the_end_without_the_disk() {
     let mut random = 1_u32;
@@ -209,7 +209,7 @@ fn the_oldest_positions_of_all_segments_are_forgotten_first() {
     let budget = PositionBudget::new(4 * CHUNK_POSITIONS * size_of::<BatchStart>());
     let segments: Vec<_> = (0..3).map(|_| SegmentPositions::new(start(0, 0))).collect();
     for segment in &segments {
-        // 700 of these leave the recent ones: two chunks and a begun one.
+        // 700 of these become sparse positions: two full chunks and part of a third.
         append(segment, &budget, &[SPARSE_BYTES; 700 + RECENT_BATCHES]);
     }
     let chunks: Vec<usize> = segments
@@ -259,7 +259,7 @@ fn only_what_the_process_appended_last_is_hot() {
     assert!(is_hot(&new, 10));
 }
 
-/// A read was held up by the disk while a follower cut its log.
+/// A read waited for the disk while the follower truncated its log.
 #[test]
 fn a_read_that_ends_after_a_cut_leaves_no_position_behind() {
     let budget = big_budget();

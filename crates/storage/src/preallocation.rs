@@ -1,12 +1,12 @@
-//! How far ahead of an active segment's end disk space is asked for.
+//! Decides how much disk space to preallocate beyond the end of an active segment.
 //!
-//! Blocks that are there already make appends 1.5 to 2 times cheaper. Asking for much at once would
-//! waste space in every idle partition, so the step starts at nothing and grows with the rate: it
-//! doubles when it lasted less than a second, and shrinks when it lasted long. The file's length
-//! does not change, and what was not used is given back when the segment is sealed or closed.
+//! Preallocated blocks make appends 1.5 to 2 times cheaper. Large steps would waste space in every
+//! idle partition, so the step starts at 0 and grows with the write rate. It doubles if it lasted
+//! less than a second, and shrinks if it lasted long. The file's length does not change. Unused
+//! space is released when the segment is sealed or closed.
 //!
-//! Space is wasted only where there is plenty: a step takes at most one part in [`SPARE_PARTS`] of
-//! what the disk can spare, so that on a small or nearly full disk nothing is preallocated.
+//! A step takes at most one part in [`SPARE_PARTS`] of the disk's spare space. So nothing is
+//! preallocated on a small or nearly full disk.
 
 use std::ops::Range;
 
@@ -19,7 +19,7 @@ const SHORT_MS: i64 = 1000;
 /// A step that lasted more than this was too large.
 const LONG_MS: i64 = 4000;
 
-/// One step takes at most so small a part of the space that the disk can spare.
+/// One step takes at most the disk's spare space divided by this.
 const SPARE_PARTS: u64 = 16;
 
 /// The state of one active segment's preallocation. Positions are bytes in its file.
@@ -30,11 +30,11 @@ pub(crate) struct Preallocation {
     /// The present step; 0 while the rate is low and only observed.
     step: u64,
     step_began_ms: i64,
-    /// Space was asked for up to here.
+    /// Space is preallocated up to this position.
     allocated_end: u64,
 }
 
-/// Space to ask the file system for.
+/// A range of the file to preallocate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Stretch {
     pub(crate) position: u64,
@@ -42,11 +42,11 @@ pub(crate) struct Stretch {
 }
 
 impl Preallocation {
-    /// Begins to observe a file of that size. `inherited` is the preallocation of the segment
-    /// before, whose rate is the best guess.
+    /// Starts to track a file of `size` bytes. `inherited` is the previous segment's preallocation,
+    /// whose write rate is the best guess.
     pub(crate) fn new(size: u64, now_ms: i64, inherited: Option<&Self>) -> Self {
         let step = inherited.map_or(0, |before| before.step);
-        // With a step to go on with, the first write already asks for space.
+        // With an inherited step, the first write already preallocates.
         let step_end = if step == 0 { size + STEP_MIN } else { size };
         Self {
             step_end,
@@ -56,9 +56,9 @@ impl Preallocation {
         }
     }
 
-    /// A write will make the file end at `room.start`, and the segment will never be larger than
-    /// `room.end`. The disk can spare `spare_bytes`. Returns what to preallocate first, if
-    /// anything.
+    /// Returns the range to preallocate before a write, if any. The write will make the file end at
+    /// `room.start`, and the segment will never be larger than `room.end`. The disk can spare
+    /// `spare_bytes`.
     pub(crate) fn before_write(
         &mut self,
         room: Range<u64>,
@@ -100,12 +100,12 @@ impl Preallocation {
         })
     }
 
-    /// Whether blocks behind a file of that size may have to be given back.
+    /// Whether preallocated blocks may exist beyond `size` and need to be released.
     pub(crate) fn reaches_beyond(&self, size: u64) -> bool {
         size < self.allocated_end
     }
 
-    /// The file was cut to `size`, which gave back everything behind.
+    /// The file was truncated to `size`, which released all blocks after it.
     pub(crate) fn cut_to(&mut self, size: u64) {
         self.allocated_end = size;
         self.step_end = self.step_end.min(size + STEP_MIN);
@@ -119,8 +119,8 @@ mod tests {
     const MIB: u64 = 1 << 20;
     const SEGMENT: u64 = 1 << 30;
 
-    /// Writes `bytes` per call, `interval_ms` apart; returns what was preallocated in the end and
-    /// how often.
+    /// Writes `bytes` per call, `interval_ms` apart. Returns the preallocated bytes that are unused
+    /// at the end, and the number of preallocations.
     fn write(bytes: u64, interval_ms: i64, times: u64) -> (u64, usize) {
         let mut preallocation = Preallocation::new(0, 0, None);
         let mut calls = 0;

@@ -1,17 +1,17 @@
-//! What a partition knows of its producers, so that a retry is stored once (KIP-98).
+//! The producer state of a partition. It ensures that a retried batch is stored only once (KIP-98).
 //!
-//! Of each producer id the partition remembers the newest epoch and its last five batches, as many
-//! as an idempotent client keeps in flight. A batch that equals one of them is answered with its
-//! original offsets; any other must continue the sequence, which counts records and wraps from
-//! `i32::MAX` to 0. A producer nobody remembers may start anywhere: its state may simply have
+//! For each producer id, the partition remembers the newest epoch and the last five batches, as
+//! many as an idempotent client keeps in flight. A duplicate of one of them gets its original
+//! offsets. Any other batch must continue the sequence, which counts records and wraps from
+//! `i32::MAX` to 0. An unknown producer may start at any sequence, because its state may have
 //! expired.
 //!
-//! Memory is bounded: at most [`ProducerLimits::producers_max`] ids per partition, the one that
-//! wrote longest ago goes first. A producer in an open transaction is neither evicted nor expired.
+//! Memory is bounded to [`ProducerLimits::producers_max`] ids per partition. The producer that has
+//! been idle longest is evicted first. A producer in an open transaction is neither evicted nor
+//! expired.
 //!
-//! Everything here is a function of the log and of its arguments; time comes in as a parameter.
-//! `transactions` is about those that have a transaction here. Nothing here decides when to write a
-//! snapshot.
+//! This module depends only on the log and its arguments; the time is a parameter. `transactions`
+//! handles the producers' transactions. The caller decides when to write a snapshot.
 
 mod snapshot;
 mod transactions;
@@ -35,7 +35,8 @@ pub const BATCHES_REMEMBERED: usize = 5;
 pub struct ProducerLimits {
     /// A producer that wrote nothing for longer is forgotten (`producer.id.expiration.ms`).
     pub expiration_ms: i64,
-    /// The most producers remembered; beyond, the one that wrote longest ago is forgotten.
+    /// The most producers remembered. Beyond this, the producer that has been idle longest is
+    /// evicted.
     pub producers_max: usize,
 }
 
@@ -49,7 +50,7 @@ impl Default for ProducerLimits {
     }
 }
 
-/// What producer state needs to know of a batch.
+/// The fields of a batch that the producer state needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SequencedBatch {
     /// At least 0.
@@ -62,14 +63,14 @@ pub struct SequencedBatch {
     pub last_offset_delta: i32,
     /// The batch's largest timestamp, in milliseconds.
     pub max_timestamp: i64,
-    /// Whether the batch belongs to a transaction. A batch that compaction has emptied does not:
-    /// the marker behind it may be gone.
+    /// Whether the batch belongs to a transaction. False for a batch that compaction has emptied,
+    /// because its marker may be gone.
     pub transactional: bool,
 }
 
 impl SequencedBatch {
-    /// The batch behind `header`; `None` if it has no producer id or no sequence, as control
-    /// batches have none.
+    /// Reads the fields from `header`. `None` for a control batch, or a batch without a producer id
+    /// or sequence.
     pub fn from_header(header: &BatchHeader) -> Option<Self> {
         let sequenced = header.has_producer_id()
             && header.base_sequence >= 0
@@ -89,18 +90,18 @@ impl SequencedBatch {
     }
 }
 
-/// What to do with a batch that is not refused.
+/// The decision about a batch that is not refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
     /// Append it.
     Append,
-    /// It was appended before: answer with what was answered then and append nothing.
+    /// The batch was appended before. Repeat the original response and append nothing.
     Duplicate {
-        /// Offset of the first record then.
+        /// Offset of the original batch's first record.
         base_offset: i64,
-        /// Offset of the last record then.
+        /// Offset of the original batch's last record.
         last_offset: i64,
-        /// The largest timestamp then, in milliseconds.
+        /// The original batch's largest timestamp, in milliseconds.
         timestamp: i64,
     },
 }
@@ -125,7 +126,7 @@ pub enum SequenceError {
         producer_id: i64,
         /// The batch's first sequence number.
         sequence: i32,
-        /// The sequence number due.
+        /// The expected sequence number.
         expected: i32,
     },
     /// The batch was appended before, but so long ago that its offset is forgotten.
@@ -138,7 +139,7 @@ pub enum SequenceError {
     },
 }
 
-/// A batch in the log, as its producer's next request may refer to it.
+/// A recent batch in the log, remembered to recognise a retry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RememberedBatch {
     /// The sequence number of its last record.
@@ -175,17 +176,17 @@ impl RememberedBatch {
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Producer {
     epoch: i16,
-    /// Of the last transaction marker; -1 before the first.
+    /// The coordinator epoch of the last transaction marker; -1 before the first.
     coordinator_epoch: i32,
     last_timestamp: i64,
     /// Where the open transaction began.
     transaction_start: Option<i64>,
     /// Oldest first, all of `epoch`.
     batches: SmallVec<[RememberedBatch; BATCHES_REMEMBERED]>,
-    /// Sequence 0 of this epoch was seen, and so, as sequences have no gaps, everything below the
-    /// last one was appended.
+    /// Whether sequence 0 of this epoch was seen. Sequences have no gaps, so then every sequence
+    /// below the last one was appended.
     seen_from_zero: bool,
-    /// The newest offset this producer wrote: the order of forgetting.
+    /// The newest offset that this producer wrote. It decides the order of eviction.
     last_written: i64,
     /// The offset of the last marker that outdates a [`Confirmation`], or -1. Only in memory.
     last_marker: i64,
@@ -239,8 +240,8 @@ impl Producer {
         if sequence == expected {
             return Ok(Verdict::Append);
         }
-        // Only what was certainly appended may be called a duplicate: the client takes that answer
-        // for success.
+        // Report a duplicate only if the batch was certainly appended, because the client treats
+        // that response as success.
         let forgotten = self
             .batches
             .first()
@@ -296,7 +297,7 @@ impl Producer {
         }
     }
 
-    /// Returns where the transaction began that was open.
+    /// Returns the first offset of the transaction that was open, if any.
     fn end_transaction(&mut self, marker: &TransactionMarker, offset: i64) -> Option<i64> {
         self.enter_epoch(marker.producer_epoch);
         self.coordinator_epoch = marker.coordinator_epoch;
@@ -307,7 +308,7 @@ impl Producer {
     }
 }
 
-/// What is remembered of one producer, for those who look into a partition (KIP-664).
+/// The state of one producer, for `DescribeProducers` (KIP-664).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ProducerSummary {
     /// The producer.
@@ -316,7 +317,7 @@ pub struct ProducerSummary {
     pub epoch: i16,
     /// The sequence number of its last record; `None` if it wrote none in this epoch.
     pub last_sequence: Option<i32>,
-    /// Of its last batch or marker, in milliseconds; -1 if it has none.
+    /// The timestamp of its last batch or marker, in milliseconds; -1 if it has none.
     pub last_timestamp: i64,
     /// The epoch of the coordinator that wrote its last marker; -1 before the first.
     pub coordinator_epoch: i32,
@@ -333,13 +334,13 @@ pub struct ProducerState {
     forgettable: BTreeSet<(i64, i64)>,
     /// (first offset, producer id) of every open transaction.
     open: BTreeSet<(i64, i64)>,
-    /// First offset and marker of the transactions whose end may not be committed yet. Not in a
-    /// snapshot.
+    /// First offset and marker offset of the transactions whose marker may not be below the high
+    /// watermark yet. Snapshots do not store this.
     ended: BTreeMap<i64, i64>,
 }
 
 impl ProducerState {
-    /// Knows no producer yet.
+    /// An empty state.
     pub fn new(limits: ProducerLimits) -> Self {
         Self {
             limits,
@@ -372,8 +373,8 @@ impl ProducerState {
         })
     }
 
-    /// Takes over what `pending` has collected, once its batches are in the log. Returns the
-    /// transactions that ended, in the order of their markers.
+    /// Applies `pending`, after its batches are in the log. Returns the transactions that ended, in
+    /// the order of their markers.
     pub fn commit(&mut self, pending: PendingProducers) -> Vec<EndedTransaction> {
         let PendingProducers { producers, ended } = pending;
         for (producer_id, producer) in producers {
@@ -384,7 +385,7 @@ impl ProducerState {
         ended
     }
 
-    /// A batch found in the log during recovery: a fact, so it is not checked.
+    /// Applies a batch found in the log during recovery, without checks.
     pub fn replay(&mut self, batch: &SequencedBatch, base_offset: i64) {
         let mut producer = self.take(batch.producer_id, batch.producer_epoch);
         producer.append(batch, base_offset);
@@ -409,8 +410,8 @@ impl ProducerState {
         });
     }
 
-    /// The last offset of each producer's last batch, or where its last transaction ended if no
-    /// batch of it is known: what has to stay in the log so that it can be replayed.
+    /// The last offset of each producer's last batch, or of its last marker if no batch is known.
+    /// These batches must stay in the log, so that the state can be replayed.
     pub(crate) fn last_batch_offsets(&self) -> HashMap<i64, i64> {
         let last_offset = |producer: &Producer| {
             let last = producer.batches.last();
@@ -459,9 +460,9 @@ impl ProducerState {
     }
 }
 
-/// Checks of a group of batches that are about to be written together, each against the state as
-/// it will be after those before it. Nothing happens to the state until [`ProducerState::commit`];
-/// dropping this instead forgets a write that failed.
+/// Pending changes for a group of batches that will be written together. Each batch is checked
+/// against the state after the previous ones. The state itself changes only in
+/// [`ProducerState::commit`]. After a failed write, drop this value instead.
 #[derive(Debug, Default)]
 pub struct PendingProducers {
     producers: BTreeMap<i64, Producer>,
@@ -470,8 +471,8 @@ pub struct PendingProducers {
 }
 
 impl PendingProducers {
-    /// Checks a batch against the state and what is pending. A duplicate of a pending batch is
-    /// answered with the offsets that one will have, if the group's write succeeds.
+    /// Checks a batch against the state and the pending batches. A duplicate of a pending batch
+    /// gets the offsets that the pending batch will have if the group's write succeeds.
     pub fn check(
         &self,
         state: &ProducerState,
@@ -503,7 +504,7 @@ impl PendingProducers {
             .map_or(Ok(()), |producer| producer.check_epoch(batch))
     }
 
-    /// The batch, which [`check`](Self::check) said to append, gets `base_offset`.
+    /// Adds a batch that [`check`](Self::check) has accepted, at `base_offset`.
     pub fn append(&mut self, state: &ProducerState, batch: &SequencedBatch, base_offset: i64) {
         self.entry(state, batch.producer_id, batch.producer_epoch)
             .append(batch, base_offset);
@@ -514,7 +515,7 @@ impl PendingProducers {
         pending.or_else(|| state.producers.get(&producer_id))
     }
 
-    /// The producer as it will be; one in `epoch` if it is not known.
+    /// The pending state of the producer. An unknown producer is created with `epoch`.
     fn entry(&mut self, state: &ProducerState, producer_id: i64, epoch: i16) -> &mut Producer {
         self.producers.entry(producer_id).or_insert_with(|| {
             let known = state.producers.get(&producer_id);

@@ -1,10 +1,10 @@
 //! The read side of a log: where records are, as ranges of files.
 //!
-//! Reads return places, not bytes: a slice goes to a socket without passing through the process.
-//! [`LogView::locate`] uses only memory and may run anywhere; where memory does not tell, the
-//! caller asks [`LogView::locate_on_disk`] on a thread that may block. Neither waits for the
-//! writer. What may be *shown* to a client, up to the high watermark or beyond, is the caller's
-//! decision.
+//! Reads return file ranges, not bytes, so a slice goes to a socket without passing through the
+//! process. [`LogView::locate`] uses only memory and may run on any thread. If memory is not
+//! enough, the caller runs [`LogView::locate_on_disk`] on a thread that may block. Neither waits
+//! for the writer. The caller decides how far a client may read: up to the high watermark or
+//! beyond.
 
 use std::{ops::Range, sync::Arc};
 
@@ -22,14 +22,14 @@ use crate::{
     state::LogState,
 };
 
-/// What to find.
+/// The records to find.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReadRequest {
     /// The first offset wanted. The batch that holds it is returned whole.
     pub offset: i64,
-    /// No record at or above this is returned: the high watermark, the last stable offset, or
-    /// `i64::MAX` for a follower. A follower reads up to the log's end, and also gets every batch
-    /// without records: these tell where leader epochs begin.
+    /// No record at or above this offset is returned. It is the high watermark, the last stable
+    /// offset, or `i64::MAX` for a follower. A follower reads up to the log's end. It also gets all
+    /// empty batches, because they show where leader epochs begin.
     pub upper_offset: i64,
     /// The most bytes wanted.
     pub max_bytes: u32,
@@ -42,9 +42,10 @@ pub struct ReadRequest {
 pub enum Located {
     /// In this range of a file.
     Slice(LogSlice),
-    /// Nowhere yet: the offset is the upper bound, or no batch fits into `max_bytes`.
+    /// There is nothing to return: the offset is the upper bound, or no batch fits into
+    /// `max_bytes`.
     Empty,
-    /// Memory does not tell. Ask [`LogView::locate_on_disk`] on a thread that may block.
+    /// The position is not in memory. Call [`LogView::locate_on_disk`] on a thread that may block.
     NeedsDisk,
     /// The offset is below the log's start or above its end.
     OutOfRange,
@@ -93,8 +94,8 @@ impl LogView {
         self.state.recovery_point()
     }
 
-    /// Whether a flush would move the recovery point. It may have to although every byte is
-    /// synced: those that are appended while a sync begins are synced with it, but not counted.
+    /// Whether a flush would move the recovery point. This can be true although every byte is
+    /// synced: bytes appended while a sync starts are synced with it, but not counted.
     pub fn has_unflushed(&self) -> bool {
         self.recovery_point() < self.log_end_offset()
     }
@@ -104,8 +105,7 @@ impl LogView {
         self.state.segments().size_bytes()
     }
 
-    /// Bytes that a crash of the machine could take: those of the segments that are not synced,
-    /// from the first unsynced one on.
+    /// The bytes that a machine crash could lose: the unsynced bytes of all segments.
     pub fn unflushed_bytes(&self) -> u64 {
         if !self.has_unflushed() {
             return 0;
@@ -122,22 +122,22 @@ impl LogView {
         self.state.producers.lock().summaries().collect()
     }
 
-    /// Whether this producer has an open transaction in that epoch: more of its batches may come
-    /// without a word from the transaction's coordinator.
+    /// Whether this producer has an open transaction in that epoch. If so, its next batches need no
+    /// confirmation from the transaction coordinator.
     pub fn has_open_transaction(&self, producer_id: i64, epoch: i16) -> bool {
         let producers = self.state.producers.lock();
         producers.has_open_transaction(producer_id, epoch)
     }
 
-    /// The first offset of a transaction that is not decided for everybody: it is open, or its end
-    /// is not below `high_watermark`. Read the high watermark first.
+    /// The first offset of the oldest transaction that is open, or whose marker is not below
+    /// `high_watermark`. Read the high watermark first.
     pub fn first_unstable_offset(&self, high_watermark: i64) -> Option<i64> {
         self.state.first_unstable_offset(high_watermark)
     }
 
-    /// The aborted transactions that whoever reads these offsets has to know, in the order of their
-    /// markers. To be asked after the records were located: compaction forgets a transaction before
-    /// it drops the marker.
+    /// The aborted transactions that a consumer of these offsets must know, in the order of their
+    /// markers. Call this after locating the records, because compaction forgets a transaction
+    /// before it drops the marker.
     pub fn aborted_transactions(&self, offsets: &Range<i64>) -> Vec<AbortedTransaction> {
         self.state.aborted.read().overlapping(offsets)
     }
@@ -168,7 +168,7 @@ impl LogView {
 
     /// Finds records without touching the disk: may be called on a runtime thread.
     pub fn locate(&self, request: &ReadRequest) -> Located {
-        // The end before the segments: then they hold everything below it.
+        // Read the end before the segments, so that the segments hold everything below it.
         let log_end_offset = self.log_end_offset();
         if request.offset < self.log_start_offset() || log_end_offset < request.offset {
             return Located::OutOfRange;
@@ -197,8 +197,8 @@ impl LogView {
         }
     }
 
-    /// Where the damage begins that a read from `offset` to the end of its segment would meet.
-    /// Blocks.
+    /// The first damaged offset that a read from `offset` to the end of its segment would meet, if
+    /// any. Blocks.
     ///
     /// No checksum covers the base offset and the leader epoch of a batch. They count as damaged if
     /// the batch overlaps the next one, or if its epoch is newer than the log's.
@@ -231,10 +231,10 @@ impl LogView {
         let Some(first) = segments.index_of(request.offset) else {
             return Ok(Located::OutOfRange);
         };
-        // Compaction can leave an offset, and all behind it in its segment, without a batch, or
-        // with none but batches without records. A consumer is led past these while there is
-        // more: librdkafka takes an answer without records for the sign of a record that is too
-        // large, and gives up after a dozen of them.
+        // After compaction, the rest of a segment from this offset on may have no batches, or only
+        // empty ones. A consumer skips these if later records exist. Otherwise librdkafka would
+        // treat each response without records as a sign of an oversized record, and give up after a
+        // dozen of them.
         let mut without_records = None;
         let is_follower = request.upper_offset == i64::MAX;
         for index in first.. {
@@ -294,7 +294,7 @@ fn first_damage(
             .map_or(offset, |it| it.header.base_offset),
     };
     let mut walk = BatchWalk::verified_from(segment.log(), from..size, verify_from)?;
-    // From the end of the batch before the last one, to the end of the last one.
+    // The offsets from the end of the second-to-last batch to the end of the last one.
     let mut last = start..start;
     loop {
         let header = match walk.next_batch() {
@@ -340,7 +340,7 @@ fn slice(
     }
 }
 
-/// The batch that holds the wanted offset, or the next one behind it.
+/// The batch that holds the wanted offset, or the next one after it.
 fn find_start(
     segment: &Segment,
     wanted: &Wanted,
@@ -353,7 +353,7 @@ fn find_start(
     segment.find_batch(offset)
 }
 
-/// Whether this batch, or one behind it in its segment, has records.
+/// Whether this batch, or a later one in its segment, has records.
 fn has_records_from(segment: &Segment, start: BatchAt) -> Result<bool, ReadError> {
     if start.header.record_count != 0 {
         return Ok(true);
@@ -367,8 +367,9 @@ fn has_records_from(segment: &Segment, start: BatchAt) -> Result<bool, ReadError
     Ok(false)
 }
 
-/// Ends a range that begins with `start` at the last batch that fits into the request and lies
-/// below `upper_offset`, if that is in this segment. `cuts` is from before `start` was found.
+/// Finds the end of the range that begins with `start`: the last batch that fits into the request
+/// and lies below `upper_offset`. `upper_offset` is set only if it is in this segment. `cuts` is
+/// the count from before `start` was found.
 fn find_end(
     segment: &Segment,
     start: BatchAt,
@@ -389,7 +390,7 @@ fn find_end(
     if position_max < first_end && !request.at_least_one {
         return Ok(Located::Empty);
     }
-    // Jump to the last batch start that the index knows in reach, and walk on from there.
+    // Jump to the last indexed batch within the limits, and scan on from there.
     let mut entry = None;
     if first_end < position_max {
         let in_reach = segment.offset_index.at_or_below_position(position_max)?;
@@ -399,7 +400,7 @@ fn find_end(
     }
     let mut end = None;
     let mut walk = segment.walk_from(entry, first_end)?;
-    // A batch that cannot be read is reported when it is asked for, not before.
+    // An unreadable batch ends the slice. The error is reported when a read starts at that batch.
     while let Ok(Some(batch)) = walk.next_batch() {
         if position_max < batch.end_position() || !is_allowed(&batch) {
             end = Some(start_of(segment, &batch));

@@ -26,7 +26,7 @@ fn expect_slice(located: Located) -> LogSlice {
     }
 }
 
-/// First offset and the offset after the last of a slice, by its content.
+/// The first offset and the end offset of a slice, read from its batches.
 fn content(slice: &LogSlice) -> (i64, i64) {
     let bytes = bytes_of(slice);
     let first = BatchHeader::parse(&bytes).unwrap();
@@ -130,7 +130,7 @@ fn check_same(request: &ReadRequest, known: &Located, found: &Located) {
             assert!(end <= request.upper_offset, "{request:?}");
         }
         (Located::Slice(known), Located::Slice(found)) => {
-            // Memory may end earlier, at a position that it knows.
+            // The slice found in memory may end earlier, at a known position.
             let ((first, known_end), (found_first, found_end)) = (content(known), content(found));
             assert_eq!(first, found_first, "{request:?}");
             assert!(known_end <= found_end, "{request:?}");

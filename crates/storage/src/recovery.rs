@@ -1,21 +1,21 @@
 //! Opening a log: at once after a clean stop, by a bounded scan after a crash.
 //!
-//! How much is read depends on what can have been lost:
+//! The amount that is read depends on the previous stop:
 //!
-//! - after a clean stop: the headers behind the last index entry, to find the end;
-//! - after the process died: the batches behind the last index entry of the active segment. Every
-//!   finished write is in the page cache, index entries follow the records they point to, and only
+//! - after a clean stop: the headers after the last index entry, to find the end;
+//! - after the process died: the batches after the last index entry of the active segment. Every
+//!   finished write is in the page cache, index entries are written after their records, and only
 //!   the last write can be torn;
 //! - after the page cache was lost: everything from the recovery point on, and a little before it;
-//! - after a failed sync: the same. What verifies is written once more, for the kernel takes the
-//!   pages that did not reach the disk for clean, and would never write them by itself.
+//! - after a failed sync: the same. Valid batches are written again, because the kernel marks the
+//!   pages that did not reach the disk as clean, and would never write them by itself.
 //!
-//! A bad batch at or above the recovery point is a torn tail: the log ends there from now on. Below
-//! it, something was lost that had been synced. That is not repaired by forgetting more: the log
-//! does not open, and the error says where.
+//! A bad batch at or above the recovery point is a torn tail: the log is cut there. A bad batch
+//! below the recovery point means that synced data was lost. Recovery does not cut the log then:
+//! the log does not open, and the error gives the position.
 //!
-//! Recovery needs no free space. It cuts files and removes them; index entries and snapshots that
-//! do not fit are left out, which costs time later and nothing else.
+//! Recovery needs no free space. It cuts and removes files. It skips index entries and snapshots
+//! that do not fit on the disk; this only costs time later.
 
 mod files;
 mod swaps;
@@ -44,23 +44,23 @@ use crate::{
     state::{LogState, Opened},
 };
 
-/// What opening a log took.
+/// The work that was done to open a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Recovery {
     /// Bytes of batches that were read and verified.
     pub bytes_scanned: u64,
-    /// Bytes of batches whose headers were read to learn of their producers.
+    /// Bytes of batches whose headers were read to rebuild the producer state.
     pub bytes_replayed: u64,
     /// Bytes of a torn tail that were cut off.
     pub bytes_truncated: u64,
-    /// Segments whose index files were missing and were built anew.
+    /// Segments whose index files were missing and were rebuilt.
     pub indexes_rebuilt: u32,
 }
 
-/// Bytes that are written again at once after a failed sync.
+/// The size of each write when data is written again after a failed sync.
 const WRITTEN_AGAIN_AT_ONCE: usize = 256 << 10;
 
-/// What is wrong where a batch should be and the file ends.
+/// The error for a file that ends where a batch is expected.
 const MISSING: BatchError = BatchError::Incomplete {
     needed: HEADER_LEN,
     available: 0,
@@ -108,7 +108,7 @@ struct Opening<'a> {
     recovery: Recovery,
 }
 
-/// The segments of a log whose end is known, and the writer that goes on there.
+/// The segments of a log whose end is known, and the writer that appends there.
 struct Tail {
     segments: Segments,
     writer: SegmentWriter,
@@ -117,20 +117,20 @@ struct Tail {
     is_new: bool,
 }
 
-/// Up to which positions of its file a segment is as it was written.
+/// The file positions up to which a segment is known to be intact.
 #[derive(Debug, Clone, Copy, Default)]
 struct Trusted {
     /// The indexes hold all entries up to here; at most `batches_to`.
     indexes_to: u32,
-    /// The batches up to here are there.
+    /// The batches up to here are intact.
     batches_to: u32,
 }
 
-/// Where a segment turned out to end, and why there.
+/// The end of a segment as the scan found it, and the reason why the scan stopped.
 struct ScanEnd {
     position: u32,
     next_offset: i64,
-    /// `None`: at the end of the file.
+    /// `None`: the scan reached the end of the file.
     damage: Option<BatchError>,
 }
 
@@ -158,7 +158,7 @@ impl Opening<'_> {
         let segments = Segments::new(self.segments_of(found));
         if self.options.previous_stop == PreviousStop::Clean {
             match self.end_after_clean_stop(&segments) {
-                // The marker lies: believe the log instead.
+                // The clean stop marker is wrong: recover as after a crash.
                 Err(OpenError::Corrupt { .. }) => {}
                 tail => return tail,
             }
@@ -198,7 +198,7 @@ impl Opening<'_> {
             .collect()
     }
 
-    /// All files are complete: the end is behind the last header.
+    /// All files are complete, so the log ends after the last batch.
     fn end_after_clean_stop(&self, segments: &Segments) -> Result<Tail, OpenError> {
         let active = segments.active();
         let entry = active.offset_index.last().map_err(OpenError::Io)?;
@@ -218,8 +218,8 @@ impl Opening<'_> {
         })
     }
 
-    /// Verifies the batches that may not be there, segment by segment, and cuts the log at the
-    /// first one that is not.
+    /// Verifies the batches that may be damaged, segment by segment, and cuts the log at the first
+    /// bad or missing batch.
     fn end_after_crash(&mut self, segments: &Segments) -> Result<Tail, OpenError> {
         let count = segments.iter().len();
         let first = match self.options.previous_stop {
@@ -261,7 +261,7 @@ impl Opening<'_> {
         unreachable!("the last segment is never followed by another")
     }
 
-    /// From where on a segment has to be read. Leaves only index entries before that point.
+    /// Finds the position from which a segment must be read. Removes the index entries after it.
     fn trusted_part(&self, segment: &Segment, is_first: bool) -> Result<Trusted, OpenError> {
         let base_offset = segment.base_offset();
         let size = segment.size();
@@ -286,8 +286,8 @@ impl Opening<'_> {
                 batches_to,
             });
         }
-        // The indexes may have lost different parts of their ends. Up to the last time entry both
-        // are certain to be there.
+        // The two indexes may have lost different parts of their ends. Both are certainly complete
+        // up to the last time entry.
         let end = last_time.map_or(base_offset, |entry| entry.last_offset + 1);
         let entry = segment.offset_index.cut_to_valid(end, size)?;
         let end = entry.map_or(base_offset, |entry| entry.last_offset + 1);
@@ -300,8 +300,7 @@ impl Opening<'_> {
         })
     }
 
-    /// Verifies the batches of a segment that are not trusted, and indexes those that the indexes
-    /// may lack.
+    /// Verifies the untrusted batches of a segment, and adds the index entries that may be missing.
     fn scan(
         &mut self,
         segment: &Arc<Segment>,
@@ -341,8 +340,8 @@ impl Opening<'_> {
             }
         };
         if damage.is_some() && position == from && 0 < from {
-            // Not even the batch that the index trusts: only the whole segment tells which offset
-            // is missing.
+            // Even the batch that the index points to is bad. Scan the whole segment to find the
+            // first missing offset.
             let trusted = distrust_wholly(segment)?;
             return self.scan(segment, trusted);
         }
@@ -363,7 +362,7 @@ impl Opening<'_> {
         let segment = Arc::new(segment);
         let mut writer = SegmentWriter::new(Arc::clone(&segment), self.options.now_ms, None)?;
         let mut walk = BatchWalk::headers(segment.log(), 0..segment.size())?;
-        // Where the headers end too early, the scan will find out what that means.
+        // If the headers end too early, the later scan handles that.
         while let Ok(Some(batch)) = walk.next_batch()
             && segment.can_hold(&batch.header)
         {
@@ -392,7 +391,7 @@ impl Opening<'_> {
         Ok(())
     }
 
-    /// Removes the files of segments, the newest first: what is left has no holes.
+    /// Removes the files of segments, newest first, so that the remaining log has no holes.
     fn remove_segments(&mut self, segments: &Segments) -> Result<(), OpenError> {
         for segment in segments.iter().rev() {
             self.recovery.bytes_truncated += u64::from(segment.size());
@@ -401,7 +400,7 @@ impl Opening<'_> {
         Ok(())
     }
 
-    /// An error if the batch that should start at `position` was synced.
+    /// Returns an error if the batch that should start at `position` was synced.
     fn check_above_recovery_point(
         &self,
         segment: &Segment,
@@ -480,10 +479,10 @@ impl Opening<'_> {
         Ok((state, writer, self.recovery))
     }
 
-    /// Takes over epochs that began since the last flush. Returns whether there are any.
+    /// Adds the epochs that began since the last flush. Returns whether there are any.
     ///
-    /// The file may name a newer epoch for some of these records: one that this replica led without
-    /// a record, before it copied them.
+    /// The epoch file may give a newer epoch for some of these records: an epoch in which this
+    /// replica was the leader and wrote no record, before it copied them.
     fn learn_epochs(&mut self, found: &[FoundEpoch]) -> bool {
         let mut learned = false;
         for FoundEpoch { epoch, first, last } in found {
@@ -496,8 +495,8 @@ impl Opening<'_> {
         learned
     }
 
-    /// Epochs of records that are not in the log any more go. Memory is right even if the file
-    /// cannot be written now; the next change writes it.
+    /// Removes the epochs of records that are no longer in the log. The cache in memory is correct
+    /// even if the file cannot be written now; the next change writes the file.
     fn trim_epochs(&mut self, kept: Range<i64>) -> Result<(), IoError> {
         if self.epochs.truncate_from_end(kept.end)
             && let Err(error) = self.epochs.save(self.disk(), &self.options.dir)
@@ -508,7 +507,7 @@ impl Opening<'_> {
             );
         }
         if self.epochs.truncate_from_start(kept.start) {
-            // Deleted segments must not come back when their epochs are forgotten.
+            // Deleted segments must not reappear after their epochs are removed.
             let dir = &self.options.dir;
             self.disk()
                 .sync_dir(dir)
@@ -518,7 +517,7 @@ impl Opening<'_> {
     }
 }
 
-/// Writes what is between these positions over itself, so that the next sync is about it.
+/// Writes the bytes at these positions again, so that the next sync includes them.
 fn write_again(segment: &Segment, positions: Range<u32>) -> Result<(), IoError> {
     let handle = segment.handle()?;
     let mut buffer = vec![0; WRITTEN_AGAIN_AT_ONCE];
@@ -540,7 +539,7 @@ fn write_again(segment: &Segment, positions: Range<u32>) -> Result<(), IoError> 
     Ok(())
 }
 
-/// Completes the files of a segment, as far as a full disk lets it.
+/// Completes the files of a segment. A full disk is only logged.
 fn complete_if_space(writer: &mut SegmentWriter) -> Result<(), IoError> {
     match writer.complete_files() {
         Err(error) if error.is_no_space() => {
@@ -554,7 +553,7 @@ fn complete_if_space(writer: &mut SegmentWriter) -> Result<(), IoError> {
     }
 }
 
-/// Forgets the indexes of a segment, so that it is scanned, and indexed, from its start.
+/// Empties the indexes of a segment, so that it is scanned and indexed from its start.
 fn distrust_wholly(segment: &Segment) -> Result<Trusted, OpenError> {
     segment.offset_index.file.truncate(0)?;
     segment.time_index.file.truncate(0)?;

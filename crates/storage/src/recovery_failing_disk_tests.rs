@@ -15,7 +15,7 @@ fn full_place(full: std::ops::Range<usize>) -> (Place, Arc<FullDisk>) {
 
 #[test]
 fn a_full_disk_fails_the_write_and_nothing_else() {
-    // Three files are created and three records written before.
+    // Before the disk is full, three files are created and three records are written.
     let (place, _disk) = full_place(6..7);
     let mut log = place.open();
     log.start_leader_epoch(LeaderEpoch(3)).unwrap();
@@ -27,7 +27,7 @@ fn a_full_disk_fails_the_write_and_nothing_else() {
     }
     assert!(!outcome.flush_required);
     assert_filled(log.view(), 0, 1);
-    // When there is space again, the very same requests are welcome.
+    // When there is space again, the same requests succeed.
     let outcome = log.append_group(&[sent(0), sent(1)], from_client());
     assert_eq!(outcome.results[1].as_ref().unwrap().base_offset, 2);
     assert_filled(log.view(), 0, 3);
@@ -72,8 +72,8 @@ fn a_failed_sync_takes_the_directory_offline() {
     assert_eq!(log.view().recovery_point(), 0);
 }
 
-/// Whatever a full disk refuses: no record that was acknowledged is lost, and none that was
-/// refused appears.
+/// A full disk may fail any operation: no acknowledged record is lost, and no refused record
+/// appears.
 #[test]
 fn a_disk_that_is_full_for_a_while_loses_nothing() {
     for first in 0.. {

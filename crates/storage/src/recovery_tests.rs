@@ -76,7 +76,7 @@ fn after_a_crash_nothing_that_was_written_is_lost() {
         let (log, recovery) = place.try_open(stop, 0).unwrap();
         assert_filled(log.view(), 0, 40);
         assert_eq!(recovery.bytes_truncated, 0);
-        // And it goes on, through another crash.
+        // The log accepts more records, and survives another crash.
         let mut log = log;
         fill_to(&mut log, 60, 1000);
         drop(log);
@@ -188,7 +188,7 @@ fn a_bad_batch_below_the_recovery_point_is_an_error_that_says_where() {
             }
             other => panic!("{stop:?}: {other:?}"),
         }
-        // Nothing was repaired by forgetting.
+        // The failed open did not cut the log.
         assert!(matches!(
             place.try_open(stop, 40),
             Err(OpenError::Corrupt { .. })
@@ -354,7 +354,7 @@ fn an_epoch_that_was_saved_without_records_names_none_that_were_copied_later() {
     copy(&mut log, 4);
     log.start_leader_epoch(LeaderEpoch(7)).unwrap();
     log.flush(NOW_MS).unwrap();
-    // Another replica has more records of epoch 4, and leads.
+    // Another replica has more records of epoch 4, and is the leader.
     copy(&mut log, 5);
     copy(&mut log, 6);
     drop(log);
@@ -430,14 +430,14 @@ fn a_batch_with_an_impossible_offset_is_damage() {
         bytes[last_batch + byte] ^= 0x40;
         std::fs::write(&path, bytes).unwrap();
         let (log, _) = place.try_open(stop, 0).unwrap();
-        // An offset that is merely too high may be what compaction left.
+        // An offset that is only too high is accepted: compaction leaves such gaps.
         let end = log.view().log_end_offset();
         assert_eq!(end, if byte == 7 { 9 + 0x40 + 1 } else { 9 });
     }
 }
 
-/// Flips, cuts and extends every kind of file. Whatever comes of it, opening neither panics nor
-/// hangs, and what opens can be read, written to, and opened again.
+/// Flips bits in, cuts and extends every kind of file. Opening never panics or hangs. A log that
+/// opens can be read, written to, and opened again.
 #[test]
 fn damaged_files_are_repaired_or_refused_but_never_cause_a_panic() {
     let mut random = 1_u64;
@@ -464,7 +464,7 @@ fn damaged_files_are_repaired_or_refused_but_never_cause_a_panic() {
         let path = place.file(&names[below(names.len())]);
         let mut bytes = std::fs::read(&path).unwrap();
         match below(5) {
-            // A bit of some header: not all of them are covered by a checksum.
+            // Flip a bit in a header: the checksum does not cover all header fields.
             2 if path.extension().is_some_and(|suffix| suffix == "log") => {
                 let at = below(9) * bytes.len() / 9 + below(61);
                 bytes[at] ^= 1 << below(8);
@@ -493,7 +493,7 @@ fn damaged_files_are_repaired_or_refused_but_never_cause_a_panic() {
                         max_bytes: 5_000,
                         at_least_one: true,
                     };
-                    // An error is as good as an answer here.
+                    // An error is acceptable here.
                     let _ = log.view().locate_on_disk(&request);
                 }
                 let _ = log

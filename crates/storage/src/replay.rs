@@ -1,9 +1,9 @@
-//! What the batches of a log tell of its producers, its aborted transactions and its leader epochs,
-//! for when memory of them is gone.
+//! Rebuilds the producer state, the aborted transactions and the leader epochs of a log from its
+//! batches.
 //!
-//! Producer state is a function of the log: the newest snapshot that can be read, and every batch
-//! header from there on. The epochs of the batches before the snapshot are in their checkpoint, and
-//! the transactions aborted before it in their indexes: both were saved first.
+//! The producer state comes from the newest readable snapshot and from every batch header after it.
+//! For the batches before the snapshot, the epochs are in the epoch checkpoint, and the aborted
+//! transactions are in their indexes: both were saved before the snapshot.
 
 use std::path::Path;
 
@@ -26,22 +26,22 @@ use crate::{
     timestamps::read_batch,
 };
 
-/// Producers as of the end of a log, and what it took to know them.
+/// The producer state at the end of a log, and the other results of the replay.
 #[derive(Debug)]
 pub(crate) struct Replayed {
     pub(crate) producers: ProducerState,
     pub(crate) aborted: AbortedTransactions,
     /// The indexes of aborted transactions that are on the disk.
     pub(crate) transaction_indexes: TransactionIndexFiles,
-    /// The snapshot it began with.
+    /// The offset of the snapshot at which the replay began.
     pub(crate) snapshot_offset: Option<i64>,
-    /// The leader epochs of those batches, oldest first.
+    /// The leader epochs of the replayed batches, oldest first.
     pub(crate) epochs: Vec<FoundEpoch>,
     /// Bytes of the batches whose headers were read.
     pub(crate) bytes: u64,
 }
 
-/// A leader epoch, and where its first and its last batch begin among those that were read.
+/// A leader epoch, with the base offsets of its first and its last replayed batch.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct FoundEpoch {
     pub(crate) epoch: LeaderEpoch,
@@ -49,8 +49,8 @@ pub(crate) struct FoundEpoch {
     pub(crate) last: i64,
 }
 
-/// Rebuilds the producers of a log that ends at `log_end_offset`. Snapshots beyond it are removed:
-/// they tell of records that are gone.
+/// Rebuilds the producer state of a log that ends at `log_end_offset`. Snapshots beyond that offset
+/// are removed: they describe records that no longer exist.
 pub(crate) fn replay_producers(
     context: &LogContext,
     dir: &Path,
@@ -114,7 +114,7 @@ fn snapshots_among(names: &[DirEntry]) -> Vec<i64> {
     offsets
 }
 
-/// Removes a snapshot for good; it need not exist.
+/// Removes a snapshot; it need not exist.
 pub(crate) fn remove_snapshot(disk: &dyn Disk, dir: &Path, offset: i64) -> Result<(), IoError> {
     let path = dir.join(snapshot_file_name(offset));
     match disk.remove_file(&path) {
@@ -172,7 +172,7 @@ fn replay_batch(
     Ok(())
 }
 
-/// The end of a transaction, if that is what the batch holds.
+/// The transaction marker in the batch, if it holds one.
 pub(crate) fn transaction_marker(batch: &RecordBatch) -> Option<TransactionMarker> {
     let header = batch.header();
     if !header.attributes.is_control() || !header.has_producer_id() {

@@ -1,7 +1,7 @@
-//! Which segments may go, and removing their files later.
+//! Retention: finds expired segments, whose files are removed later.
 //!
-//! Always the oldest first, never one with records at or above the high watermark, and never the
-//! last one: if all have expired, a new empty one is rolled first.
+//! The oldest segments are deleted first. A segment with records at or above the high watermark is
+//! never deleted. One segment always remains: if all have expired, a new empty one is rolled first.
 
 use std::{io, path::PathBuf, sync::Arc};
 
@@ -18,7 +18,7 @@ use crate::{
 
 impl Log {
     /// Applies retention by time, size and log start offset. Nothing at or above `high_watermark`
-    /// goes. `None` if there is nothing to delete.
+    /// is deleted. `None` if there is nothing to delete.
     pub fn delete_old_segments(
         &mut self,
         high_watermark: Offset,
@@ -29,7 +29,7 @@ impl Log {
         if count == 0 {
             return Ok(None);
         }
-        // Producers that only the expired segments tell of have to be known without them.
+        // Save the state of producers that appear only in the expired segments.
         self.flusher().flush(now_ms)?;
         let state = Arc::clone(&self.state);
         // No flush may look for files under their old names, and no compaction may change the list.
@@ -53,8 +53,8 @@ impl Log {
             let log_and_indexes = segment.mark_deleted()?;
             pending.paths.extend(log_and_indexes);
             pending.paths.extend(self.mark_snapshot_deleted(segment)?);
-            // One after the other: an older segment that came back alone would leave a hole, and
-            // recovery takes everything behind a hole for a torn tail.
+            // Sync after each segment. If only an older segment reappeared after a crash, the log
+            // would have a hole, and recovery treats everything after a hole as a torn tail.
             self.sync_names()?;
         }
         state.aborted.write().forget(&[], first_offset);
@@ -105,7 +105,7 @@ impl Log {
         }
         let excess = |retention_bytes| size_left.saturating_sub(retention_bytes);
         let size = u64::from(segment.size());
-        // What is left has to be at least as much as was asked to be kept.
+        // At least `retention_bytes` must remain.
         if self
             .config
             .retention_bytes

@@ -1,8 +1,8 @@
 //! Walking over the batches in a segment's file, header by header.
 //!
-//! A walk over headers reads little more than the headers. A verifying walk reads everything and
-//! compares checksums. Both hold at most one window of the file in memory, whatever the size of a
-//! batch, and believe nothing: a batch that does not end inside the file is an error.
+//! A header walk reads little more than the headers. A verifying walk reads everything and compares
+//! checksums. Both hold at most one window of the file in memory, for any batch size. Both check
+//! lengths: a batch that does not end inside the file is an error.
 
 use std::{io, ops::Range, sync::Arc};
 
@@ -14,16 +14,16 @@ use crate::{
     file_cache::CachedFile,
 };
 
-/// What a verifying walk reads at once.
+/// The size of each read of a verifying walk.
 const WINDOW_BYTES: usize = 256 << 10;
 
-/// What a header walk reads at first; more and more while batches stay small.
+/// The size of the first read of a header walk. The reads grow while batches stay small.
 const SMALL_WINDOW_BYTES: usize = 4 << 10;
 
 /// The most that a header walk reads at once.
 const LARGE_WINDOW_BYTES: usize = 64 << 10;
 
-/// Where in a batch the part begins that its checksum covers.
+/// The position in a batch from which the checksum covers it.
 const CRC_COVERS_FROM: u64 = 21;
 
 /// A batch in a segment's file.
@@ -41,8 +41,8 @@ impl BatchAt {
         self.position + self.header.total_len() as u32
     }
 
-    /// The largest timestamp of its records in ms; -1 if there are none, or none has one. What the
-    /// header of a batch without records says is about records that compaction has removed.
+    /// The largest timestamp of its records in ms; -1 if there are none, or none has one. The
+    /// header of an empty batch is ignored: it describes records that compaction has removed.
     pub(crate) fn max_timestamp(&self) -> i64 {
         match self.header.record_count {
             0 => NO_TIMESTAMP,
@@ -62,7 +62,7 @@ pub(crate) struct BatchWalk {
     verify_from: u64,
     window: Vec<u8>,
     window_start: u64,
-    /// What a header that is not in the window makes the walk read.
+    /// Bytes to read when the next header is not in the window.
     header_window: usize,
 }
 
@@ -76,8 +76,8 @@ impl BatchWalk {
         Self::verified_from(file, positions, end)
     }
 
-    /// As [`headers`](Self::headers), and compares the checksum with the content for every batch
-    /// that starts at or behind `verify_from`.
+    /// As [`headers`](Self::headers), and verifies the checksum of every batch that starts at or
+    /// after `verify_from`.
     pub(crate) fn verified_from(
         cached: &Arc<CachedFile>,
         positions: Range<u32>,
@@ -96,12 +96,12 @@ impl BatchWalk {
         })
     }
 
-    /// Where the next batch starts: after an error, where the bad one does.
+    /// The position of the next batch; after an error, the position of the bad batch.
     pub(crate) fn position(&self) -> u32 {
         self.position as u32
     }
 
-    /// Lets the walk go on with a batch that it has just passed.
+    /// Moves the walk back to a batch that it has just passed.
     pub(crate) fn back_to(&mut self, batch: &BatchAt) {
         self.position = u64::from(batch.position);
     }
@@ -126,7 +126,7 @@ impl BatchWalk {
         }
         let position = self.position();
         self.position += len as u64;
-        // Close batches are read many at once, far ones without what lies between them.
+        // Read many small batches at once. After a large batch, read only the next header.
         self.header_window = if len < SMALL_WINDOW_BYTES {
             (2 * self.header_window).clamp(SMALL_WINDOW_BYTES, LARGE_WINDOW_BYTES)
         } else {

@@ -41,11 +41,11 @@ pub(crate) const OFFSET_INDEX_SUFFIX: &str = ".index";
 pub(crate) const TIME_INDEX_SUFFIX: &str = ".timeindex";
 /// Suffix of the index of aborted transactions.
 pub(crate) const TRANSACTION_INDEX_SUFFIX: &str = ".txnindex";
-/// What is appended to the name of a file that will be removed.
+/// Suffix added to the name of a file that will be removed.
 pub(crate) const DELETED_SUFFIX: &str = ".deleted";
-/// What is appended to the name of a file that compaction is writing.
+/// Suffix added to the name of a file that compaction is writing.
 pub(crate) const CLEANED_SUFFIX: &str = ".cleaned";
-/// What is appended to the name of a file that is whole and will take the place of others.
+/// Suffix added to the name of a file that is complete and will replace other files.
 pub(crate) const SWAP_SUFFIX: &str = ".swap";
 
 /// The timestamp of a segment in which no record has one.
@@ -75,7 +75,7 @@ pub(crate) struct Segment {
     size: AtomicU32,
     /// Bytes of the file that are synced, as far as this process knows.
     synced_size: AtomicU32,
-    /// The largest timestamp; `None` until the time index was asked.
+    /// The largest timestamp; `None` until the time index is read.
     largest: Mutex<Option<TimeEntry>>,
     /// The handle of the log file while it has writes that are not synced: see
     /// [`file_cache`](crate::file_cache) for why it must stay open.
@@ -95,7 +95,7 @@ impl Segment {
         Self::create_as(files, dir, base_offset, "")
     }
 
-    /// As [`create`](Self::create), with `suffix` behind the names.
+    /// As [`create`](Self::create), with `suffix` added to the file names.
     pub(crate) fn create_as(
         files: &Arc<FileCache>,
         dir: &Path,
@@ -160,7 +160,7 @@ impl Segment {
         }
     }
 
-    /// A segment whose indexes are about to be built anew, under temporary names until
+    /// A segment whose indexes will be rebuilt. They have temporary names until
     /// [`install_indexes`](Self::install_indexes).
     pub(crate) fn without_indexes(
         files: &Arc<FileCache>,
@@ -179,8 +179,8 @@ impl Segment {
         })
     }
 
-    /// Gives indexes that were built anew their names, once their content is durable. A crash that
-    /// loses a name leaves a segment that visibly lacks an index, so names need no sync.
+    /// Syncs the rebuilt indexes and gives them their final names. The names need no sync: if a
+    /// crash loses one, the next start sees that the index is missing.
     pub(crate) fn install_indexes(&self, disk: &dyn Disk, dir: &Path) -> Result<(), IoError> {
         self.offset_index.file.sync()?;
         self.time_index.file.sync()?;
@@ -202,13 +202,13 @@ impl Segment {
         self.base_offset
     }
 
-    /// Whether the offsets of a batch can be in this segment, so far as the indexes can count.
+    /// Whether the offsets of a batch are in the range that this segment's indexes can store.
     pub(crate) fn can_hold(&self, batch: &BatchHeader) -> bool {
         let offsets = batch.last_offset() - self.base_offset;
         self.base_offset <= batch.base_offset && offsets <= i64::from(i32::MAX)
     }
 
-    /// An offset as indexes and positions count it: relative to the base offset.
+    /// Makes an offset relative to the base offset, as indexes and positions store it.
     pub(crate) fn relative(&self, offset: i64) -> u32 {
         count(self.base_offset..offset)
     }
@@ -236,7 +236,7 @@ impl Segment {
         )
     }
 
-    /// What lies behind `position` may not be durable.
+    /// Marks the bytes after `position` as not synced.
     pub(crate) fn distrust_from(&self, position: u32) {
         self.synced_size.fetch_min(position, Ordering::Relaxed);
     }
@@ -269,13 +269,14 @@ impl Segment {
         Ok(None)
     }
 
-    /// Walks from the last batch that the index knows to end at or below `offset`.
+    /// Walks from the last indexed batch that ends at or below `offset`.
     pub(crate) fn walk_to(&self, offset: i64) -> Result<BatchWalk, ReadError> {
         self.walk_from(self.offset_index.at_or_below_offset(offset)?, 0)
     }
 
-    /// Walks from the batch that an index entry points to, or from `otherwise` if there is none or
-    /// the index is damaged: it may slow a search down, but never hide a record.
+    /// Walks from the batch that an index entry points to. Walks from `otherwise` if there is no
+    /// entry or the index is damaged: a damaged index may slow a search down, but never hides a
+    /// record.
     pub(crate) fn walk_from(
         &self,
         entry: Option<OffsetEntry>,
@@ -299,7 +300,7 @@ impl Segment {
     }
 
     /// The largest timestamp and the last offset of the batch that has it; -1 if no record has a
-    /// timestamp. Reads the time index if this was not asked before.
+    /// timestamp. Reads the time index if the value is not cached yet.
     pub(crate) fn largest_timestamp(&self) -> Result<TimeEntry, IoError> {
         let mut largest = self.largest.lock();
         if let Some(known) = *largest {
@@ -313,7 +314,7 @@ impl Segment {
         Ok(*largest.insert(last.unwrap_or(none)))
     }
 
-    /// The largest timestamp is known from elsewhere; `None`: no record has one.
+    /// Sets the cached largest timestamp; `None`: no record has one.
     pub(crate) fn set_largest_timestamp(&self, largest: Option<TimeEntry>) {
         let none = TimeEntry {
             timestamp: NO_TIMESTAMP,
@@ -329,8 +330,8 @@ impl Segment {
         Ok(first.filter(|timestamp| NO_TIMESTAMP < *timestamp))
     }
 
-    /// The time that retention goes by, in ms: the largest timestamp, or when the file was last
-    /// written if no record has one.
+    /// The time that retention uses, in ms: the largest timestamp, or the file's modification time
+    /// if no record has a timestamp.
     pub(crate) fn newest_ms(&self, disk: &dyn Disk) -> Result<i64, IoError> {
         let largest = self.largest_timestamp()?.timestamp;
         if NO_TIMESTAMP < largest {
@@ -357,7 +358,7 @@ impl Segment {
         self.sealed.load(Ordering::Acquire)
     }
 
-    /// A sealed segment again takes writes, because what followed it was truncated.
+    /// Makes a sealed segment writable again, after the segments that followed it were truncated.
     pub(crate) fn unseal(&self) {
         self.sealed.store(false, Ordering::Release);
         self.indexes_synced.store(false, Ordering::Release);
@@ -374,8 +375,9 @@ impl Segment {
         self.indexes_synced.load(Ordering::Acquire)
     }
 
-    /// Makes the published batches durable, and with them the indexes of a sealed segment. Those
-    /// of the active one can be rebuilt from its batches; syncing them each time would cost more.
+    /// Makes the published batches durable, and also the indexes if the segment is sealed. The
+    /// indexes of the active segment can be rebuilt from its batches; a sync each time would cost
+    /// more.
     pub(crate) fn sync(&self) -> Result<(), IoError> {
         let sealed = self.is_sealed();
         let size = self.size();
@@ -387,8 +389,8 @@ impl Segment {
         self.synced_size.store(size, Ordering::Relaxed);
         {
             let mut unsynced = self.unsynced.lock();
-            // The writer publishes first and holds then: what it publishes from here on is held
-            // by itself until it comes to this lock.
+            // The writer publishes first and calls `hold_unsynced` afterwards. For a write that it
+            // publishes after this check, the writer keeps the handle open until it gets this lock.
             if self.size() == size {
                 *unsynced = None;
             }
@@ -401,9 +403,9 @@ impl Segment {
         Ok(())
     }
 
-    /// Gives the files new names that end in `.deleted`. Open handles stay valid. The batches go
-    /// first: an index without a segment is removed at the next start. After a failure this can be
-    /// called again.
+    /// Adds `.deleted` to the file names. Open handles stay valid. The log file is renamed first:
+    /// an index without a segment is removed at the next start. After a failure this can be called
+    /// again.
     pub(crate) fn mark_deleted(&self) -> Result<Vec<PathBuf>, IoError> {
         let mut renamed = Vec::new();
         for file in self.files() {
@@ -411,7 +413,7 @@ impl Segment {
             if !ends_with(&from, DELETED_SUFFIX) {
                 match file.rename_to(&with_suffix(&from, DELETED_SUFFIX)) {
                     Ok(()) => {}
-                    // A missing index is not missed.
+                    // A missing index is no error.
                     Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                     Err(error) => return Err(IoError::on("rename", &from)(error)),
                 }
@@ -421,8 +423,9 @@ impl Segment {
         Ok(renamed)
     }
 
-    /// Gives the files whose names end in `from` names that end in `to` instead. The batches come
-    /// last: where they are, the indexes are. After a failure this can be called again.
+    /// Changes the suffix of the file names from `from` to `to`. The log file is renamed last, so
+    /// its new name means that the indexes are renamed too. After a failure this can be called
+    /// again.
     pub(crate) fn change_suffix(&self, from: &str, to: &str) -> Result<(), IoError> {
         for file in self.files().into_iter().rev() {
             let path = file.path();
@@ -444,7 +447,7 @@ impl Segment {
         ]
     }
 
-    /// Removes files that never became part of a log, as far as that works.
+    /// Removes files that never became part of a log. Failures are only logged.
     pub(crate) fn discard(&self, disk: &dyn Disk) {
         for file in self.files() {
             let path = file.path();

@@ -1,8 +1,8 @@
-//! Writing to the active segment: batches, then index entries, and the signs that it is full.
+//! Writes batches and index entries to the active segment, and decides when it is full.
 //!
-//! The order within one append: bytes into the file, then positions and size published, then index
-//! entries. Index entries wait in memory until they stand for [`INDEX_LAG_BYTES`] of log, so that
-//! small appends cost one write and no more.
+//! An append writes the bytes to the file, then publishes positions and size, then adds index
+//! entries. Index entries wait in memory until they cover [`INDEX_LAG_BYTES`] of log, so that a
+//! small append costs only one write.
 
 use std::{io::IoSlice, ops::Range, sync::Arc};
 
@@ -23,8 +23,8 @@ use crate::{
     segment::Segment,
 };
 
-/// After the death of the process, about this much of each active segment is read to find the end
-/// of the log.
+/// After a process crash, recovery reads about this much of each active segment to find the end of
+/// the log.
 const INDEX_LAG_BYTES: u64 = 256 << 10;
 
 /// A batch with its place in the log.
@@ -53,7 +53,7 @@ pub(crate) enum WriteError {
     NotStarted(IoError),
     /// The file was cut back to where it ended before.
     Undone(IoError),
-    /// Part of the batches may be left behind the published end.
+    /// Part of the batches may remain after the published end.
     Torn(IoError),
 }
 
@@ -78,8 +78,8 @@ pub(crate) struct SegmentWriter {
 }
 
 impl SegmentWriter {
-    /// Goes on at the end of `segment`, whose largest timestamp must be known. `inherited` is the
-    /// writer of the segment before, if this process had one.
+    /// Appends at the end of `segment`, whose largest timestamp must be known. `inherited` is the
+    /// writer of the previous segment, if this process had one.
     pub(crate) fn new(
         segment: Arc<Segment>,
         now_ms: i64,
@@ -112,8 +112,8 @@ impl SegmentWriter {
         &self.segment
     }
 
-    /// Whether a new segment has to be started before `batch` is appended behind `planned` bytes
-    /// that are not written yet.
+    /// Whether a new segment must be started before `batch` is appended. `planned` bytes come
+    /// before `batch` and are not written yet.
     pub(crate) fn is_full_for(
         &mut self,
         batch: &PlacedBatch,
@@ -138,8 +138,8 @@ impl SegmentWriter {
         u64::try_from(waited_ms).is_ok_and(|waited_ms| roll_after_ms < waited_ms)
     }
 
-    /// Writes the batches behind the published end of the file, with one call. Readers do not see
-    /// them yet. The disk can spare `spare_bytes` for what will be written later.
+    /// Writes the batches after the published end of the file, with one call. Readers do not see
+    /// them yet. Up to `spare_bytes` may be preallocated for later writes.
     pub(crate) fn write(
         &mut self,
         batches: &[PlacedBatch],
@@ -159,7 +159,7 @@ impl SegmentWriter {
             .preallocation
             .before_write(end..size_max, spare_bytes, now_ms);
         if let Some(space) = preallocated {
-            // Only speed depends on it; a full disk shows in the write.
+            // Preallocation only affects speed; the write reports a full disk.
             let _ = handle.preallocate(space.position..space.position + space.len);
         }
         let mut parts: Vec<IoSlice<'_>> = batches
@@ -180,7 +180,7 @@ impl SegmentWriter {
         Ok(())
     }
 
-    /// Shows the batches just written to readers.
+    /// Makes the batches just written visible to readers.
     pub(crate) fn publish(&mut self, batches: &[PlacedBatch], budget: &PositionBudget) {
         let Some(last) = batches.last() else { return };
         let mut at = self.segment.size();
@@ -277,13 +277,13 @@ impl SegmentWriter {
     /// Writes the pending index entries.
     pub(crate) fn write_indexes(&mut self) -> Result<(), IoError> {
         self.bytes_since_index_write = 0;
-        // Times first: an offset entry in the file then says that its time entry is there too.
+        // Write time entries first: if an offset entry is in the file, its time entry is too.
         self.time_entries.write_to(&self.segment.time_index.file)?;
         self.offset_entries
             .write_to(&self.segment.offset_index.file)
     }
 
-    /// Completes the files: all index entries, and no preallocated space. More may be written.
+    /// Writes all index entries and releases preallocated space. Appends are still allowed.
     pub(crate) fn complete_files(&mut self) -> Result<(), IoError> {
         self.segment.set_largest_timestamp(Some(self.largest));
         self.note_time();
@@ -317,8 +317,8 @@ impl SegmentWriter {
             || entries_max(time::ENTRY_LEN) <= self.time_entries.total() + 1
     }
 
-    /// How old the segment is by the time of a batch: the distance to its first batch, or to its
-    /// creation if that has no timestamp.
+    /// The age of the segment: the time from its first batch to `batch`. If the first batch has no
+    /// timestamp, the time since the segment was created.
     fn waited_ms(&mut self, batch: &PlacedBatch, now_ms: i64) -> i64 {
         let first = match self.first_timestamp {
             Some(first) => first,

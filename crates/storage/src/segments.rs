@@ -15,26 +15,26 @@ impl Segments {
     /// Takes the segments of a log.
     ///
     /// # Panics
-    /// If there is none, or they are not in order: the caller made them.
+    /// If the list is empty or not in order: that is a bug in the caller.
     pub(crate) fn new(list: Vec<Arc<Segment>>) -> Self {
         assert!(!list.is_empty(), "a log always has an active segment");
         assert!(list.is_sorted_by(|a, b| a.base_offset() < b.base_offset()));
         Self { list }
     }
 
-    /// All of them, oldest first.
+    /// All segments, oldest first.
     pub(crate) fn iter(
         &self,
     ) -> impl DoubleEndedIterator<Item = &Arc<Segment>> + ExactSizeIterator {
         self.list.iter()
     }
 
-    /// The oldest one.
+    /// The oldest segment.
     pub(crate) fn first(&self) -> &Arc<Segment> {
         self.list.first().expect("never empty")
     }
 
-    /// The one that is written to.
+    /// The segment that is written to.
     pub(crate) fn active(&self) -> &Arc<Segment> {
         self.list.last().expect("never empty")
     }
@@ -65,12 +65,12 @@ impl Segments {
         Self::new(list)
     }
 
-    /// Whether these neighbours are in the list.
+    /// Whether these adjacent segments are in the list.
     pub(crate) fn hold(&self, neighbours: &[Arc<Segment>]) -> bool {
         self.position_of(neighbours).is_some()
     }
 
-    /// The same list with `merged` in the place of these neighbours, which must be in it.
+    /// The same list with `neighbours` replaced by `merged`. They must be in the list.
     pub(crate) fn with_merged(&self, neighbours: &[Arc<Segment>], merged: &Arc<Segment>) -> Self {
         let mut list = self.list.clone();
         let at = self.position_of(neighbours).expect("the caller has looked");
@@ -85,12 +85,12 @@ impl Segments {
             .position(|window| window.iter().zip(neighbours).all(same))
     }
 
-    /// The same list without its first `count` segments, of which one must be left.
+    /// The same list without its first `count` segments. At least one segment must remain.
     pub(crate) fn without_first(&self, count: usize) -> Self {
         Self::new(self.list.get(count..).unwrap_or_default().to_vec())
     }
 
-    /// The same list with only its first `count` segments, of which there must be one.
+    /// The same list with only its first `count` segments. `count` must be at least 1.
     pub(crate) fn first_only(&self, count: usize) -> Self {
         Self::new(self.list.get(..count).unwrap_or(&self.list).to_vec())
     }

@@ -1,14 +1,14 @@
-//! What the writer, the readers and the flusher of one log share.
+//! The state that the writer, the readers and the flusher of one log share.
 //!
-//! Readers take no lock that the writer holds over I/O: the offsets are atomics, the segments an
-//! immutable list behind one pointer.
+//! Readers take no lock that the writer holds during I/O: the offsets are atomics, and the segments
+//! are an immutable list behind one pointer.
 //!
 //! **Invariants:**
 //! - `log start offset <= log end offset`, and `recovery point <= log end offset`.
-//! - The log end is published last: whoever reads it finds all batches below it in the segments
-//!   loaded afterwards.
-//! - Producers are committed and the log end is published under the lock on producers, so that a
-//!   snapshot of both is of one moment.
+//! - The log end offset is published last: a reader that loads it first, and the segments
+//!   afterwards, finds all batches below it.
+//! - The producer state is committed and the log end offset is published under the lock on
+//!   producers, so that a snapshot of both is consistent.
 
 use std::{
     path::{Path, PathBuf},
@@ -34,8 +34,8 @@ use crate::{
     swap::Swap,
 };
 
-/// The most snapshots that wait for the background flush. A missing one only means that a rebuild
-/// of the producers has to start at an older one.
+/// The maximum number of snapshots that wait for the background flush. If one is dropped, a rebuild
+/// of the producer state only starts at an older snapshot.
 const ROLL_SNAPSHOTS_MAX: usize = 4;
 
 /// The shared state of one log.
@@ -46,50 +46,51 @@ pub(crate) struct LogState {
     dir: PathBuf,
     segments: ArcSwap<Segments>,
     log_start_offset: AtomicI64,
-    /// In memory: what is below may not be durable.
+    /// The end in memory: records below it may not be durable yet.
     log_end_offset: AtomicI64,
     /// Durable: everything below is synced.
     recovery_point: AtomicI64,
     pub(crate) last_flush_ms: AtomicI64,
     pub(crate) epochs: RwLock<LeaderEpochCache>,
-    /// The checkpoint of the epochs lacks an epoch that has records. Recovery finds it in its first
-    /// batch; the next flush saves it, before the recovery point passes that batch.
+    /// The epoch checkpoint lacks an epoch that has records. Recovery finds that epoch in its first
+    /// batch. The next flush saves the checkpoint before the recovery point passes that batch.
     pub(crate) epochs_unsaved: AtomicBool,
     pub(crate) producers: Mutex<ProducerState>,
     /// Changed under the lock on producers, before the log end is published.
     pub(crate) aborted: RwLock<AbortedTransactions>,
-    /// Whether `producers` may know of a transaction that is not decided. Spares readers of all
-    /// other logs the lock.
+    /// Whether `producers` may have an undecided transaction. If not, readers do not take the lock
+    /// on producers.
     has_undecided: AtomicBool,
-    /// Producers as of the start of segments that were begun since the last background flush, by
-    /// that offset: saving them at the roll would hold up the append for several syncs.
+    /// The producer state at the start of each segment rolled since the last background flush, with
+    /// the segment's base offset. Saving it during the roll would delay the append by several
+    /// syncs.
     roll_snapshots: Mutex<Vec<(i64, ProducerState)>>,
-    /// Held over a flush, and by whoever takes away what a flush relies on.
+    /// Held during a flush, and by any operation that removes something a flush needs.
     pub(crate) flushing: Mutex<FlushState>,
     /// Held while the log is compacted; taken before `flushing`.
     cleaning: Mutex<()>,
     stop_cleaning: AtomicBool,
-    /// Files were created or removed whose names are not durable yet.
+    /// Files were created or removed, and the directory is not synced yet.
     pub(crate) names_unsynced: AtomicBool,
-    /// The log's directory itself, and what it was created with, may not be durable yet. That
-    /// matters from the first record on.
+    /// The log's directory and its initial files may not be durable yet. This matters once the log
+    /// has a record.
     pub(crate) dir_unsynced: AtomicBool,
 }
 
-/// What only flushes and those who exclude them look at.
+/// The state that the `flushing` lock protects.
 #[derive(Debug, Default)]
 pub(crate) struct FlushState {
     /// The log was closed or deleted: there is nothing to flush any more.
     pub(crate) closed: bool,
     /// The offset of the newest producer snapshot.
     pub(crate) snapshot_offset: Option<i64>,
-    /// Compaction has put a segment in the place of others, and not all files have their names.
+    /// Compaction has replaced segments, and not all files have their final names yet.
     pub(crate) unfinished_swap: Option<Swap>,
     /// The indexes of aborted transactions that are on the disk.
     pub(crate) transaction_indexes: TransactionIndexFiles,
 }
 
-/// No compaction runs while this lives.
+/// No compaction runs while this guard exists.
 #[derive(Debug)]
 pub(crate) struct CleaningExcluded<'a> {
     state: &'a LogState,
@@ -169,7 +170,7 @@ impl LogState {
         &self.dir
     }
 
-    /// The directory that holds the log's own.
+    /// The parent of the log's directory.
     pub(crate) fn parent_dir(&self) -> &Path {
         self.dir.parent().unwrap_or_else(|| Path::new("/"))
     }
@@ -178,25 +179,25 @@ impl LogState {
         self.segments.load()
     }
 
-    /// Only while flushes are excluded: compaction changes the list too.
+    /// Call only while flushes are excluded: compaction changes the list too.
     pub(crate) fn replace_segments(&self, segments: Segments) {
         self.segments.store(Arc::new(segments));
     }
 
-    /// Adds a new active segment, whatever happens to the older ones at the same time.
+    /// Adds a new active segment. Older segments may be replaced at the same time.
     pub(crate) fn add_active_segment(&self, segment: &Arc<Segment>) {
         self.segments
             .rcu(|segments| segments.with_active(Arc::clone(segment)));
     }
 
-    /// Puts `new` in the place of neighbouring sealed segments, while the active one may change.
-    /// Only while flushes are excluded.
+    /// Replaces adjacent sealed segments with `new`; the active segment may change at the same
+    /// time. Call only while flushes are excluded.
     pub(crate) fn put_in_place_of(&self, old: &[Arc<Segment>], new: &Arc<Segment>) {
         self.segments.rcu(|segments| segments.with_merged(old, new));
     }
 
-    /// Takes the right to compact; `None` while somebody else has it, or when the log is about to
-    /// be closed.
+    /// Takes the compaction lock; `None` if it is already held, or if the log is about to be
+    /// closed.
     pub(crate) fn begin_cleaning(&self) -> Option<MutexGuard<'_, ()>> {
         let cleaning = self.cleaning.try_lock()?;
         (!self.must_stop_cleaning()).then_some(cleaning)
@@ -207,8 +208,8 @@ impl LogState {
         self.stop_cleaning.load(Ordering::Acquire)
     }
 
-    /// Ends a compaction under way and prevents others, for as long as the guard lives. To be
-    /// called before flushes are excluded.
+    /// Stops a running compaction and prevents new ones while the guard exists. Call this before
+    /// flushes are excluded.
     pub(crate) fn exclude_cleaning(&self) -> CleaningExcluded<'_> {
         self.stop_cleaning.store(true, Ordering::Release);
         CleaningExcluded {
@@ -217,7 +218,7 @@ impl LogState {
         }
     }
 
-    /// Ends a compaction under way and prevents others for good.
+    /// Stops a running compaction and prevents new ones permanently.
     pub(crate) fn end_cleaning(&self) {
         self.stop_cleaning.store(true, Ordering::Release);
         drop(self.cleaning.lock());
@@ -259,22 +260,23 @@ impl LogState {
 
     /// The log is empty now, and its next record gets `offset`. Only while flushes are excluded.
     pub(crate) fn restart_at(&self, offset: i64) {
-        // At no moment does the log start behind its end.
+        // In this order, the log start offset is never above the log end offset.
         self.log_start_offset.fetch_min(offset, Ordering::AcqRel);
         self.recovery_point.fetch_min(offset, Ordering::AcqRel);
         self.log_end_offset.store(offset, Ordering::Release);
         self.log_start_offset.store(offset, Ordering::Release);
     }
 
-    /// Whether a batch of `epoch` at `offset` is the first of its epoch. The latest epoch that is
-    /// known may be a newer one without records, from when this replica led: the batch replaces it.
+    /// Whether a batch of `epoch` at `offset` is the first of its epoch. The latest known epoch may
+    /// be a newer one without records, in which this replica was the leader: the batch replaces
+    /// that epoch.
     pub(crate) fn begins_epoch(&self, epoch: LeaderEpoch, offset: i64) -> bool {
         let latest = self.epochs.read().latest();
         latest.is_none_or(|latest| latest.epoch != epoch || offset <= latest.start_offset)
     }
 
-    /// These transactions ended, and `producers` knows it. Called under the lock on producers,
-    /// before the log end is published.
+    /// Records transactions that ended and are already applied to `producers`. Called under the
+    /// lock on producers, before the log end is published.
     pub(crate) fn note_ended(&self, producers: &ProducerState, ended: &[EndedTransaction]) {
         if producers.has_undecided() {
             self.has_undecided.store(true, Ordering::Release);
@@ -287,8 +289,8 @@ impl LogState {
         }
     }
 
-    /// The first offset of a transaction that is open, or whose end is not below `high_watermark`,
-    /// which has to be read before.
+    /// The first offset of a transaction that is open, or whose end is not below `high_watermark`.
+    /// The caller must read the high watermark before this call.
     pub(crate) fn first_unstable_offset(&self, high_watermark: i64) -> Option<i64> {
         if !self.has_undecided.load(Ordering::Acquire) {
             return None;
@@ -299,7 +301,7 @@ impl LogState {
         first
     }
 
-    /// Makes the indexes of aborted transactions say what memory knows, durably.
+    /// Writes the aborted transactions from memory to their index files, durably.
     pub(crate) fn save_aborted(&self, flushing: &mut FlushState) -> Result<(), IoError> {
         let to_save = self.aborted.write().take_unsaved(&self.segments());
         let Some(content) = to_save else {
@@ -313,7 +315,7 @@ impl LogState {
         saved
     }
 
-    /// Takes over what the batches of the log tell of its producers, after some were cut off. Only
+    /// Installs the producer state that was rebuilt from the log after a truncation. Call only
     /// while flushes are excluded.
     pub(crate) fn take_over(&self, producers: ProducerState, aborted: AbortedTransactions) {
         let mut known = self.producers.lock();
@@ -323,7 +325,8 @@ impl LogState {
         self.has_undecided.store(has_undecided, Ordering::Release);
     }
 
-    /// A segment begins at `offset`: the next background flush will save the producers as of now.
+    /// Copies the producer state when a segment begins at `offset`. The next background flush saves
+    /// the copy.
     pub(crate) fn keep_roll_snapshot(&self, offset: i64) {
         let producers = self.producers.lock().clone();
         let mut snapshots = self.roll_snapshots.lock();
@@ -345,9 +348,9 @@ impl LogState {
         }
     }
 
-    /// Takes the whole log directory offline: after a failed sync nobody knows what is on the
-    /// disk, and trying again would only hide that. Unless nothing was tried, for want of a file
-    /// descriptor: that says nothing about the disk.
+    /// Takes the whole log directory offline: after a failed sync the content of the disk is
+    /// unknown, and a retry would only hide that. A lack of file descriptors is the exception:
+    /// nothing was tried, so it says nothing about the disk.
     pub(crate) fn poison(&self, error: IoError) -> LogError {
         if !error.is_out_of_descriptors() {
             let reason = format!("{error}: {}", error.source);

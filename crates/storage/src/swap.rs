@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::segment::Segment;
 
-/// A cleaned segment that counts in the place of those it was made from.
+/// A cleaned segment that replaces the segments it was made from.
 #[derive(Debug)]
 pub(crate) struct Swap {
     pub(crate) old: Vec<Arc<Segment>>,

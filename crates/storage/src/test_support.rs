@@ -1,4 +1,4 @@
-//! What the tests of the log engine share: a log in a temporary directory, batches, and reading
+//! Helpers for the tests of the log engine: a log in a temporary directory, batches, and reading
 //! everything back.
 
 use std::{
@@ -36,7 +36,7 @@ use crate::{
 /// The time at which tests begin.
 pub(crate) const NOW_MS: i64 = 1_700_000_000_000;
 
-/// Where a test's log lives, and how it is opened.
+/// The directory of a test's log, and the settings to open it.
 pub(crate) struct Place {
     pub(crate) root: tempfile::TempDir,
     pub(crate) config: LogConfig,
@@ -219,7 +219,7 @@ pub(crate) struct FullDisk {
 }
 
 impl FullDisk {
-    /// The operations in `full`, counted from 0, find no space.
+    /// The operations in `full`, counted from 0, fail with a full disk.
     pub(crate) fn new(disk: Arc<dyn Disk>, full: Range<usize>) -> Self {
         Self {
             disk,
@@ -228,7 +228,7 @@ impl FullDisk {
         }
     }
 
-    /// How many operations wanted space.
+    /// The number of operations that needed space.
     pub(crate) fn operations(&self) -> usize {
         self.count.load(Ordering::Relaxed)
     }
@@ -300,7 +300,7 @@ impl DiskFile for FullFile {
         let Err(full) = take_space(&self.count, &self.full) else {
             return self.file.write_all_at(parts, position);
         };
-        // Some of it still found room.
+        // A part of the write still fits.
         let half = parts.len().div_ceil(2);
         self.file.write_all_at(&mut parts[..half], position)?;
         Err(full)

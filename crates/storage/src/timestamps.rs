@@ -1,4 +1,4 @@
-//! Offsets by time: what `ListOffsets` asks for.
+//! Finds offsets by timestamp, for `ListOffsets`.
 
 use bytes::Bytes;
 use odradek_protocol::{
@@ -13,7 +13,7 @@ use crate::{
     segment::Segment,
 };
 
-/// What `ListOffsets` can ask for.
+/// The queries of `ListOffsets`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TimestampQuery {
     /// -2: the log's start.
@@ -33,13 +33,13 @@ pub enum TimestampQuery {
 pub struct TimestampOffset {
     /// The record's offset.
     pub offset: i64,
-    /// The record's timestamp in ms, -1 where the question was not about a time.
+    /// The record's timestamp in ms; -1 if the query was not about a time.
     pub timestamp: i64,
     /// The leader epoch in which it was written, if known.
     pub leader_epoch: Option<LeaderEpoch>,
 }
 
-/// The timestamp of an answer to a question that was not about time.
+/// The timestamp in the result of a query that is not about a time.
 const NO_TIMESTAMP: i64 = -1;
 
 impl LogView {
@@ -101,7 +101,7 @@ impl LogView {
             });
             let walk = segment.walk_to(from_offset)?;
             let found = first_record(segment, walk, timestamp, Offset(log_start_offset))?;
-            // The log may start behind the record that made this segment look promising.
+            // This segment's matching record may be below the log start offset.
             if found.is_some() {
                 return Ok(found);
             }
@@ -110,8 +110,8 @@ impl LogView {
     }
 }
 
-/// The first record at or above `offset_min`, in the batches that `walk` comes to, whose timestamp
-/// is at least `timestamp`.
+/// The first record of `walk` that is at or above `offset_min` and whose timestamp is at least
+/// `timestamp`.
 fn first_record(
     segment: &Segment,
     mut walk: BatchWalk,
@@ -135,8 +135,8 @@ fn first_record(
     Ok(None)
 }
 
-/// Looks into one batch. Records that cannot be read are passed over: the batch was complete when
-/// it was appended, and a question about time is no reason to fail a partition.
+/// Searches one batch. Unreadable records are skipped: the batch was complete when it was appended,
+/// and a timestamp query must not fail the partition.
 fn record_in(
     segment: &Segment,
     batch: &BatchAt,

@@ -1,8 +1,8 @@
-//! Taking records back from a log's end: a follower that must agree with its leader.
+//! Truncation: removes records from the end of a log, so that a follower agrees with its leader.
 //!
-//! Before either call the caller has to checkpoint a recovery point that is not above the end which
-//! the log will have: otherwise a crash in between looks like the loss of synced records.
-//! [`LogView::end_after_truncation`] tells that end.
+//! Before a truncation, the caller must checkpoint a recovery point that is not above the new log
+//! end offset. Otherwise a crash during the truncation looks like a loss of synced records.
+//! [`LogView::end_after_truncation`] returns the new log end offset.
 
 use std::sync::{Arc, atomic::Ordering};
 
@@ -39,7 +39,7 @@ impl LogView {
 }
 
 impl Log {
-    /// Drops everything at or above `offset`, and what else is in the batch that holds it.
+    /// Removes everything at or above `offset`, including the whole batch that holds `offset`.
     pub fn truncate_to(&mut self, offset: Offset, now_ms: i64) -> Result<(), LogError> {
         self.check_writable()?;
         let Offset(offset) = offset;
@@ -61,10 +61,10 @@ impl Log {
         let segment = segments.get(index).expect("just found");
         let (end_offset, position) = place_of_cut(segment, offset)?;
         let end_offset = end_of_kept(segment, end_offset, position)?;
-        // Whatever fails from here on leaves a log that only opening it again can put in order.
+        // After any failure from here on, the log must be opened again.
         self.broken = true;
 
-        // Readers first: they must not be sent to what is about to go.
+        // Update the readers' view first, so that they do not find data that is being removed.
         state.set_log_start_offset(state.log_start_offset().min(end_offset));
         state.lower_recovery_point(end_offset);
         state.set_log_end_offset(end_offset);
@@ -123,16 +123,16 @@ impl Log {
 }
 
 impl Log {
-    /// The epochs of records that were cut off go with them. The next flush saves that; until then
-    /// a recovery finds out by itself, so that a full disk cannot end a truncation half way.
+    /// Removes the epochs of the truncated records. The next flush saves the change; until then,
+    /// recovery finds it by itself. This way a full disk cannot stop a truncation half way.
     fn forget_epochs_from(&self, end_offset: i64) {
         if self.state.epochs.write().truncate_from_end(end_offset) {
             self.state.epochs_unsaved.store(true, Ordering::Release);
         }
     }
 
-    /// Neither the records that were cut off nor snapshots that tell of them may come back once the
-    /// log has others in their place.
+    /// Truncated records and their snapshots must not reappear after the log has new records at
+    /// those offsets.
     fn make_cut_durable(&self, segment: &Segment) -> Result<(), LogError> {
         let (state, dir) = (&self.state, self.state.dir());
         let synced = state.disk().sync_dir(dir).map_err(IoError::on("sync", dir));
@@ -160,8 +160,8 @@ fn place_of_cut(segment: &Segment, offset: i64) -> Result<(i64, u32), ReadError>
     }
 }
 
-/// The offset behind the batch that ends at `position`. Recovery finds the same end. It is below
-/// `cut_offset` if compaction left a gap there.
+/// The next offset after the batch that ends at `position`. Recovery finds the same end. It is
+/// below `cut_offset` if compaction left a gap there.
 fn end_of_kept(segment: &Segment, cut_offset: i64, position: u32) -> Result<i64, ReadError> {
     if position == 0 {
         return Ok(segment.base_offset());
@@ -178,7 +178,7 @@ fn end_of_kept(segment: &Segment, cut_offset: i64, position: u32) -> Result<i64,
     }
 }
 
-/// Ends a segment at `position`, and prepares to write on from there.
+/// Cuts a segment at `position`, and returns a writer that appends there.
 fn cut_segment(
     segment: &Arc<Segment>,
     position: u32,

@@ -1,5 +1,5 @@
-//! Random keyed records, compacted again and again, compared with a list of all that was written:
-//! the compacted log is the last value of every key, where and as it was.
+//! Writes random keyed records, compacts them repeatedly, and compares the log with a list of all
+//! written records. The compacted log has the last value of every key, unchanged and at its offset.
 
 #![allow(clippy::unwrap_used, missing_docs)]
 
@@ -42,7 +42,7 @@ enum Step {
     },
     Roll,
     Flush,
-    /// Cleans with room for so many keys, so many milliseconds later.
+    /// Cleans `later_ms` milliseconds later, with room for `keys` keys.
     Clean {
         keys: usize,
         later_ms: i64,
@@ -113,7 +113,7 @@ struct World {
     cleaned_to: i64,
     now_ms: i64,
     last_timestamp: i64,
-    /// When a pass first went over everything that was written by then.
+    /// The time at which a pass first cleaned the log up to each offset.
     first_cleaned_ms: BTreeMap<i64, i64>,
     sequences: BTreeMap<i64, i32>,
     /// The last batch of each producer, with its offset.
@@ -243,7 +243,7 @@ impl World {
         }
     }
 
-    /// Offset, and whether it was a repetition.
+    /// Returns the offset, and whether the batch was a duplicate.
     fn send(&mut self, records: &Bytes) -> (i64, bool) {
         let context = AppendContext {
             origin: AppendOrigin::Client,
@@ -256,7 +256,7 @@ impl World {
         (appended.base_offset, appended.duplicate)
     }
 
-    /// One pass with room for so many keys.
+    /// One pass with room for `keys` keys.
     fn clean(&mut self, keys: usize) {
         let limits = CleanLimits {
             map_bytes: keys * 24 * 10 / 9 + 24,
@@ -292,7 +292,7 @@ impl World {
             PreviousStop::Clean => {
                 self.options.recovery_point = log.close_clean(self.now_ms).unwrap();
             }
-            // Whatever was checkpointed: recovery goes through all of the log.
+            // Ignore the checkpoint, so that recovery scans the whole log.
             PreviousStop::PageCacheLost => self.options.recovery_point = 0,
             _ => {}
         }
@@ -334,7 +334,7 @@ impl World {
                 let header = batch.header();
                 assert!(next <= header.last_offset());
                 assert!(ends.last().is_none_or(|end| *end < header.base_offset));
-                // Those without records may be passed over, or not.
+                // A read may or may not skip batches without records.
                 if header.record_count != 0 {
                     ends.push(header.last_offset());
                 }
@@ -374,7 +374,7 @@ impl World {
         for (offset, record) in &self.written {
             let is_clean = *offset < self.cleaned_to;
             let is_hidden = is_clean && *offset < last_clean_by_key[&record.key];
-            // A tombstone may go once a pass came after its horizon, and not before.
+            // A tombstone may be removed only by a pass after its delete horizon.
             let first_cleaned_ms = self
                 .first_cleaned_ms
                 .range(offset + 1..)
@@ -395,7 +395,7 @@ impl World {
         self.check_lookups(&found, &ends);
     }
 
-    /// Whoever reads the compacted log to its end knows what whoever read everything knows.
+    /// Reading the compacted log to its end gives the same values as reading all records.
     fn check_values(&self, found: &BTreeMap<i64, Record>, last_by_key: &BTreeMap<&Bytes, i64>) {
         let mut state = BTreeMap::new();
         for record in found.values() {
@@ -435,7 +435,7 @@ impl World {
         assert_eq!(answer.map(|it| it.offset), expected);
     }
 
-    /// Cleans everything, twice, and lets the producers go on.
+    /// Cleans everything twice; then the producers continue.
     fn finish(&mut self) {
         let now_ms = self.now_ms;
         self.log().roll(now_ms).unwrap();

@@ -1,5 +1,5 @@
-//! Readers and the flusher beside a writer that appends, rolls and deletes: nobody sees half a
-//! batch, a gap, or anything beyond the end.
+//! Readers and the flusher run beside a writer that appends, rolls and deletes. No reader sees half
+//! a batch, a gap, or anything beyond the end.
 
 #![allow(clippy::unwrap_used, missing_docs)]
 
@@ -35,7 +35,7 @@ const GROUPS: usize = 3_000;
 fn readers_and_flushes_beside_a_writer_see_whole_batches_in_order() {
     let root = tempfile::tempdir().unwrap();
     let context = LogContext {
-        // Fewer files than segments, so that handles come and go.
+        // Fewer open files than segments, so that files are closed and reopened.
         files: FileCache::new(Arc::new(RealDisk), 8),
         positions: Arc::new(PositionBudget::new(8 << 10)),
         producers: ProducerLimits::default(),
@@ -106,7 +106,7 @@ fn write(log: &mut Log) {
     }
 }
 
-/// Reads from the log's start to its end, and what is appended meanwhile, until the writer is done.
+/// Reads the log from its start, including new records, until the writer is done.
 fn consume(view: &LogView, max_bytes: u32, done: &AtomicBool) {
     let mut offset = view.log_start_offset();
     loop {
@@ -143,7 +143,7 @@ fn consume(view: &LogView, max_bytes: u32, done: &AtomicBool) {
                 return;
             }
             Ok(Located::Empty) => thread::yield_now(),
-            // Retention was faster.
+            // Retention deleted the records before they were read.
             Ok(Located::OutOfRange) => {
                 assert!(offset < view.log_start_offset());
                 offset = view.log_start_offset();

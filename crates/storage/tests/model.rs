@@ -1,4 +1,4 @@
-//! Random operations on a log, compared after each with a plain list of what it should hold.
+//! Runs random operations on a log, and compares it after each with a list of expected records.
 //!
 //! The seeds are fixed, so a failure repeats. With `ODRADEK_MODEL_DIR` set, each seed's log is left
 //! in a directory below that path, for example to look at it with Apache Kafka's own
@@ -303,7 +303,7 @@ impl World {
     fn truncate(&mut self) {
         let offset = self.some_offset();
         let now_ms = self.now_ms;
-        // As the caller has to: the checkpoint first. A batch has at most five records.
+        // A caller must lower the checkpoint first. A batch has at most five records.
         self.options.recovery_point = self.options.recovery_point.min(offset - 5).max(0);
         self.log().truncate_to(Offset(offset), now_ms).unwrap();
         self.log_ends_at(self.view().log_end_offset());
@@ -381,7 +381,7 @@ impl World {
         }
     }
 
-    /// Returns the offset at which reading goes on.
+    /// Returns the offset of the next read.
     fn check_read(&self, request: &ReadRequest) -> i64 {
         let located = match self.view().locate(request) {
             Located::NeedsDisk => self.view().locate_on_disk(request).unwrap(),
@@ -450,7 +450,7 @@ impl World {
             .view()
             .offset_for_timestamp(TimestampQuery::MaxTimestamp)
             .unwrap();
-        // Records below the log start count until their segment goes.
+        // Records below the log start count until their segment is deleted.
         if let Some(found) = found.filter(|found| self.log_start <= found.offset) {
             let max = self.records.values().map(|record| record.timestamp).max();
             assert_eq!(Some(found.timestamp), max);

@@ -1,6 +1,6 @@
-//! Random transactions of several producers, read as consumers with `read_committed` read: with the
-//! list of aborted transactions that the log gives them, and compared with a plain list of what was
-//! written and how it ended.
+//! Several producers write random transactions. The test reads like a `read_committed` consumer,
+//! with the log's list of aborted transactions. It compares the result with a list of the written
+//! records and the outcomes of their transactions.
 //!
 //! The log is compacted, truncated, flushed, closed and killed meanwhile. The seeds are fixed, so a
 //! failure repeats.
@@ -65,7 +65,7 @@ struct Transaction {
     end: Option<(i64, Outcome)>,
 }
 
-/// A transactional producer, as its client knows itself.
+/// The client's state of a transactional producer.
 #[derive(Debug, Clone, Copy)]
 struct Producer {
     id: i64,
@@ -74,7 +74,8 @@ struct Producer {
     open: Option<usize>,
     /// Speaks the newer protocol: each transaction has an epoch of its own.
     raises_epoch: bool,
-    /// Records of it may have been cut off: it ends its transaction, and another takes its place.
+    /// Its records may have been truncated: it ends its transaction, and a new producer replaces
+    /// it.
     is_lost: bool,
 }
 
@@ -87,7 +88,7 @@ struct World {
     producers: Vec<Producer>,
     next_producer: i64,
     high_watermark: i64,
-    /// Compaction has been at work: only the last record of a key has to be there.
+    /// Compaction has run: only the last record of a key has to be there.
     is_compacted: bool,
     cleaned_to: i64,
     now_ms: i64,
@@ -160,7 +161,8 @@ impl World {
         self.options.now_ms = self.now_ms;
         let (log, _) = Log::open(&context, self.options.clone()).unwrap();
         self.log = Some(log);
-        // What is known of ends that are not committed is not written down: the replicas agree.
+        // The log does not save which transaction ends are not committed yet. Assume that the
+        // replicas agree.
         self.high_watermark = self.view().log_end_offset();
     }
 
@@ -320,7 +322,7 @@ impl World {
     }
 
     fn truncate(&mut self) {
-        // What is committed is never cut off, nor what is compacted.
+        // Committed records and compacted records are never truncated.
         let low = self.high_watermark.max(self.cleaned_to);
         let behind = (self.view().log_end_offset() - low) as u64 + 1;
         let offset = low + self.random.below(behind) as i64;
@@ -331,8 +333,8 @@ impl World {
         self.high_watermark = end;
         self.written.split_off(&end);
         for transaction in &mut self.transactions {
-            // An end that was cut off leaves the transaction open, a beginning leaves nothing of
-            // it.
+            // If its marker was truncated, the transaction is open again. If its first record was
+            // truncated, nothing remains of it.
             transaction.end.take_if(|(marker, _)| end <= *marker);
             if end <= transaction.first {
                 transaction.first = i64::MAX;
@@ -341,7 +343,7 @@ impl World {
         self.replace_producers();
     }
 
-    /// Clients go on with other producers. Those of open transactions only end them.
+    /// Clients continue with new producers. Producers with open transactions only end them.
     fn replace_producers(&mut self) {
         self.producers.clear();
         for known in self.view().producers() {
@@ -422,8 +424,7 @@ impl World {
         }
     }
 
-    /// Reads as a consumer does: it skips what belongs to an aborted transaction until it comes to
-    /// the marker.
+    /// Reads as a consumer does: it skips the records of an aborted transaction up to its marker.
     fn read_committed(&mut self, from: i64, last_stable: i64) -> BTreeMap<i64, (u64, u64)> {
         let mut found = BTreeMap::new();
         let mut offset = from;

@@ -9,7 +9,7 @@ use crate::crd::{conditions::TIME, upkeep::Moves};
 pub struct Activity {
     /// One word for programs.
     pub reason: &'static str,
-    /// How far it is and what it waits for, in a sentence for people.
+    /// The progress and the reason for any wait, in a sentence for people.
     pub message: String,
     /// Whether the operator must poll, because no Kubernetes object changes when it can go on.
     pub is_silent: bool,

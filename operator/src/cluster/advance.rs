@@ -30,11 +30,11 @@ pub struct Step {
     pub plan: Plan,
     /// Whether the brokers know their quorum.
     pub founding: Founding,
-    /// What is being done with the brokers, if anything.
+    /// The current work on the brokers, if any.
     pub activity: Option<Activity>,
     /// Whether an upgrade is finalized.
     pub features: Features,
-    /// A write that the API server refused. The obstacles tell of it.
+    /// A write that the API server refused. The plan has an obstacle for it.
     pub refusal: Option<WriteError>,
 }
 
@@ -119,7 +119,8 @@ pub async fn advance<B: Brokers>(
         }
     }
     let written = apply::apply(client, &valid.names, &plan.writes).await;
-    // Brokers that run need each other, also where a PodMonitor cannot be written.
+    // Continue after a failed write: running brokers need their quorum, even if a PodMonitor cannot
+    // be written.
     let mut founding = quorum::found(context, &valid, observed).await?;
     if let (Some(quorum), None) = (&founding.quorum, &founding.waiting) {
         let welcome = Welcome {
@@ -247,7 +248,7 @@ fn new_configuration(plan: &Plan) -> Option<&str> {
     files?.values().next()?.as_str()
 }
 
-/// Fewer than two zones do not matter.
+/// The zones of the nodes; empty if there are fewer than two.
 async fn nodes_zones(client: &Client, cluster: &KafkaCluster) -> kube::Result<Vec<String>> {
     let pod = cluster.spec.pod.clone().unwrap_or_default();
     let mut zones = observe::zones_of_nodes(client, &pod).await?;

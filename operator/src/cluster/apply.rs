@@ -104,8 +104,8 @@ async fn carry_out(client: &Client, names: &Names, write: &Write) -> (String, ku
     }
 }
 
-/// Writes down the task of a broker, or erases it. Returns `false` if the claim has changed since
-/// it was read: then everything has to be looked at again.
+/// Stores the task of a broker in its claim, or removes it. Returns `false` if the claim has
+/// changed since it was read: then all objects must be read again.
 pub(super) async fn assign(
     client: &Client,
     names: &Names,
@@ -118,8 +118,8 @@ pub(super) async fn assign(
     annotate(client, names, claim, &json!({ TASK: task })).await
 }
 
-/// Sets annotations of a claim, or removes those that are null. Returns whether it was still the
-/// claim that was read.
+/// Sets annotations of a claim, or removes those that are null. Returns `false` if the claim has
+/// changed since it was read.
 pub(super) async fn annotate(
     client: &Client,
     names: &Names,
@@ -158,7 +158,7 @@ pub(super) fn only(uid: &str) -> DeleteParams {
 }
 
 /// The obstacle for a refused write that a person must solve; `None` for conflicts and overload,
-/// which pass.
+/// which are temporary.
 pub(super) fn refused(error: &WriteError) -> Option<Obstacle> {
     let kube::Error::Api(status) = error.source.as_ref() else {
         return None;

@@ -1,9 +1,9 @@
 //! How many brokers Kubernetes may evict now.
 //!
-//! Kubernetes counts pods that are ready, and a broker is ready before it has caught up. So the
-//! PodDisruptionBudget is closed while the absence of one more broker would leave a partition
-//! without a leader, or with too few replicas in sync for writes. Partitions that cannot do without
-//! a broker in any case close nothing.
+//! Kubernetes counts ready pods, but a broker is ready before it has caught up. So the
+//! PodDisruptionBudget allows no eviction while the loss of one more broker would leave a partition
+//! without a leader, or with too few in-sync replicas for writes. Partitions that can never lose a
+//! broker safely do not block evictions.
 
 use futures_util::future::join_all;
 
@@ -26,7 +26,7 @@ pub(super) async fn evictions<B: Brokers>(
     let questions = serving.iter();
     let questions = questions.map(|(broker, address)| may_go(&context.brokers, address, *broker));
     let mut answers = join_all(questions).await;
-    // Every broker has the metadata, so a broker that answers can speak for the silent ones.
+    // Every broker has the metadata, so ask a broker that answered about the silent ones.
     if let Some(witness) = answers.iter().position(Option::is_some) {
         let (_, address) = &serving[witness];
         for (answer, (broker, _)) in answers.iter_mut().zip(&serving) {
@@ -49,7 +49,7 @@ pub(super) async fn evictions<B: Brokers>(
     1
 }
 
-/// Whether the partitions can do without `broker`. `None` if the admin port at `address` is silent.
+/// Whether `broker` can be stopped safely. `None` if the admin port at `address` does not answer.
 async fn may_go(brokers: &impl Brokers, address: &str, broker: usize) -> Option<bool> {
     let safety = brokers.restart_safety(address, broker).await.ok()?;
     Some(safety.offline.is_empty() && safety.under_min_isr.is_empty())

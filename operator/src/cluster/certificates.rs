@@ -79,8 +79,8 @@ pub(super) fn plan(
     })
 }
 
-/// The names in the certificate of so many brokers. During a roll it serves brokers with old and
-/// with new settings.
+/// The host names in the certificate for this number of brokers. During a roll the certificate
+/// serves brokers with old and with new settings.
 pub(super) fn hosts(names: &Names, networks: &[Network], brokers: usize) -> Vec<String> {
     let mut hosts = BTreeSet::from([
         // Tools in a broker's pod connect to this name.

@@ -1,4 +1,5 @@
-//! How the operator reaches the admin ports of brokers, and what it makes of silence.
+//! How the operator reaches the admin ports of brokers, and how it reports brokers that do not
+//! answer.
 
 use std::{
     error::Error,
@@ -10,7 +11,8 @@ use k8s_openapi::jiff::Timestamp;
 
 use super::{names::ADMIN_PORT, pods::BrokerPod};
 
-/// The innermost error, such as `Connection refused`: those around it say that a request failed.
+/// The innermost error, such as `Connection refused`. The outer errors only say that a request
+/// failed.
 pub(super) fn root_cause(error: &dyn Error) -> String {
     let mut cause = error;
     while let Some(inner) = cause.source() {
@@ -19,18 +21,18 @@ pub(super) fn root_cause(error: &dyn Error) -> String {
     cause.to_string()
 }
 
-/// Host names take some seconds to be known, so the pod is asked by its IP address.
+/// Uses the pod's IP address, because a new host name takes some seconds to resolve.
 pub(super) fn admin_address(pod: &BrokerPod) -> Option<String> {
     let address: IpAddr = pod.address.as_ref()?.parse().ok()?;
     Some(SocketAddr::new(address, ADMIN_PORT).to_string())
 }
 
-/// Something that is about to happen and has to be looked for.
+/// An expected change for which the operator must poll.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Waiting {
-    /// Since when it could have happened.
+    /// The earliest time at which the change could have happened.
     pub since: Timestamp,
-    /// What goes wrong until then.
+    /// The problem that lasts until the change happens.
     pub message: String,
 }
 
@@ -43,12 +45,12 @@ impl Waiting {
         Self { since, message }
     }
 
-    /// The longer something is missing, the less often it is looked for.
+    /// The time until the next poll. It grows with the length of the wait.
     pub fn pause(&self, now: Timestamp) -> Duration {
         self.age(now) / 4
     }
 
-    /// What people are told, once brokers had time to start.
+    /// The message for people, once the brokers have had time to start.
     pub fn complaint(&self, now: Timestamp) -> Option<String> {
         (START_MAX <= self.age(now)).then(|| {
             let message = &self.message;
@@ -63,5 +65,5 @@ impl Waiting {
     }
 }
 
-/// A process that runs for so long answers, unless something is wrong.
+/// A healthy broker answers within this time after its start.
 const START_MAX: Duration = Duration::from_secs(10);

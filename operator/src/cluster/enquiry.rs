@@ -18,7 +18,7 @@ use super::{
 };
 use crate::brokers::Brokers;
 
-/// A pod that ends is reported when it exists this long after its deadline.
+/// A terminating pod is reported if it still exists this long after its deadline.
 const OVERDUE: Duration = Duration::from_secs(30);
 
 /// Events older than this are ignored. Kubernetes tries to create a pod at least every 17 minutes,

@@ -66,8 +66,8 @@ fn row(rest: &str) -> Option<(&'static str, &'static str)> {
     }
 }
 
-/// The value that counts on a broker that starts with `config`, which lacks the key. `None` if the
-/// key has no effect.
+/// The effective value of the key on a broker that starts with `config`, which lacks the key.
+/// `None` if the key has no effect.
 pub(super) fn value_when_unset(
     key: &str,
     config: &BTreeMap<String, Scalar>,

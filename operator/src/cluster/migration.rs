@@ -18,7 +18,7 @@ use crate::crd::cluster::KafkaClusterSpec;
 /// The settings of the StatefulSets' templates, and then those of the pods.
 pub(super) fn networks(observed: &Observed) -> Vec<Network> {
     let of_sets = observed.sets.values().map(template_startup);
-    // Without StatefulSets, pods that end belong to a deleted cluster of the same name.
+    // Without StatefulSets, terminating pods belong to a deleted cluster of the same name.
     let is_member = |pod: &&BrokerPod| !pod.terminating || !observed.sets.is_empty();
     let pods = observed.pods.iter().filter(is_member);
     let startups = of_sets.chain(pods.map(|pod| pod.startup.clone()));

@@ -5,32 +5,33 @@
 //!                 -> quorum -> repair -> reconfigure -> roll -> scale -> features -> status
 //! ```
 //!
-//! - [`observe`], [`pods`]: what exists
-//! - [`retention`]: what becomes of the volumes, whatever else is wrong or paused
+//! - [`observe`], [`pods`]: read the existing objects
+//! - [`retention`]: keeps or deletes the volumes, even if the cluster is invalid or paused
 //! - [`security`], `certificates`: certificates and addresses that brokers need before they start
 //! - [`network`], `migration`: listeners, and the way to TLS between brokers
-//! - [`validate`]: what is wrong with a specification that no rule of the API server sees
+//! - [`validate`]: finds errors in a specification that the API server's rules cannot find
 //! - `budget`: how many brokers may be evicted now
-//! - [`layout`], [`startup`], [`names`]: what is decided once, or follows from the name
+//! - [`layout`], [`startup`], [`names`]: zones, the settings that brokers start with, and object
+//!   names
 //! - [`build`]: the objects of a cluster
 //! - [`volumes`]: how the volumes that exist differ from the specification
-//! - [`plan`]: which of them are written now, and what is left undone
+//! - [`plan`]: chooses the objects to write now, and lists the obstacles
 //! - [`advance`]: plans and carries out the next writes
 //! - [`apply`]: the writes
-//! - [`voters`], [`quorum`]: who votes on the metadata, and how that is decided
-//! - `welcome`: how new brokers learn of their cluster, and those that have lost their disks
-//! - `votes`: gives and takes votes on the metadata
-//! - [`task`]: what is being done with single brokers, remembered beside their volumes
-//! - `orders`: what single brokers are told
+//! - [`voters`], [`quorum`]: choose the voters of the metadata quorum
+//! - `welcome`: tells new brokers their cluster, and also brokers that have lost their disks
+//! - `votes`: adds and removes voters
+//! - [`task`]: the current task of each broker, stored in its volume claim
+//! - `orders`: sends orders to single brokers
 //! - [`contact`]: how brokers are reached
 //! - `repair`: replaces pods of dead nodes, and lost volumes
 //! - `reconfigure`, `listener_keys`: changes dynamic configuration without a restart
 //! - [`features`]: finalizes an upgrade
 //! - [`roll`], `round`, `restart`, `leaders`: restarts brokers for changed settings, one at a time
 //! - [`scale`], `moves`: adds brokers and gives them their share, and removes others
-//! - [`activity`]: how far that is
+//! - [`activity`]: the progress of this work
 //! - [`enquiry`]: why brokers do not serve
-//! - [`status`]: what people and tools are told
+//! - [`status`]: the status for people and tools
 //!
 //! Invariant: `validate`, `plan` and `build` are pure. Nothing is kept in memory between two
 //! reconciliations. If nothing has changed, a reconciliation writes nothing, except secrets of
@@ -206,7 +207,7 @@ pub async fn reconcile<B: Brokers>(
     let pause = match (settled, &step.founding.waiting) {
         (_, Some(waiting)) => waiting.pause(sight.now).clamp(SOON, UNDERWAY),
         _ if passes => SOON,
-        // A broker that starts may wait for its vote, and no event tells that.
+        // A starting broker may wait to become a voter, and that causes no event.
         _ if observed.pods.iter().any(|pod| pod.is_starting(sight.now)) => SOON,
         (true, None) => step.features.due.map_or(SETTLED, |due| {
             due.duration_since(sight.now)

@@ -1,8 +1,8 @@
 //! Which partitions move to new brokers next: pure.
 //!
-//! The plan is made anew at each look, from where the partitions are and whereto they move already.
-//! It is empty once they are spread evenly. So there is nothing to remember, and an operator that
-//! is killed loses nothing.
+//! Each reconciliation makes a new plan from the current replicas and the running reassignments.
+//! The plan is empty once the partitions are spread evenly. So the operator stores no state, and
+//! loses nothing if it is killed.
 
 use std::collections::BTreeMap;
 
@@ -12,13 +12,13 @@ use odradek_placement::moves::{Goal, Host, NoRoom, Partition, plan};
 use super::activity::Backlog;
 use crate::step::{Existing, MOVES_AT_ONCE};
 
-/// What is still to be moved.
+/// The remaining moves.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Outlook {
     /// Moves to begin now, each with the brokers that the partition will have, preferred leader
     /// first.
     pub(super) next: BTreeMap<TopicPartition, Vec<i32>>,
-    /// Partitions that move or have to.
+    /// Partitions that are moving or still have to move.
     pub(super) backlog: Backlog,
 }
 
@@ -51,7 +51,7 @@ pub(super) fn outlook(
             let at = TopicPartition::new(it.topic, it.index);
             (at, it.to)
         });
-    // A partition that moves already moves on later.
+    // A partition that is already moving gets its next move later.
     let planned: Vec<_> = planned
         .filter(|(at, _)| !existing.moving.contains(at))
         .collect();
@@ -140,7 +140,7 @@ mod tests {
                 existing.moving.insert(at);
             }
             assert!(existing.moving.len() <= MOVES_AT_ONCE);
-            // Half of what moves arrives until the next look.
+            // Half of the moves finish before the next reconciliation.
             for _ in 0..existing.moving.len().div_ceil(2) {
                 existing.moving.pop_first();
             }

@@ -97,7 +97,7 @@ impl Network {
             || self.addresses.iter().any(has_moved)
     }
 
-    /// Each listener with each of so many brokers, and once for `bootstrap.servers`.
+    /// The endpoints of all listeners: one for each broker, and one for `bootstrap.servers`.
     pub fn endpoints(&self, brokers: usize) -> impl Iterator<Item = Endpoint<'_>> {
         self.listeners.iter().flat_map(move |listener| {
             let brokers = [None].into_iter().chain((0..brokers).map(Some));

@@ -1,7 +1,7 @@
-//! The first stage: reads what exists of a cluster, and changes nothing.
+//! The first stage: reads the existing objects of a cluster, and changes nothing.
 //!
-//! Everything is read from the API server at each reconciliation. A cache would save a dozen small
-//! requests and could be wrong about the one thing that matters.
+//! Each reconciliation reads everything from the API server. A cache would save a dozen small
+//! requests, but could be out of date when it matters.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,10 +27,10 @@ use crate::{
 /// The annotation of volume claims that keeps the [`Quorum`] of their cluster.
 pub const QUORUM: &str = "kafka.odradek.io/quorum";
 
-/// What exists of one cluster.
+/// The existing objects of one cluster.
 #[derive(Debug, Clone, Default)]
 pub struct Observed {
-    /// Objects that there is one of, by kind and name, whoever they belong to.
+    /// The objects that exist at most once, by kind and name, with any owner.
     pub objects: BTreeMap<(Kind, String), Value>,
     /// The StatefulSets, by name.
     pub sets: BTreeMap<String, Value>,
@@ -41,7 +41,7 @@ pub struct Observed {
 }
 
 impl Observed {
-    /// How many brokers the StatefulSets are to run.
+    /// The total number of replicas in the specifications of the StatefulSets.
     pub fn replicas(&self) -> usize {
         let replicas = self.sets.values().filter_map(|set| {
             let replicas = set.pointer("/spec/replicas")?.as_u64()?;
@@ -65,7 +65,7 @@ impl Observed {
         self.claims.iter().find(|claim| claim.pod == pod)
     }
 
-    /// What is being done with the broker of a pod.
+    /// The current task of a pod's broker.
     pub fn task(&self, pod: &str) -> Option<Task> {
         self.claim(pod)?.task
     }
@@ -93,7 +93,7 @@ pub struct Claim {
     pub zones: Option<String>,
     /// The quorum of its cluster, once it is decided.
     pub quorum: Option<Quorum>,
-    /// What is being done with its broker.
+    /// The current task of its broker.
     pub task: Option<Task>,
     /// Whether it has a volume. Without one it has no records and says nothing of the cluster.
     pub has_volume: bool,
@@ -107,13 +107,13 @@ pub struct Claim {
     pub uid: String,
     /// Its StorageClass.
     pub class: Option<String>,
-    /// The size that it asks for.
+    /// The requested size.
     pub size: Value,
-    /// The version that was read: a write that names it fails if somebody else wrote meanwhile.
+    /// The `resourceVersion` that was read. A write with it fails if the claim has changed since.
     pub version: Option<String>,
 }
 
-/// Reads all of it.
+/// Reads all objects of a cluster.
 pub async fn observe(client: &Client, names: &Names) -> kube::Result<Observed> {
     let mut observed = Observed::default();
     for (kind, name) in names.objects() {
@@ -183,8 +183,8 @@ pub fn persistent_volumes(client: &Client) -> Api<DynamicObject> {
     )
 }
 
-/// Objects are read as documents: the types of Kubernetes have thousands of fields, of which a
-/// handful matters here.
+/// Objects are read as JSON documents: the Kubernetes types have thousands of fields, and only a
+/// few matter here.
 fn core_resource(kind: &str, plural: &str) -> ApiResource {
     ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk("", "v1", kind), plural)
 }
@@ -194,7 +194,7 @@ pub fn api(client: &Client, names: &Names, kind: Kind) -> Api<DynamicObject> {
     Api::namespaced_with(client.clone(), names.namespace(), &kind.resource())
 }
 
-/// The object as it would be read by itself: those of a list do not say what they are.
+/// The object as JSON, with `apiVersion` and `kind`, which the items of a list lack.
 pub(super) fn document(kind: Kind, mut object: DynamicObject) -> Value {
     let resource = kind.resource();
     object.types = Some(TypeMeta {
@@ -204,7 +204,7 @@ pub(super) fn document(kind: Kind, mut object: DynamicObject) -> Value {
     serde_json::to_value(object).expect("what was read from JSON can be written as JSON")
 }
 
-/// A claim that is being deleted takes its records along: what it says holds for nobody any more.
+/// Reads a claim. A claim that is being deleted is ignored: its records are deleted with it.
 fn claim(claim: &DynamicObject) -> Option<Claim> {
     if claim.metadata.deletion_timestamp.is_some() {
         return None;
@@ -269,7 +269,7 @@ fn takes(node: &DynamicObject, pod: &PodSettings) -> bool {
         })
 }
 
-/// As the scheduler sees it: what a toleration leaves out matches everything.
+/// Matches like the scheduler: an omitted key or effect matches everything.
 fn tolerates(toleration: &Toleration, taint: &Value) -> bool {
     let matches = |wanted: &Option<String>, name: &str| {
         let wanted = wanted.as_deref().unwrap_or_default();

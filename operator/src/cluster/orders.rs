@@ -1,5 +1,5 @@
-//! Orders to single brokers, and how far they are carried out. A broker that serves is asked, and
-//! never the one that it is about while there is another.
+//! Sends orders about single brokers, and reads their progress. Requests go to a ready broker. They
+//! go to the affected broker only if no other broker is ready.
 
 use futures_util::future::join_all;
 
@@ -13,11 +13,11 @@ use super::{
 };
 use crate::brokers::{Brokers, Duty, Order, Recovery};
 
-/// The way to the brokers of one cluster.
+/// Sends requests to the brokers of one cluster.
 #[derive(Debug)]
 pub(super) struct Orders<'a, B> {
     brokers: &'a B,
-    /// Those who can be asked.
+    /// The ready brokers, which can be asked.
     serving: Vec<Witness<'a>>,
 }
 
@@ -26,7 +26,7 @@ pub(super) struct Orders<'a, B> {
 struct Witness<'a> {
     id: usize,
     pod: &'a BrokerPod,
-    /// Of its admin port.
+    /// The address of its admin port.
     address: String,
 }
 
@@ -71,7 +71,7 @@ impl<'a, B: Brokers> Orders<'a, B> {
         (0..replicas).all(|id| id == broker || self.serving.iter().any(|it| it.id == id))
     }
 
-    /// Whom to ask about a broker.
+    /// Chooses the broker to ask about the broker `of`.
     fn witness(&self, of: usize) -> Result<&Witness<'a>, Failure> {
         let witness = self.serving.iter().min_by_key(|witness| witness.id == of);
         witness.ok_or_else(|| Failure {
@@ -137,8 +137,8 @@ impl<'a, B: Brokers> Orders<'a, B> {
         answer.map_err(|error| witness.silence(&error))
     }
 
-    /// Whether every broker that serves says that nothing is left on one. A single one may know
-    /// later than the others that something has changed. Silence proves nothing.
+    /// Whether every serving broker says that `broker` has no replica and no vote. One broker may
+    /// learn of a change later than the others. A missing answer proves nothing.
     pub(super) async fn is_dispensable(&self, broker: usize) -> Result<bool, Failure> {
         self.all_confirm(broker, Duty::has_nothing).await
     }

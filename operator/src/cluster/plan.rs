@@ -1,9 +1,8 @@
-//! From what exists and what is wanted to what is written next: pure.
+//! Plans the next writes from the existing objects and the specification. Pure.
 //!
-//! Nothing is remembered between two reconciliations but what is in Kubernetes itself, so the
-//! operator may be killed after any write: the next plan goes on from there. The plan never
-//! makes an unsafe change: it leaves the running cluster as it is and adds an [`Obstacle`] with the
-//! reason.
+//! All state between two reconciliations is in Kubernetes, so the operator may be killed after any
+//! write: the next plan continues from there. The plan never makes an unsafe change: it leaves the
+//! running cluster as it is and adds an [`Obstacle`] with the reason.
 
 use serde_json::Value;
 
@@ -22,36 +21,36 @@ use crate::kubernetes::{
     secret::{encode, entry},
 };
 
-/// What is to be written, in this order, and what is left undone.
+/// The next writes, in order, and the obstacles to others.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Plan {
-    /// Writes; none when everything is as it is to be.
+    /// The writes; empty if all objects are up to date.
     pub writes: Vec<Write>,
-    /// Why something of the specification is not carried out.
+    /// The reasons why parts of the specification are not carried out.
     pub obstacles: Vec<Obstacle>,
-    /// How many brokers there are to be, obstacles considered.
+    /// The target number of brokers, with obstacles taken into account.
     pub replicas: usize,
 }
 
 /// One request that changes something.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Write {
-    /// Creates an object or makes it what the manifest says.
+    /// Creates an object, or updates it to match the manifest.
     Apply(Manifest),
     /// Makes the cluster the owner of an object that lost its owner, and changes nothing else.
     Adopt {
-        /// What it is.
+        /// Its kind.
         kind: Kind,
         /// Its name.
         name: String,
-        /// Its identity: no other object of that name is adopted.
+        /// Its uid: no other object of that name is adopted.
         uid: String,
         /// The reference to the cluster.
         owner: Value,
     },
     /// Writes the cluster id to the cluster's Secret, and keeps the other entries.
     CopyClusterId {
-        /// The identity of the Secret: no other Secret of that name is written.
+        /// The uid of the Secret: no other Secret of that name is written.
         uid: String,
         /// The id on the volume claims.
         cluster_id: String,
@@ -65,18 +64,18 @@ pub enum Write {
     },
     /// Deletes an object of ours that is not wanted any more.
     Delete {
-        /// What it is.
+        /// Its kind.
         kind: Kind,
         /// Its name.
         name: String,
-        /// Its identity: no other object of that name is deleted.
+        /// Its uid: no other object of that name is deleted.
         uid: String,
     },
-    /// Deletes a pod that cannot start or join, so that it is made anew from the present template.
+    /// Deletes a pod that cannot start or join, so that it is recreated from the current template.
     ReplacePod {
         /// Its name.
         name: String,
-        /// Its identity.
+        /// Its uid.
         uid: String,
     },
 }
@@ -86,14 +85,14 @@ pub enum Write {
 pub struct Obstacle {
     /// One word for programs.
     pub reason: &'static str,
-    /// What to change.
+    /// The explanation for people, with the change that is needed.
     pub message: String,
-    /// Whether it passes without anybody doing anything.
+    /// Whether the obstacle is temporary and needs no action.
     pub passes: bool,
 }
 
-/// Plans the next writes. `zones` and `token` are for a cluster that does not exist yet: over which
-/// zones it is spread, and how the operator will prove itself at its brokers.
+/// Plans the next writes. `zones` and `token` are used only for a new cluster: they are its zones,
+/// and the operator's token for the admin ports.
 pub fn plan(cluster: &ValidCluster, observed: &Observed, zones: &[String], token: &str) -> Plan {
     let mut plan = Plan::default();
     let layout = layout(observed).unwrap_or_else(|| Layout::new(zones.to_vec()));
@@ -141,7 +140,7 @@ pub fn plan(cluster: &ValidCluster, observed: &Observed, zones: &[String], token
         .iter()
         .any(|obstacle| obstacle.reason == NAME_TAKEN)
     {
-        // Half a cluster beside somebody else's objects would help nobody.
+        // Write nothing: half a cluster beside another owner's objects is useless.
         plan.writes.clear();
     }
     plan
@@ -162,7 +161,7 @@ pub fn layout(observed: &Observed) -> Option<Layout> {
     of_sets.chain(of_claims).find_map(Layout::parse)
 }
 
-/// With what brokers are started from now on.
+/// The settings with which brokers start from now on.
 pub fn startup(cluster: &ValidCluster, observed: &Observed) -> Startup {
     let earlier = observed.sets.values().find_map(template_startup);
     match earlier {
@@ -171,7 +170,7 @@ pub fn startup(cluster: &ValidCluster, observed: &Observed) -> Startup {
     }
 }
 
-/// With what a StatefulSet starts its next pod.
+/// The settings with which a StatefulSet starts its next pod.
 pub fn template_startup(set: &Value) -> Option<Startup> {
     match annotation(set.pointer("/spec/template")?, STARTUP) {
         Some(startup) => serde_json::from_str(startup).ok(),
@@ -179,7 +178,7 @@ pub fn template_startup(set: &Value) -> Option<Startup> {
     }
 }
 
-/// How many brokers there are to be. Those beyond the specification go once they have left the
+/// The target number of brokers. Brokers beyond the specification count until they have left the
 /// cluster (`scale`).
 fn replicas(cluster: &ValidCluster, observed: &Observed, layout: &Layout) -> usize {
     let members = observed.volumes();
@@ -200,7 +199,7 @@ fn annotation<'a>(object: &'a Value, name: &str) -> Option<&'a str> {
     object.pointer("/metadata/annotations")?.get(name)?.as_str()
 }
 
-/// Plans the write of one object, unless it is as it is to be.
+/// Plans the write of one object, unless it is up to date.
 fn apply(cluster: &ValidCluster, observed: &Observed, mut manifest: Manifest, plan: &mut Plan) {
     let existing = match manifest.kind {
         Kind::StatefulSet => observed.sets.get(&manifest.name),
@@ -226,8 +225,7 @@ fn apply(cluster: &ValidCluster, observed: &Observed, mut manifest: Manifest, pl
     }
 }
 
-/// The template of volume claims cannot be changed, and what is in it matters only to claims that
-/// do not exist yet.
+/// The template of volume claims is immutable, and it only affects claims that do not exist yet.
 fn keep_immutable_fields(wanted: &mut Value, existing: &Value) {
     if let Some(claims) = existing.pointer("/spec/volumeClaimTemplates") {
         wanted["spec"]["volumeClaimTemplates"] = claims.clone();
@@ -307,7 +305,7 @@ pub fn belongs_elsewhere(origin: &Origin, existing: &Value) -> Option<Obstacle> 
     })
 }
 
-/// Objects that the specification no longer asks for.
+/// Plans the deletion of objects that the specification no longer asks for.
 fn delete_unwanted(
     cluster: &ValidCluster,
     observed: &Observed,
@@ -335,8 +333,8 @@ pub fn is_settled(set: &Value) -> bool {
     set.pointer("/metadata/generation") == set.pointer("/status/observedGeneration")
 }
 
-/// StatefulSets leave a pod alone that was made from an older template, also one that cannot start
-/// because of it.
+/// Replaces stuck pods of an older template. A StatefulSet leaves such a pod alone, even if that
+/// template is the reason why it cannot start.
 fn replace_stuck_pods(observed: &Observed, plan: &mut Plan) {
     let is_current = |revision: &str| {
         observed.sets.values().any(|set| {

@@ -28,7 +28,7 @@ fn cluster(spec: Value) -> ValidCluster {
     validate(&cluster, &surroundings).unwrap()
 }
 
-/// What exists once a plan was carried out, with a pod for each broker.
+/// The objects that exist after a plan was carried out, with a pod for each broker.
 fn carried_out(observed: &Observed, plan: &Plan, stuck: Option<&Stuck>) -> Observed {
     let mut observed = observed.clone();
     for write in &plan.writes {

@@ -42,11 +42,11 @@ pub struct BrokerPod {
 pub struct Stuck {
     /// Kubernetes' word for it, such as `ImagePullBackOff`.
     pub reason: String,
-    /// What Kubernetes says about it.
+    /// Kubernetes' message about it.
     pub message: String,
 }
 
-/// Reasons of waiting containers that do not pass by themselves.
+/// Reasons of waiting containers that do not resolve by themselves.
 const STUCK: [&str; 7] = [
     "CrashLoopBackOff",
     "CreateContainerConfigError",

@@ -1,13 +1,14 @@
-//! Who begins a cluster's metadata quorum: decided once, and remembered beside the volumes.
+//! Chooses the initial voters of a cluster's metadata quorum once, and stores them in the volume
+//! claims.
 //!
 //! New brokers wait. Once all of them answer, their data folders are known, and the operator writes
 //! cluster id and voters to the volume claims before it tells any broker. If the operator is
 //! killed, the next one reads this list and sends it to the remaining brokers. A cluster that is
 //! deleted and applied again finds both beside its records.
 //!
-//! Two operators may decide at the same time: one that was frozen does not know that it leads no
-//! more. Both write to the first claim first, in the version that they have read. The API server
-//! refuses the second, which then reads what the first one wrote.
+//! Two operators may decide at the same time: a frozen operator does not know that it is no longer
+//! the leader. Both write to the first claim first, with the version that they have read. The API
+//! server refuses the second write, and that operator then reads the first decision.
 
 use serde_json::json;
 
@@ -26,16 +27,16 @@ use super::{
 };
 use crate::brokers::{Brokers, Quorum};
 
-/// How far the brokers of a cluster have come to know each other.
+/// The progress of forming a cluster's quorum.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Founding {
     /// The quorum, once it is decided.
     pub quorum: Option<Quorum>,
-    /// What no event will tell of.
+    /// An awaited change that causes no Kubernetes event.
     pub waiting: Option<Waiting>,
 }
 
-/// Decides on the quorum if that is still to do, and remembers it beside every volume.
+/// Decides on the quorum if there is none yet, and stores it in every volume claim.
 pub async fn found<B: Brokers>(
     context: &Context<B>,
     cluster: &ValidCluster,
@@ -62,8 +63,8 @@ pub async fn found<B: Brokers>(
     Ok(founding)
 }
 
-/// Asks every broker that shall vote for its data folder. One that belongs to a cluster already
-/// decides for all.
+/// Asks every future voter for its directory id. If one already belongs to a cluster, its quorum is
+/// used for all.
 async fn decide<B: Brokers>(
     context: &Context<B>,
     cluster: &ValidCluster,
@@ -76,15 +77,15 @@ async fn decide<B: Brokers>(
     let mut voters = Vec::new();
     let founders = Voters::of_new(cluster.replicas).iter().count();
     for (id, name) in layout.pods(names, founders).into_iter().enumerate() {
-        // One that is about to go may belong to an earlier cluster of this name.
+        // A terminating pod may belong to an earlier cluster of this name.
         let is_member = |pod: &&BrokerPod| pod.name == name && !pod.terminating;
         let pod = observed.pods.iter().find(is_member);
         let pod = pod.filter(|pod| !pod.is_standalone());
-        // Without its claim, nobody could remember what this broker is told.
+        // Without a claim, the decision for this broker could not be stored.
         let pod = pod.filter(|pod| observed.claims.iter().any(|claim| claim.pod == pod.name));
         let running = pod.and_then(|pod| Some((pod, pod.running_since?, admin_address(pod)?)));
         let Some((pod, since, address)) = running else {
-            // Its next step is an event.
+            // No polling is needed: the next change of the pod causes an event.
             return Founding::default();
         };
         let membership = match context.brokers.membership(&address).await {
@@ -118,8 +119,8 @@ async fn decide<B: Brokers>(
     }
 }
 
-/// Writes the quorum to the claims that have none. Returns whether all of them have one: a claim
-/// that somebody else has written meanwhile has to be read again first.
+/// Writes the quorum to the claims that have none. Returns whether all claims have one now. A claim
+/// that has changed since it was read must be read again first.
 async fn remember<B>(
     context: &Context<B>,
     cluster: &ValidCluster,
@@ -131,7 +132,7 @@ async fn remember<B>(
     let zones = plan::layout(observed).unwrap_or_default().annotation();
     let mut annotations = json!({ QUORUM: text, ZONES: zones });
     if observed.quorum().is_some() {
-        // The cluster has worked without this broker.
+        // The cluster already exists, so this broker is a new one.
         annotations[TASK] = json!(Task::Fill);
     }
     for claim in observed.claims.iter().filter(|it| it.quorum.is_none()) {

@@ -1,9 +1,9 @@
-//! The restart of one broker: drain it, prove that the others can do without it, let Kubernetes
-//! make it anew, and let it lead again once it has every record.
+//! The restart of one broker: drain it, check that the others can work without it, let Kubernetes
+//! recreate its pod, and give its leaderships back once it has caught up.
 //!
 //! A broker that serves is restarted only if
-//! - it leads nothing that another replica in sync could lead,
-//! - every broker that serves says that clients go on without it (`/v1/restart-safety`), and
+//! - it leads no partition that another in-sync replica could lead,
+//! - every serving broker says that clients can continue without it (`/v1/restart-safety`), and
 //! - Kubernetes agrees. Its pod is evicted, not deleted: evictions count against the cluster's
 //!   PodDisruptionBudget, so neither the drain of a node nor a second operator takes another broker
 //!   at the same moment.
@@ -34,7 +34,7 @@ use crate::{
     kubernetes::events::{tell, warn_about},
 };
 
-/// What a restart needs.
+/// The inputs of a restart.
 pub(super) struct Restart<'a, B> {
     context: &'a Context<B>,
     resource: &'a KafkaCluster,
@@ -42,16 +42,16 @@ pub(super) struct Restart<'a, B> {
     observed: &'a Observed,
 }
 
-/// What speaks against a restart now.
+/// The reasons against a restart now.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Objections {
-    /// What has to happen first.
+    /// The condition that the restart waits for.
     awaited: Option<String>,
-    /// Partitions that are away while the broker restarts, whatever one waits for.
+    /// Partitions that are unavailable during the restart; waiting does not help them.
     never_safe: Vec<String>,
 }
 
-/// What the status says until a claim is read again.
+/// The status message until a claim is read again.
 const CHANGED: &str = "the volume claims have just changed";
 
 impl<'a, B: Brokers> Restart<'a, B> {
@@ -69,8 +69,8 @@ impl<'a, B: Brokers> Restart<'a, B> {
         }
     }
 
-    /// Drains the broker and evicts its pod, as far as that is possible now. Returns what is waited
-    /// for, and whether no event tells when it goes on.
+    /// Drains the broker and evicts its pod, as far as that is possible now. Returns the status
+    /// message, and whether the operator must poll.
     pub(super) async fn begin(
         &self,
         round: &Round<'_>,
@@ -112,10 +112,11 @@ impl<'a, B: Brokers> Restart<'a, B> {
         said.is_ok_and(|said| said != "ready")
     }
 
-    /// Lets others lead. Returns what this waits for.
+    /// Moves the broker's leaderships to other brokers. Returns the reason to wait, if any.
     async fn drain(&self, broker: &Broker<'_>) -> Result<Option<String>, WriteError> {
         let orders = Orders::new(self.context, self.cluster, self.observed);
-        // One that is new or about to leave has another task, and hands over when it is stopped.
+        // A new or leaving broker has another task. It hands over its partitions when it is
+        // stopped.
         let task = self.observed.task(&broker.name);
         if orders.is_alone(broker.id) || task.is_some_and(|task| task != Task::Restart) {
             return Ok(None);
@@ -131,7 +132,7 @@ impl<'a, B: Brokers> Restart<'a, B> {
         })
     }
 
-    /// Lets a broker lead again that was restarted. Returns what this waits for.
+    /// Gives a restarted broker its leaderships back. Returns the status message.
     pub(super) async fn end(&self, broker: &Broker<'_>) -> Result<String, WriteError> {
         let orders = Orders::new(self.context, self.cluster, self.observed);
         let name = &broker.name;
@@ -164,7 +165,7 @@ impl<'a, B: Brokers> Restart<'a, B> {
         }
     }
 
-    /// Holds the next batch of elections. Returns `true` if none was needed.
+    /// Runs the next batch of leader elections. Returns `true` if none was needed.
     async fn restore_leaders(&self, broker: &Broker<'_>) -> Result<bool, odradek_client::Error> {
         let bootstrap = self.cluster.names.bootstrap_host();
         let existing = self.context.brokers.read(&bootstrap, &[]).await?;
@@ -184,7 +185,7 @@ impl<'a, B: Brokers> Restart<'a, B> {
         }
     }
 
-    /// Every broker that serves is asked, for one may know later than the others that a replica has
+    /// Asks every serving broker, because one may learn later than the others that a replica has
     /// fallen behind.
     async fn objections(&self, round: &Round<'_>, leaving: &Broker<'_>) -> Objections {
         let answers = round.ready().map(|pod| self.objections_of(pod, leaving));
@@ -224,8 +225,7 @@ impl<'a, B: Brokers> Restart<'a, B> {
         }
     }
 
-    /// Evicts a broker's pod. Returns what is to be told, and whether no event tells when it goes
-    /// on.
+    /// Evicts a broker's pod. Returns the status message, and whether the operator must poll.
     async fn evict(
         &self,
         broker: &Broker<'_>,
@@ -237,7 +237,7 @@ impl<'a, B: Brokers> Restart<'a, B> {
         let uid = broker.pod.map(|pod| &*pod.uid).unwrap_or_default();
         let api: Api<Pod> = Api::namespaced(self.context.client.clone(), names.namespace());
         let parameters = EvictParams {
-            // The pod that was looked at, and no successor of it.
+            // Evict only the observed pod, not a new pod of the same name.
             delete_options: Some(only(uid)),
             ..EvictParams::default()
         };
@@ -271,7 +271,7 @@ impl<'a, B: Brokers> Restart<'a, B> {
             Err(_) => return Ok((budget(self.cluster, name), true)),
         };
         match refusal.code {
-            // It is gone, or another one has its name by now.
+            // The pod is gone, or a new pod has its name.
             404 | 409 => Ok((waiting, true)),
             429 => Ok((budget(self.cluster, name), true)),
             _ => {
@@ -286,11 +286,12 @@ impl<'a, B: Brokers> Restart<'a, B> {
     }
 }
 
-/// The client tries again by itself while the budget is used up. That takes a moment after each
-/// restart, and this long only if something else disturbs the cluster.
+/// The timeout for an eviction. The client retries by itself while the budget is used up. That
+/// lasts a moment after each restart, and reaches the timeout only if something else disturbs the
+/// cluster.
 const EVICTION_MAX: Duration = Duration::from_secs(5);
 
-/// What has to happen before a broker may go.
+/// The condition to wait for before a broker may be stopped.
 fn awaited(safety: &RestartSafety) -> Option<String> {
     if safety.is_safe {
         return None;

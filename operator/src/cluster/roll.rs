@@ -1,11 +1,11 @@
 //! Restarts brokers for changed settings, one at a time. Each reconciliation takes one step.
 //!
-//! The settings are in the template of the StatefulSets first, and each pod says with which it was
-//! made ([`STARTUP`](super::startup::STARTUP)). Which broker is drained meanwhile is written down
-//! beside its volume ([`Task`](super::task::Task)). How far the restarts are is therefore in
-//! Kubernetes alone, and an operator that is killed leaves nothing behind.
+//! New settings go into the template of the StatefulSets first. Each pod has its own settings in an
+//! annotation ([`STARTUP`](super::startup::STARTUP)). The volume claim of a drained broker records
+//! that ([`Task`](super::task::Task)). So all progress is stored in Kubernetes, and nothing is lost
+//! if the operator is killed.
 //!
-//! `round` decides who is next, and `restart` carries that out.
+//! `round` chooses the next broker, and `restart` restarts it.
 
 use super::{
     Context,
@@ -22,8 +22,8 @@ use super::{
 };
 use crate::{brokers::Brokers, crd::cluster::KafkaCluster};
 
-/// Takes the next step, if a broker lacks new settings. Adds to the obstacles of `plan` what
-/// Kubernetes refuses for good.
+/// Takes the next step, if a broker lacks new settings. Adds permanent refusals of Kubernetes to
+/// the obstacles of `plan`.
 pub async fn roll<B: Brokers>(
     context: &Context<B>,
     resource: &KafkaCluster,
@@ -40,7 +40,7 @@ pub async fn roll<B: Brokers>(
     let is_paused = resource.spec.rollout.paused;
     let (state, is_silent) = match round.next(controller) {
         Next::Wait(state) => (state, false),
-        // It is drained, and would be until the end of the pause.
+        // End the drain, or the broker would stay drained during the whole pause.
         Next::Restart(broker) if is_paused && broker.is_drained => {
             (restart.end(broker).await?, true)
         }

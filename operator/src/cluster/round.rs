@@ -1,4 +1,4 @@
-//! Which broker is restarted next for changed settings: pure.
+//! Chooses the next broker to restart for changed settings. Pure.
 
 use super::{
     observe::Observed,
@@ -13,7 +13,7 @@ use super::{
 pub(super) enum Next<'a> {
     /// Something has to happen in Kubernetes first.
     Wait(String),
-    /// This broker is the next to go, if the brokers agree.
+    /// This broker restarts next, if the brokers agree.
     Restart(&'a Broker<'a>),
     /// This broker is back, and leads again once it has caught up.
     GiveBack(&'a Broker<'a>),
@@ -22,7 +22,7 @@ pub(super) enum Next<'a> {
 /// All brokers of a cluster, of which at least one lacks new settings.
 #[derive(Debug)]
 pub(super) struct Round<'a> {
-    /// Those of one zone after those of another.
+    /// The brokers, grouped by zone.
     brokers: Vec<Broker<'a>>,
     /// Whether a pod that is made now gets the new settings.
     is_prepared: bool,
@@ -91,8 +91,8 @@ impl<'a> Round<'a> {
         })
     }
 
-    /// Pure: `controller` is the active controller, if it is known. It goes last, so that the
-    /// cluster elects another one only once.
+    /// The next step. `controller` is the active controller, if it is known. It restarts last, so
+    /// that the cluster elects another one only once.
     pub(super) fn next(&self, controller: Option<usize>) -> Next<'_> {
         if let Some(down) = self.down() {
             return Next::Restart(down);

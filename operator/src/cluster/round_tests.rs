@@ -24,7 +24,7 @@ fn round<'a>(pods: &'a [BrokerPod], outdated: &[usize]) -> Round<'a> {
     }
 }
 
-/// The broker that goes next; none while something has to happen first.
+/// The broker that restarts next; `None` while something has to happen first.
 fn next(round: &Round<'_>, controller: Option<usize>) -> Option<usize> {
     match round.next(controller) {
         Next::Restart(broker) => Some(broker.id),

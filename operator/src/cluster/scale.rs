@@ -1,13 +1,13 @@
 //! Adds and removes brokers. Each reconciliation takes one step.
 //!
-//! New brokers get their share of the partitions ([`moves`](super::moves)). Brokers that shall go
-//! first give away their partitions and their votes, which the cluster itself carries on
-//! (`/v1/brokers/{id}/remove`). When every serving broker has said twice that nothing is left on
-//! them, they are unregistered. Their pods end after that. Their volumes stay.
+//! New brokers get their share of the partitions ([`moves`](super::moves)). Leaving brokers first
+//! give away their partitions and their votes; the cluster does this itself
+//! (`/v1/brokers/{id}/remove`). When every serving broker has confirmed twice that they are empty,
+//! they are unregistered. Their pods end after that. Their volumes stay.
 //!
-//! What is being done with a broker is written down beside its volume ([`Task`]), so that another
-//! number in the specification reverts it at any time. The throttle is removed before the last
-//! task ends, so a killed operator leaves no throttle behind.
+//! The volume claim of each broker stores its [`Task`], so a change of `spec.replicas` can revert
+//! the task at any time. The throttle is removed before the last task ends, so a killed operator
+//! leaves no throttle behind.
 
 use std::collections::BTreeMap;
 
@@ -45,7 +45,7 @@ struct Member<'a> {
     claim: &'a Claim,
 }
 
-/// What scaling needs.
+/// The inputs of scaling.
 struct Scaling<'a, B> {
     context: &'a Context<B>,
     resource: &'a KafkaCluster,
@@ -54,8 +54,8 @@ struct Scaling<'a, B> {
     orders: Orders<'a, B>,
 }
 
-/// Takes the next step towards the number of brokers that the specification names. Adds to the
-/// obstacles of `plan` what only a person can remove.
+/// Takes the next step towards the specified number of brokers. Adds problems that only a person
+/// can solve to the obstacles of `plan`.
 pub async fn scale<B: Brokers>(
     context: &Context<B>,
     resource: &KafkaCluster,
@@ -197,7 +197,7 @@ impl<B: Brokers> Scaling<'_, B> {
         waits_for_unfencing(&self.context.brokers, &address).await
     }
 
-    /// Tells brokers that were to leave that they stay.
+    /// Cancels the removal of brokers that now stay.
     async fn keep(&self, staying: &[Member<'_>]) -> Result<Option<Activity>, WriteError> {
         let mut called_back = None;
         for member in staying {
@@ -323,7 +323,7 @@ impl<B: Brokers> Scaling<'_, B> {
     }
 
     /// Orders a broker to leave. `Ok` if all brokers confirm that it has no replica and no vote;
-    /// otherwise what it waits for.
+    /// otherwise the reason to wait.
     async fn empty(&self, member: Member<'_>, plan: &mut Plan) -> Result<(), String> {
         let duty = self.orders.give(member.id, Order::Remove).await;
         let (message, passes) = match duty {
@@ -436,8 +436,8 @@ impl<B: Brokers> Scaling<'_, B> {
     async fn throttle(&self, is_moving: bool) -> Result<(), Error> {
         let bootstrap = self.cluster.names.bootstrap_host();
         let rate = (self.resource.spec.rebalance.throttle_mibps as u64) << 20;
-        // This rate at the brokers means that all topics are throttled. With one byte less, the
-        // same number of MiB in `spec.config` is not mistaken for it.
+        // When the brokers have this rate, all topics are throttled. Subtract one byte, so that the
+        // same number of MiB in `spec.config` is not mistaken for this rate.
         let rate = rate.saturating_sub(1);
         self.context
             .brokers

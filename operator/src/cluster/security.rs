@@ -1,5 +1,5 @@
-//! Prepares what brokers need before they can start: certificates, and the addresses of load
-//! balancers. Also makes the operator's own credentials.
+//! Prepares the certificates and load balancer addresses that brokers need before they can start.
+//! Also creates the operator's own credentials.
 //!
 //! Invariant: certificates are renewed even if the cluster is paused or its specification has
 //! mistakes, because an expired certificate stops replication.
@@ -105,8 +105,8 @@ pub async fn prepare<B>(
 }
 
 impl Security {
-    /// Takes the changes of brokers out of a plan if brokers could not start with them. Returns
-    /// what the cluster waits for, unless that is an obstacle.
+    /// Removes the changes of brokers from a plan if brokers could not start with them. Returns the
+    /// address or certificate that the cluster waits for. Other problems become obstacles.
     pub fn restrict(
         &self,
         names: &Names,
@@ -116,7 +116,7 @@ impl Security {
         let awaited = self.missing_address(names, plan.replicas);
         let awaited = awaited.or_else(|| self.missing_certificate(observed));
         if awaited.is_some() || self.obstacle.is_some() {
-            // Everything else belongs to the listeners that are still in use.
+            // Drop the writes that would affect the listeners that are still in use.
             plan.writes.retain(|write| match write {
                 Write::Apply(manifest) if manifest.kind == Kind::Service => {
                     ![names.bootstrap(), names.brokers()].contains(&manifest.name)

@@ -182,7 +182,7 @@ impl Startup {
         &self.specified.network
     }
 
-    /// Replaces the specified listeners by those that the running cluster can take next.
+    /// Replaces the specified listeners with the next ones that the running cluster can accept.
     pub fn set_network(&mut self, network: Network) {
         self.specified.network = network;
     }

@@ -177,8 +177,7 @@ fn progress(
     }
 }
 
-/// The most important obstacle: one that a person must solve comes before one that passes by
-/// itself.
+/// The most important obstacle: one that a person must solve comes before a temporary one.
 fn first_obstacle(obstacles: &[Obstacle]) -> Option<&Obstacle> {
     obstacles.iter().min_by_key(|obstacle| obstacle.passes)
 }

@@ -9,12 +9,12 @@ fn pod(name: &str, node: &str) -> BrokerPod {
     }
 }
 
-/// The status of each condition by which kstatus judges, and the reason.
+/// The status of each condition that kstatus reads, and the reason.
 fn judged(plan: &Plan, ready: usize, reasons: &[Obstacle]) -> ([ConditionStatus; 3], &'static str) {
     judged_while(None, plan, ready, reasons)
 }
 
-/// The same while something is done with the brokers.
+/// As `judged`, during an activity.
 fn judged_while(
     activity: Option<&Activity>,
     plan: &Plan,

@@ -1,8 +1,8 @@
-//! What the operator does with single brokers, remembered beside their volumes: pure.
+//! The operator's task for each broker, stored in the broker's volume claim. Pure.
 //!
-//! A task is written down before the broker is asked for anything, and erased after the broker was
-//! told that it is over. So an operator that is killed leaves no broker drained, and a broker that
-//! a person has drained stays so.
+//! A task is stored before the broker gets any order, and removed after the broker was told that
+//! the task is over. So a killed operator leaves no broker drained, and a broker that a person has
+//! drained stays drained.
 
 use k8s_openapi::jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 /// The annotation of a volume claim with the [`Task`] of its broker.
 pub const TASK: &str = "kafka.odradek.io/task";
 
-/// What is being done with a broker.
+/// The operator's current work on a broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Task {
     /// It is drained and restarted, and then leads again.
@@ -19,14 +19,14 @@ pub enum Task {
     Fill,
     /// It has a new volume, and copies the replicas that it had before.
     Rebuild,
-    /// Its partitions move away, since there are to be fewer brokers.
+    /// Its partitions move away, because the cluster is scaled down.
     Leave,
     /// It has left the cluster, and its volume has no records that others lack.
     Left,
 }
 
 impl Task {
-    /// The task in an annotation. One that a later operator wrote is none for this one.
+    /// Parses the annotation. An unknown task from a newer operator gives `None`.
     pub fn parse(text: &str) -> Option<Self> {
         serde_json::from_value(text.into()).ok()
     }

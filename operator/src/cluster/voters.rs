@@ -1,8 +1,8 @@
-//! Which brokers vote on the metadata: pure.
+//! Chooses the voters of the metadata quorum. Pure.
 //!
-//! Three votes survive the loss of one, and more would only make each decision wait for more disks.
-//! Two are no better than one: both would be needed. So clusters of three brokers and more begin
-//! with three voters, and smaller ones with one.
+//! A quorum of three voters survives the loss of one, and more voters would only make each decision
+//! wait for more disks. Two voters are no better than one: both would be needed. So clusters of
+//! three or more brokers begin with three voters, and smaller clusters with one.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +16,7 @@ pub(super) const SECOND: usize = 1;
 pub struct Voters(BTreeSet<usize>);
 
 impl Voters {
-    /// Those of a cluster that begins with so many brokers.
+    /// The voters of a new cluster with this number of brokers.
     pub fn of_new(brokers: usize) -> Self {
         let voters = if brokers < 3 { 1 } else { 3 };
         Self((0..voters).collect())
@@ -27,14 +27,14 @@ impl Voters {
         Self((0..=usize::from(second_votes)).collect())
     }
 
-    /// Those with which a cluster began.
+    /// The initial voters of a cluster.
     pub fn of(quorum: &Quorum) -> Self {
         let voters = quorum.voters.split(',');
         let ids = voters.filter_map(|voter| voter.split_once('@')?.0.trim().parse().ok());
         Self(ids.collect())
     }
 
-    /// Those that a cluster shall have that began with `quorum` and has so many brokers now.
+    /// The wanted voters of a cluster that began with `quorum` and now has this number of brokers.
     pub fn wanted(quorum: Option<&Quorum>, brokers: usize) -> Self {
         let mut wanted = Self::of_new(brokers);
         wanted
@@ -48,7 +48,7 @@ impl Voters {
         self.0.contains(&broker)
     }
 
-    /// In the order of their ids.
+    /// The ids of the voters, ascending.
     pub fn iter(&self) -> impl Iterator<Item = usize> {
         self.0.iter().copied()
     }

@@ -19,8 +19,7 @@ use crate::{
     kubernetes::manifest::Kind,
 };
 
-/// Gives or takes one vote, if that is to be done. Adds to the obstacles of `plan` why it cannot
-/// be.
+/// Adds or removes one voter, if needed. If that fails, adds the reason to the obstacles of `plan`.
 pub(super) async fn balance<B: Brokers>(
     context: &Context<B>,
     cluster: &ValidCluster,
@@ -34,7 +33,7 @@ pub(super) async fn balance<B: Brokers>(
     let bootstrap = cluster.names.bootstrap_host();
     let present = match context.brokers.voters(&bootstrap).await {
         Ok(present) => present,
-        // The next look asks again.
+        // The next reconciliation asks again.
         Err(error) => {
             tracing::debug!(%error, "who votes on the metadata?");
             return;
@@ -85,7 +84,7 @@ pub(super) fn second_starts_as_controller(
     Some(file.contains("process.roles=broker,controller"))
 }
 
-/// Who shall vote in a cluster of so many brokers.
+/// The wanted voters of a cluster with this number of brokers.
 fn wanted(quorum: &Quorum, brokers: usize) -> Vec<usize> {
     let voters = if brokers < 3 {
         Voters::of_new(brokers)

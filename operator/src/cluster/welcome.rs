@@ -1,8 +1,8 @@
-//! Brokers that start with an empty data folder: each is told its cluster.
+//! Tells brokers that start with an empty data folder which cluster they belong to.
 //!
-//! A broker that had a vote and comes back without its folder has lost its disk. Under its old
-//! identity it would vote without knowing what it has voted for. So its old vote is removed, and it
-//! joins as a new member. That happens only while all others serve and have its records.
+//! A voter that comes back with an empty folder has lost its disk. With its old identity it would
+//! vote without knowing its earlier votes. So the old voter is removed, and the broker joins as a
+//! new member. That happens only while all other brokers serve and have its records.
 
 use kube::Resource;
 
@@ -24,7 +24,7 @@ use crate::{
     kubernetes::events::warn,
 };
 
-/// What telling brokers their cluster needs.
+/// The inputs for telling brokers their cluster.
 pub(super) struct Welcome<'a, B> {
     pub(super) context: &'a Context<B>,
     pub(super) resource: &'a KafkaCluster,
@@ -38,7 +38,7 @@ pub(super) struct Welcome<'a, B> {
 struct Newcomer<'a> {
     id: usize,
     pod: &'a BrokerPod,
-    /// Of its admin port.
+    /// The address of its admin port.
     address: String,
 }
 
@@ -62,8 +62,8 @@ impl From<WriteError> for NotTold {
 }
 
 impl<B: Brokers> Welcome<'_, B> {
-    /// Tells the brokers that start. Adds to the obstacles of `plan` what keeps some from joining,
-    /// and returns what no event will tell of.
+    /// Tells the starting brokers their cluster. If a broker cannot join, adds the reason to the
+    /// obstacles of `plan`. Returns a wait for which the operator must poll.
     pub(super) async fn all(&self, plan: &mut Plan) -> Result<Option<Waiting>, WriteError> {
         let layout = layout(self.observed).unwrap_or_default();
         let mut waiting = None;
@@ -102,7 +102,7 @@ impl<B: Brokers> Welcome<'_, B> {
                 self.add(newcomer, is_controller, plan).await
             }
             None => match self.tell(newcomer, self.quorum).await {
-                // This id has founded the cluster with another disk.
+                // This id was an initial voter, with another disk.
                 Err(kube::Error::Api(refusal)) if refusal.code == 409 => {
                     if self.has_left(*id).await {
                         Ok(self.tell(newcomer, &self.joining()).await?)
@@ -147,7 +147,7 @@ impl<B: Brokers> Welcome<'_, B> {
         voters.is_ok_and(|voters| voters.iter().all(|it| usize::try_from(it.id) != Ok(broker)))
     }
 
-    /// For a node that is added to a quorum that is there already.
+    /// The [`Quorum`] for a node that joins an existing quorum: it has no initial voters.
     fn joining(&self) -> Quorum {
         Quorum {
             cluster_id: self.quorum.cluster_id.clone(),
@@ -163,7 +163,7 @@ impl<B: Brokers> Welcome<'_, B> {
         Ok(())
     }
 
-    /// Lets a broker begin anew that has lost its disk.
+    /// Lets a broker that has lost its disk join as a new member.
     async fn replace(&self, newcomer: &Newcomer<'_>, plan: &mut Plan) -> Result<(), NotTold> {
         let name = &newcomer.pod.name;
         if let Some(objection) = self.objection(newcomer, plan.replicas).await {
@@ -208,7 +208,7 @@ impl<B: Brokers> Welcome<'_, B> {
         Ok(())
     }
 
-    /// Why a broker may not begin anew now.
+    /// The reason why a broker may not join with an empty volume now.
     async fn objection(&self, newcomer: &Newcomer<'_>, replicas: usize) -> Option<Obstacle> {
         let name = &newcomer.pod.name;
         let others: Vec<_> = self.observed.pods.iter().filter(|pod| pod.ready).collect();

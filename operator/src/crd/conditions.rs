@@ -8,11 +8,11 @@ use k8s_openapi::jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// `Ready`: the resource is what its specification asks for, and serves.
+/// `Ready`: the resource matches its specification, and serves.
 pub const READY: &str = "Ready";
-/// `Reconciling`: the operator is on its way there, and nobody has to do anything.
+/// `Reconciling`: the operator works towards the specification, and no person has to act.
 pub const RECONCILING: &str = "Reconciling";
-/// `Stalled`: the operator cannot go on until somebody changes something; the message says what.
+/// `Stalled`: the operator cannot continue until a person makes the change that the message names.
 pub const STALLED: &str = "Stalled";
 
 /// One aspect of a resource.
@@ -50,12 +50,12 @@ pub enum ConditionStatus {
     Unknown,
 }
 
-/// What is found about one aspect, before it is compared with what was said earlier.
+/// The current state of one condition, before it is compared with the earlier status.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// Which aspect.
+    /// The type of the condition.
     pub type_: &'static str,
-    /// Whether it is so.
+    /// Whether the condition holds.
     pub status: ConditionStatus,
     /// One word for programs.
     pub reason: &'static str,
@@ -136,13 +136,13 @@ pub enum Progress {
         /// A sentence for people.
         message: String,
     },
-    /// Somebody has to change something. What ran before is left as it is.
+    /// A person has to change something. The running objects are left as they are.
     Stalled {
         /// One word for programs.
         reason: &'static str,
         /// A sentence for people that says what to change.
         message: String,
-        /// Whether clients are served all the same.
+        /// Whether clients are still served.
         serving: bool,
     },
 }

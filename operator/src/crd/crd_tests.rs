@@ -2,8 +2,7 @@ use std::{fs, path::Path};
 
 use super::*;
 
-/// 60 KB: a manifest that is larger than the annotation of `kubectl apply` may be, cannot be
-/// applied.
+/// 60 KB. A manifest that does not fit into the annotation of `kubectl apply` cannot be applied.
 const MANIFEST_BYTES_MAX: usize = 60_000;
 
 #[test]

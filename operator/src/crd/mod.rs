@@ -10,7 +10,8 @@
 //!
 //! Invariant: every list, map and text has a length limit, because the API server refuses rules
 //! whose cost it cannot estimate. Rules find as many mistakes as possible when a resource is
-//! applied, with a message that names the field. The operator checks only what no rule can check.
+//! applied, with a message that names the field. The operator makes only the checks that no rule
+//! can make.
 
 pub mod cluster;
 pub mod conditions;

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 /// A whole number or a text. The number 4 and the text "4" are equal, so adding quotes is no
 /// change.
 ///
-/// Booleans and fractions need quotes: an API server takes no rules about a map of anything, and
-/// `config` has some.
+/// Booleans and fractions need quotes: the API server allows no validation rules on a map with
+/// values of any type, and `config` has such rules.
 #[derive(Debug, Clone, Deserialize, Serialize)]
 #[serde(untagged)]
 pub enum Scalar {

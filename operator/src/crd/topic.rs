@@ -1,7 +1,7 @@
 //! `KafkaTopic`: a topic of a `KafkaCluster` in the same namespace.
 //!
-//! The way is from the resource to the topic only: a topic that somebody creates with a client
-//! never becomes a resource.
+//! The operator only turns resources into topics. A topic that a client creates never becomes a
+//! resource.
 
 #![expect(
     unreachable_pub,

@@ -87,7 +87,7 @@ fn shortened(note: &str) -> String {
     note.chars().take(NOTE_CHARS_MAX).collect()
 }
 
-/// Kubernetes takes 1024 bytes.
+/// Kubernetes accepts at most 1024 bytes.
 const NOTE_CHARS_MAX: usize = 250;
 
 #[cfg(test)]

@@ -5,8 +5,8 @@
 //! renew in time, its process ends before anybody else can take over, and Kubernetes starts it
 //! again.
 //!
-//! This is own code, because the published crates still report "leader" while the API server cannot
-//! be reached.
+//! The operator has its own implementation, because the published crates still report "leader"
+//! while the API server cannot be reached.
 
 use std::time::Duration;
 

@@ -20,7 +20,7 @@ pub enum Kind {
     Service,
     /// How many pods may be evicted at once.
     PodDisruptionBudget,
-    /// Who may connect.
+    /// The allowed sources of connections.
     NetworkPolicy,
     /// Pods with their volumes.
     StatefulSet,
@@ -82,16 +82,16 @@ impl Kind {
 /// A wanted object.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Manifest {
-    /// What it is.
+    /// Its kind.
     pub kind: Kind,
     /// Its name, unique among its kind and namespace.
     pub name: String,
-    /// The whole document, without what only Kubernetes sets.
+    /// The whole document, without the fields that only Kubernetes sets.
     pub document: Value,
 }
 
 impl Manifest {
-    /// Completes a document by kind, name, namespace, labels and owner.
+    /// Adds kind, name, namespace, labels and owner to a document.
     pub fn new(kind: Kind, name: &str, origin: &Origin, mut document: Value) -> Self {
         let resource = kind.resource();
         document["apiVersion"] = resource.api_version.into();
@@ -112,7 +112,7 @@ impl Manifest {
 /// The common metadata of all objects of one owner.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Origin {
-    /// Where they are.
+    /// The namespace of the objects.
     pub namespace: String,
     /// The labels of the objects.
     pub labels: Value,

@@ -75,8 +75,8 @@ impl Renewal {
         Ok(self.issued(identity, None, AUTHORITY_VALIDITY))
     }
 
-    /// The certificate in a Secret. It is a new one if that is missing or due, or has another
-    /// authority, subject or validity.
+    /// The certificate in a Secret. Issues a new one if the stored one is missing or due, or has
+    /// another authority, subject or validity.
     pub fn certificate(
         &self,
         secret: Option<&Value>,

@@ -1,11 +1,11 @@
 //! Watches resources, and reconciles those that have changed.
 //!
-//! - this file: clusters, each by itself
-//! - [`topics`]: topics, those of a cluster together
-//! - [`users`]: users, in the same way
-//! - [`agenda`]: which cluster's topics or users are next
-//! - [`mod@attempt`]: what all reconciliations share
-//! - [`pulse`]: what happens among brokers without an event in Kubernetes
+//! - this file: reconciles each cluster separately
+//! - [`topics`]: reconciles all topics of a cluster together
+//! - [`users`]: reconciles all users of a cluster together
+//! - [`agenda`]: schedules the reconciliations of topics and users
+//! - [`mod@attempt`]: the time limit, log line and metrics of every reconciliation
+//! - [`pulse`]: polls brokers for changes that cause no Kubernetes event
 
 mod agenda;
 mod attempt;

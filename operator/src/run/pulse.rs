@@ -1,5 +1,5 @@
-//! Notices what happens among brokers without an event in Kubernetes: a replica falls behind, or
-//! has caught up. Only brokers are asked; the API server is left in peace.
+//! Polls brokers for changes that cause no Kubernetes event: a replica falls behind, or has caught
+//! up. It sends no requests to the API server.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -19,7 +19,7 @@ use crate::{
 /// How often one broker of each cluster is asked.
 const PAUSE: Duration = Duration::from_secs(2);
 
-/// Something whenever the partitions of a cluster are in another state than before.
+/// Yields an item whenever the health of a cluster's partitions has changed.
 pub(super) fn changes<B: Brokers>(
     context: Arc<Context<B>>,
     clusters: Store<KafkaCluster>,
@@ -34,7 +34,7 @@ pub(super) fn changes<B: Brokers>(
                     let namespace = cluster.namespace().unwrap_or_default();
                     let names = Names::new(&cluster.name_any(), &namespace);
                     let address = format!("{}:{ADMIN_PORT}", names.any_broker());
-                    // Brokers that are away are an event of their pods.
+                    // Ignore errors: a broker that is down causes an event of its pod.
                     let trouble = brokers.trouble(&address).await.ok()?;
                     Some((names, trouble))
                 }

@@ -40,7 +40,7 @@ const RETRY: Duration = Duration::from_secs(2);
 
 /// The result for the topics of a cluster.
 enum Outcome {
-    /// The topics were reconciled. The value has what is left to do.
+    /// The topics were reconciled. The value holds the remaining work.
     Done(Synced),
     /// The brokers are not ready yet.
     Waiting,

@@ -40,7 +40,7 @@ use crate::{
     step::{Existing, Step},
 };
 
-/// The field manager for what `topic` writes into the status of a KafkaCluster.
+/// The field manager for the condition that this module writes into the status of a KafkaCluster.
 const FIELD_MANAGER_OF_TOPICS: &str = "odradek-operator-topics";
 
 /// The most statuses that are written at the same time.
@@ -58,7 +58,7 @@ pub struct Sync<'a, B> {
     pub now: Timestamp,
 }
 
-/// What is left to do after a reconciliation.
+/// The work that remains after a reconciliation.
 #[derive(Debug)]
 pub struct Synced {
     /// Topics of deleted resources that the brokers refuse to delete.
@@ -73,15 +73,15 @@ pub enum SyncError {
     /// The brokers did not answer.
     #[error("ask the brokers: {0}")]
     Brokers(#[from] odradek_client::Error),
-    /// The API server did not say whether the cluster is still there, or did not take its status.
+    /// The check whether the cluster still exists failed, or the write of its status failed.
     #[error("read or write the KafkaCluster: {0}")]
     Cluster(#[source] Box<kube::Error>),
     /// A status could not be written.
     #[error("write the status of KafkaTopic {name}: {source}")]
     Status {
-        /// Which one.
+        /// The name of the KafkaTopic.
         name: String,
-        /// What it said.
+        /// The API server's error.
         source: Box<kube::Error>,
     },
 }
@@ -138,8 +138,8 @@ impl<B: Brokers> Sync<'_, B> {
         })
     }
 
-    /// Tells in the status of the cluster which topics nobody describes. Such a topic was made by a
-    /// client, or its resource was deleted while no operator ran.
+    /// Lists the topics without a KafkaTopic in the status of the cluster. Such a topic was created
+    /// by a client, or its resource was deleted while no operator ran.
     async fn tell_cluster(
         &self,
         cluster: &KafkaCluster,

@@ -157,7 +157,7 @@ fn a_topic_gets_more_replicas_where_its_partitions_are_and_on_other_brokers() {
         assert_eq!((brokers[0], brokers.len()), (0, 2));
         topic.partitions.get_mut(&index).unwrap().replicas = brokers;
     }
-    // What is left is the configuration.
+    // Only the configuration still differs.
     assert!(matches!(step(&existing), Some(Step::Configure { .. })));
 }
 

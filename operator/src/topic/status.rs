@@ -14,8 +14,8 @@ use crate::{
     step::Step,
 };
 
-/// The status after the brokers were asked. `step` is what is left to do, and `refusal` is the
-/// brokers' error if it was tried.
+/// The status after the brokers were asked. `step` is the remaining work, and `refusal` is the
+/// brokers' error if the step was tried.
 pub fn status(
     resource: &KafkaTopic,
     topic: Option<&Topic>,
@@ -41,10 +41,10 @@ pub fn status(
 /// `TopicsDescribed`: every topic of a cluster has a KafkaTopic.
 const TOPICS_DESCRIBED: &str = "TopicsDescribed";
 
-/// Topics that the message names.
+/// The maximum number of topics that the message names.
 const NAMED_MAX: usize = 9;
 
-/// What the status of a cluster says about topics without a resource.
+/// The cluster's condition about topics without a resource.
 pub fn described(cluster: &str, others: &[&str]) -> Finding {
     if others.is_empty() {
         let message = "every topic has a KafkaTopic";

@@ -57,8 +57,8 @@ pub(super) fn wanted(user: &KafkaUser, with_acls: bool) -> Account {
 /// The changes from `existing` to `wanted`, with `new_password` if the brokers lack it.
 ///
 /// The order matters, because clients are connected and any change may fail. New ACLs that deny
-/// come before those that allow. Old ACLs go after the new ones are there, so a right that both
-/// give is never missing. A new user can log in only when its limits are set.
+/// come before those that allow. Old ACLs are deleted after the new ones are created, so a right
+/// that both give is never missing. A new user can log in only when its limits are set.
 pub(super) fn changes(
     existing: &Account,
     wanted: &Account,

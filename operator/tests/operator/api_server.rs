@@ -1,8 +1,8 @@
 //! An API server in memory: enough of it for server-side apply, lists by label, watches, status
 //! and deletion.
 //!
-//! It also plays the controllers of Kubernetes where a test asks for it: pods and volumes for
-//! StatefulSets, and the deletion of what has lost its owner. An evicted pod is gone at once: no
+//! On request it also simulates Kubernetes' controllers: it creates pods and volumes for
+//! StatefulSets, and deletes objects that have lost their owner. An evicted pod is gone at once: no
 //! disruption budget keeps an operator from evicting too many.
 
 use std::{collections::BTreeMap, convert::Infallible, sync::Arc, time::Duration};
@@ -29,17 +29,17 @@ pub(crate) struct ApiServer {
 struct State {
     /// Objects by their path.
     objects: BTreeMap<String, Value>,
-    /// How often there was an object at a path that is gone.
+    /// The number of deletions at each path.
     deletions: BTreeMap<String, u32>,
     version: u64,
-    /// What watches tell, in the order of versions.
+    /// The events for watches, in the order of versions.
     changes: Vec<Change>,
     /// The last version, for watches that wait.
     news: watch::Sender<u64>,
     /// All requests, as method and path.
     requests: Vec<String>,
     writes: Vec<String>,
-    /// After so many writes in all, nothing is answered any more.
+    /// After this total number of writes, no request is answered any more.
     dies_after: Option<usize>,
     /// Paths whose requests get this status.
     refused: Vec<(String, StatusCode)>,
@@ -47,7 +47,7 @@ struct State {
     rival: Option<(String, Value)>,
 }
 
-/// One line of the watches that concern its object.
+/// One event line for the watches of its object.
 struct Change {
     version: u64,
     path: String,
@@ -58,7 +58,7 @@ const CORE: &str = "/api/v1/namespaces/default";
 const CLUSTERS: &str = "/apis/kafka.odradek.io/v1alpha1/namespaces/default/kafkaclusters";
 
 impl ApiServer {
-    /// What a client talks to.
+    /// The HTTP service for a client.
     pub(crate) fn service(&self) -> BoxCloneService<Request<Body>, Response<Answer>, BoxError> {
         let server = self.clone();
         BoxCloneService::new(service_fn(move |request: Request<Body>| {
@@ -67,7 +67,7 @@ impl ApiServer {
         }))
     }
 
-    /// Puts an object there, as `kubectl apply` would.
+    /// Creates or replaces an object, as `kubectl apply` would.
     pub(crate) fn put(&self, collection: &str, mut object: Value) {
         let mut state = self.state.lock();
         let name = object["metadata"]["name"]
@@ -146,7 +146,7 @@ impl ApiServer {
         std::mem::take(&mut self.state.lock().writes)
     }
 
-    /// Answers nothing after so many writes from now on, as if the operator had been killed.
+    /// Answers nothing after `writes` more writes, as if the operator had been killed.
     pub(crate) fn die_after(&self, writes: Option<usize>) {
         let mut state = self.state.lock();
         state.dies_after = writes.map(|writes| writes + state.writes.len());
@@ -170,7 +170,7 @@ impl ApiServer {
         self.state.lock().rival = Some((path.to_owned(), patch));
     }
 
-    /// Everything but what differs between two equal lives.
+    /// All objects, without the fields that differ between two equal runs.
     pub(crate) fn contents(&self) -> BTreeMap<String, Value> {
         let state = self.state.lock();
         let mut contents = state.objects.clone();
@@ -188,8 +188,8 @@ impl ApiServer {
         contents
     }
 
-    /// Does what Kubernetes does for StatefulSets: pods with their volume claims, and pods that
-    /// were there before become ready. Returns whether that changed anything.
+    /// Simulates the StatefulSet controller: creates pods with their volume claims, and makes
+    /// existing pods ready. Returns whether that changed anything.
     pub(crate) fn run_pods(&self) -> bool {
         let mut state = self.state.lock();
         let sets: Vec<Value> = state.objects.values().cloned().collect();
@@ -205,7 +205,7 @@ impl ApiServer {
         state.version != before
     }
 
-    /// Deletes the KafkaCluster `demo` and everything that belongs to it, but for its volumes.
+    /// Deletes the KafkaCluster `demo` and everything that belongs to it, except its volumes.
     pub(crate) fn delete_cluster(&self) {
         let mut state = self.state.lock();
         state.delete(&format!("{CLUSTERS}/demo"));
@@ -298,7 +298,7 @@ impl ApiServer {
         ))
     }
 
-    /// Tells of changes until the time is up that the client has set.
+    /// Streams changes until the client's timeout.
     fn watch(&self, path: &str, query: &str, state: &State) -> Answer {
         let number = |name| parameter(query, name).and_then(|it| it.parse().ok());
         let since: u64 = number("resourceVersion").unwrap_or(0);
@@ -328,7 +328,7 @@ impl ApiServer {
     }
 }
 
-/// Server-side apply of a list whose items are known by their type.
+/// Server-side apply of a list whose items are identified by their `type`.
 fn apply_conditions(present: &mut Value, applied: &[Value]) {
     let mut conditions = present.as_array().cloned().unwrap_or_default();
     conditions.retain(|old| applied.iter().all(|new| new["type"] != old["type"]));
@@ -336,7 +336,7 @@ fn apply_conditions(present: &mut Value, applied: &[Value]) {
     *present = conditions.into();
 }
 
-/// A merge patch, as RFC 7396 has it.
+/// Applies a merge patch (RFC 7396).
 fn merge(object: &mut Value, patch: Value) {
     let Value::Object(patch) = patch else {
         *object = patch;
@@ -360,7 +360,7 @@ fn parameter<'a>(query: &'a str, name: &str) -> Option<&'a str> {
         .map(|(_, value)| value)
 }
 
-/// The lists that the operator asks for, by their last word.
+/// The lists that the operator asks for, by the last segment of their path.
 const LISTS: [&str; 10] = [
     "configmaps",
     "events",
@@ -392,8 +392,8 @@ impl State {
         });
         let items = items.map(|(_, object)| {
             let mut item = object.clone();
-            // As in the real one, the items of a list say what they are only if they are custom
-            // resources.
+            // As in a real API server, only the items of custom resources have `kind` and
+            // `apiVersion`.
             if !path.contains("/kafka.odradek.io/") {
                 let members = item.as_object_mut().expect("objects are objects");
                 members.retain(|name, _| name != "kind" && name != "apiVersion");
@@ -405,7 +405,7 @@ impl State {
         Some(json!({ "metadata": metadata, "items": items }))
     }
 
-    /// Says that the controller of StatefulSets makes pods from the present template.
+    /// Records that the StatefulSet controller makes pods from the current template.
     fn observe_set(&mut self, set: &Value) {
         let generation = &set["metadata"]["generation"];
         if set["status"]["observedGeneration"] == *generation {
@@ -502,7 +502,7 @@ impl State {
             let applied = &document["status"];
             let members = applied.as_object().map_or(0, serde_json::Map::len);
             match applied["conditions"].as_array() {
-                // Its owner has nothing but conditions.
+                // This field manager owns only conditions.
                 Some(conditions) if members == 1 => {
                     apply_conditions(&mut object["status"]["conditions"], conditions);
                 }
@@ -517,7 +517,7 @@ impl State {
         self.store(path, document)
     }
 
-    /// Stores an object with what only the server sets.
+    /// Stores an object, and adds the fields that only the server sets.
     fn store(&mut self, path: &str, mut object: Value) -> Value {
         let earlier = self.objects.get(path).cloned().unwrap_or_default();
         if object.get("status").is_none() && earlier.get("status").is_some() {
@@ -526,7 +526,7 @@ impl State {
         self.version += 1;
         let metadata = &mut object["metadata"];
         metadata["resourceVersion"] = self.version.to_string().into();
-        // The same object has the same identity in every life of a test, and its successor another.
+        // An object has the same uid in every run of a test, and its successor has another one.
         let deletions = self.deletions.get(path).copied().unwrap_or(0);
         metadata["uid"] = format!("uid {deletions} of {path}").into();
         let changed = earlier["spec"] != object["spec"];

@@ -1,5 +1,5 @@
-//! Brokers in memory that have topics and nothing in them. They refuse the setting `no.such.key`,
-//! and do not delete topics whose names begin with `protected`.
+//! Brokers in memory, with topics but no records. They refuse the setting `no.such.key`, and do not
+//! delete topics whose names begin with `protected`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -38,11 +38,11 @@ pub(crate) struct MemoryBrokers {
     /// Every change of an account.
     pub(crate) account_changes: Arc<Mutex<Vec<Change>>>,
     pub(crate) existing: Arc<Mutex<Existing>>,
-    /// What new brokers were told.
+    /// The quorums that new brokers were given.
     pub(crate) told: Arc<Mutex<Vec<Quorum>>>,
-    /// Whether new brokers have other disks than the founders of their ids.
+    /// Whether new brokers have other disks than the initial voters with their ids.
     pub(crate) have_new_disks: Arc<Mutex<bool>>,
-    /// What they say of themselves.
+    /// The text of their readiness response.
     pub(crate) readiness: Arc<Mutex<String>>,
     /// Whether their admin ports are out of reach.
     pub(crate) silent: Arc<Mutex<bool>>,
@@ -54,7 +54,7 @@ pub(crate) struct MemoryBrokers {
     pub(crate) behind: Arc<Mutex<Option<String>>>,
     /// The cluster of brokers that were told earlier, by their address.
     pub(crate) known: Arc<Mutex<BTreeMap<String, Quorum>>>,
-    /// Who votes on the metadata.
+    /// The voters of the metadata quorum.
     pub(crate) voters: Arc<Mutex<Vec<Voter>>>,
     /// Whether broker 1 of a cluster without zones runs with `process.roles=broker`.
     pub(crate) second_is_broker_only: Arc<Mutex<bool>>,

@@ -96,7 +96,8 @@ fn a_user_cannot_pose_as_a_broker() {
     handshake(&operator, &user("one.brokers.example")).unwrap_err();
 }
 
-/// Reconciles so many minutes after the cluster was created. Returns the names of what was written.
+/// Reconciles `MINUTE` minutes after the cluster was created. Returns the names of the written
+/// objects.
 async fn at_minute<const MINUTE: u8>(world: &World) -> (Action, Vec<String>) {
     let mut context = operator(&world.server, &world.brokers);
     context.now = || format!("2026-01-01T00:{MINUTE:02}:00Z").parse().unwrap();

@@ -49,7 +49,7 @@ async fn a_cluster_becomes_ready_and_then_costs_no_writes() {
     assert_eq!(server.take_writes(), Vec::<String>::new());
 }
 
-/// Runs an operator until it has made so many writes. Returns whether it was killed.
+/// Runs an operator, and kills it after `writes` writes. Returns whether it was killed.
 async fn kill_after(server: &ApiServer, brokers: &MemoryBrokers, writes: Option<usize>) -> bool {
     let mut context = operator(server, brokers);
     // A successor draws other random values, and must prefer the stored ones.
@@ -92,9 +92,9 @@ async fn delete_without_writes(server: &ApiServer) {
     }
 }
 
-/// Creates a cluster, deletes it, creates it again, changes its deletion policy and deletes it.
-/// Each stage loses its operator after so many writes. Returns the objects after each stage, and
-/// whether any operator was killed.
+/// Creates a cluster, deletes it, creates it again, changes its deletion policy and deletes it. In
+/// each stage the operator is killed after `writes` writes. Returns the objects after each stage,
+/// and whether any operator was killed.
 async fn create_and_delete(writes: Option<usize>) -> (Vec<Value>, bool) {
     let (server, brokers) = (ApiServer::default(), MemoryBrokers::new(3));
     let (mut stages, mut killed) = (Vec::new(), false);
@@ -184,7 +184,7 @@ async fn two_operators_give_the_brokers_of_a_new_cluster_one_id() {
     let brokers = MemoryBrokers::new(3);
     look(&server).await.unwrap();
     server.run_pods();
-    // The first of these finds that the other one was faster.
+    // The first reconciliation finds that the other operator was faster.
     for _ in 0..2 {
         let context = operator(&server, &brokers);
         reconcile("demo", "default", &context).await.unwrap();

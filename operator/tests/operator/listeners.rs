@@ -1,4 +1,4 @@
-//! Listeners for clients, and the way of a running cluster to TLS between brokers and back.
+//! Listeners for clients, and the migration of a running cluster to TLS between brokers and back.
 #![allow(clippy::unwrap_used)]
 
 use odradek_operator::cluster::{
@@ -27,8 +27,8 @@ fn networks(world: &World) -> [Network; 3] {
     })
 }
 
-/// Reconciles until the cluster is ready, or so many pods were restarted. Returns their number.
-/// Checks after each step that the brokers can work together.
+/// Reconciles until the cluster is ready, or `restarts_max` pods were restarted. Returns the number
+/// of restarts. Checks after each step that the brokers can work together.
 async fn migrate(world: &World, restarts_max: usize) -> usize {
     let mut restarts = 0;
     for _ in 0..200 {

@@ -3,14 +3,14 @@
 //!
 //! - `api_server`: keeps objects, counts writes, and fails on demand
 //! - `brokers`, `accounts`: topics and users in memory
-//! - `clusters`, `topics`: one look after the other, and what people would see
+//! - `clusters`, `topics`: single reconciliations, and the resulting status
 //! - `rolls`: brokers that are restarted for changed settings
 //! - `upgrades`: features, dynamic configuration, and rolls that meet other trouble
 //! - `repairs`: dead nodes, lost volumes, failed disks
 //! - `safety`: no step endangers a partition or the quorum, from random states
 //! - `world`: a running cluster, for several of these
 //! - `scaling`: brokers that come and go
-//! - `listeners`, `certificates`, `users`: who may connect, and with which credentials
+//! - `listeners`, `certificates`, `users`: access to the cluster, and credentials
 //! - `running`: the whole operator with its watches, in virtual time
 
 mod accounts;
@@ -37,7 +37,7 @@ use odradek_operator::{
 
 use self::{api_server::ApiServer, brokers::MemoryBrokers};
 
-/// An operator that was started anew: it knows nothing but what it reads.
+/// A newly started operator, with no state in memory.
 fn operator(server: &ApiServer, brokers: &MemoryBrokers) -> Context<MemoryBrokers> {
     let client = Client::new(server.service(), "default");
     Context {

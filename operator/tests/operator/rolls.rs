@@ -1,5 +1,5 @@
-//! Brokers that are restarted for changed settings. Each look is that of an operator that was just
-//! started, so all of them together show that none has to remember anything.
+//! Brokers that are restarted for changed settings. Each reconciliation uses a newly started
+//! operator, which shows that the operator needs no state in memory.
 
 use std::time::Duration;
 
@@ -95,7 +95,7 @@ async fn every_broker_gets_new_settings_while_the_two_others_serve() {
         .iter()
         .filter(|it| it["reason"] == "RestartingBroker");
     assert_eq!(restarts.count(), 3);
-    // Nobody is drained any more, and each was before it went.
+    // Each broker was drained before its restart, and none is drained any more.
     let orders = [1, 2, 0].map(|id| [(id, Order::Drain), (id, Order::Undrain)]);
     assert_eq!(*brokers.history.lock(), orders.concat());
 }
@@ -107,7 +107,7 @@ async fn a_broker_waits_until_others_can_replace_it() {
     change(&server);
     let order = settle(&server, &brokers).await;
     assert_eq!(order, Vec::<String>::new());
-    // Nothing but another look would notice that it may go on.
+    // The operator must poll: no event shows that the roll can continue.
     let action = look(&server, &brokers).await;
     assert_eq!(action, Action::requeue(Duration::from_secs(1)));
     let (status, reason, message) = ready(&server);

@@ -14,7 +14,7 @@ use super::{api_server::ApiServer, brokers::MemoryBrokers, operator};
 const TOPICS: &str = "/apis/kafka.odradek.io/v1alpha1/namespaces/default/kafkatopics";
 const CLUSTER: &str = "/apis/kafka.odradek.io/v1alpha1/namespaces/default/kafkaclusters/demo";
 
-/// A Kubernetes that starts pods, and brokers that keep their topics whatever becomes of the pods.
+/// A Kubernetes that starts pods, and brokers whose topics do not depend on the pods.
 #[derive(Clone)]
 struct World {
     server: ApiServer,
@@ -29,7 +29,7 @@ impl World {
         }
     }
 
-    /// Runs an operator until the story has come to its end.
+    /// Runs an operator until `story` is done.
     async fn tell(&self, story: impl Future<Output = ()>) {
         let context = Arc::new(operator(&self.server, &self.brokers));
         let scope = Scope::Namespace("default".to_owned());
@@ -58,7 +58,7 @@ impl World {
         cluster["status"]["conditions"][0]["status"] == "True"
     }
 
-    /// Lets Kubernetes and the operator work until it is so.
+    /// Lets Kubernetes and the operator work until the condition holds.
     async fn until(&self, what: &str, is_so: impl Fn() -> bool) {
         let deadline = Instant::now() + Duration::from_mins(5);
         while !is_so() {
@@ -80,7 +80,7 @@ impl World {
         self.until("the topic is known", has_id).await;
     }
 
-    /// Lets so much time pass that everything is looked at again.
+    /// Waits long enough for the periodic reconciliation.
     async fn wait_for_refresh(&self) {
         sleep(Duration::from_mins(2)).await;
     }
@@ -156,7 +156,7 @@ async fn a_topic_without_its_cluster_does_not_hold_up_the_others() {
         world.begin().await;
         world.put_topic("stray", &json!({ "cluster": "mistyped" }));
         world.wait_for_refresh().await;
-        // Somebody deletes the topic with a client: only the regular look notices.
+        // A client deletes the topic: only the periodic reconciliation notices.
         world.brokers.existing.lock().topics.clear();
         world
             .until("it is there again", || world.has_topic("orders"))

@@ -1,6 +1,5 @@
-//! Whatever state the operator finds, it stops no broker that a partition needs for
-//! `min.insync.replicas`, or that the quorum needs for its majority. This holds for rolls, scaling
-//! and repair.
+//! In any state, the operator stops no broker that a partition needs for `min.insync.replicas`, or
+//! that the quorum needs for its majority. This holds for rolls, scaling and repair.
 
 use proptest::{collection::vec, option, prelude::*, sample::subsequence};
 use serde_json::json;
@@ -10,7 +9,7 @@ use super::world::World;
 const BROKERS: [usize; 5] = [0, 1, 2, 3, 4];
 const VOTERS: [usize; 3] = [0, 1, 2];
 
-/// What happens before one reconciliation.
+/// The events before one reconciliation.
 #[derive(Debug, Clone)]
 struct Turn {
     /// The in-sync replicas of each partition.
@@ -78,7 +77,7 @@ async fn play(turns: Vec<Turn>) {
     assert_eq!(world.reason("Ready"), "AllBrokersReady");
 }
 
-/// What happens to a cluster that is scaled and repaired.
+/// An event in a cluster that is scaled and repaired.
 #[derive(Debug, Clone)]
 enum Change {
     Scale(usize),

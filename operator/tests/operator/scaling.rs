@@ -1,5 +1,5 @@
-//! Brokers that are added and removed. Each look is that of an operator that was just started, so
-//! all of them together show that none has to remember anything.
+//! Brokers that are added and removed. Each reconciliation uses a newly started operator, which
+//! shows that the operator needs no state in memory.
 
 use std::collections::BTreeMap;
 
@@ -22,7 +22,7 @@ async fn begin() -> (ApiServer, MemoryBrokers) {
     (server, brokers)
 }
 
-/// Asks for so many brokers.
+/// Sets `spec.replicas`.
 fn scale(server: &ApiServer, brokers: &MemoryBrokers, replicas: i32) {
     server.put_cluster(json!({ "replicas": replicas }));
     let known = (0..5).map(|id| (id, None)).collect();
@@ -238,7 +238,7 @@ fn voters(world: &World) -> Vec<i32> {
     ids
 }
 
-/// Two brokers become three. Also returns whether the operator was killed after so many writes.
+/// Two brokers become three. Also returns whether the operator was killed after `writes` writes.
 async fn grow_from_two(writes: Option<usize>) -> (World, bool) {
     let world = World::new(json!({ "replicas": 2 })).await;
     let (server, brokers) = (&world.server, &world.brokers);
@@ -368,7 +368,7 @@ async fn a_controller_without_a_vote_restarts_only_if_it_does_not_serve() {
     assert_eq!(world.reason("Ready"), "AllBrokersReady");
 }
 
-/// Four brokers are to become three. The operator is killed after so many writes.
+/// Scales from four brokers to three. The operator is killed after `writes` writes.
 async fn interrupted_removal(writes: usize) -> World {
     let world = World::new(json!({ "replicas": 4 })).await;
     world

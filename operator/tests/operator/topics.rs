@@ -17,7 +17,7 @@ const TOPICS: &str = "/apis/kafka.odradek.io/v1alpha1/namespaces/default/kafkato
 struct World {
     server: ApiServer,
     brokers: MemoryBrokers,
-    /// As the operator last saw it.
+    /// The cluster as the operator last saw it.
     cluster: KafkaCluster,
     resources: Resources,
 }
@@ -45,7 +45,7 @@ impl World {
         serde_json::from_value(topic).unwrap()
     }
 
-    /// Applies a resource, and looks after all topics until their statuses stay.
+    /// Applies a resource, and reconciles all topics until their statuses stop changing.
     async fn apply(&mut self, name: &str, mut spec: Value) -> Value {
         spec["cluster"] = json!("demo");
         let document = json!({

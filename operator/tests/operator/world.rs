@@ -1,4 +1,4 @@
-//! A running cluster that tests damage and change. Each reconciliation is that of a new operator.
+//! A running cluster that tests damage and change. Each reconciliation uses a new operator.
 
 use odradek_operator::cluster::reconcile;
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! Partitions are spread over the brokers that there are, and copied no faster than allowed.
+//! Partitions are spread over the existing brokers, and copied no faster than allowed.
 
 use std::{collections::BTreeMap, time::Instant};
 
@@ -22,7 +22,7 @@ async fn create(cluster: &Cluster, name: &str, partitions: i32, replicas: i16) {
     }
 }
 
-/// What a tool prints that succeeds.
+/// The output of a tool that succeeds.
 fn ok(cluster: &Cluster, arguments: &str) -> String {
     let (code, output, problem) = said_by(&cluster.bootstrap(), arguments, "");
     assert_eq!(code, 0, "{arguments}: {output}{problem}");

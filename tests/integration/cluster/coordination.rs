@@ -33,7 +33,7 @@ use crate::{
     wire::Wire,
 };
 
-/// Reads `count` records and commits the position behind them.
+/// Reads `count` records and commits the position after them.
 fn read_and_commit(consumer: &BaseConsumer, count: usize) -> Vec<String> {
     let mut read = Vec::new();
     wait::until("the records come", || {
@@ -73,7 +73,7 @@ async fn a_group_goes_on_from_its_offsets_when_its_coordinator_is_killed() {
             ("group.id", "readers"),
             ("auto.offset.reset", "earliest"),
             ("enable.auto.commit", "false"),
-            // Nobody dies here, however busy the machine is.
+            // No session may time out, even on a busy machine.
             ("session.timeout.ms", "60000"),
             ("heartbeat.interval.ms", "200"),
         ],
@@ -99,7 +99,7 @@ async fn a_group_goes_on_from_its_offsets_when_its_coordinator_is_killed() {
     assert_eq!(now, generation, "the member did not have to join again");
 }
 
-/// Asks this broker, and nobody else, for a topic, and finds it there at once.
+/// Creates a topic through this broker only, and checks that the broker knows it at once.
 fn create_through(broker: &Broker, name: &str) {
     let topic = CreatableTopic {
         name: name.to_owned(),
@@ -119,8 +119,8 @@ fn create_through(broker: &Broker, name: &str) {
     assert_eq!(client::topic_id(&mut wire, name), created.topic_id);
 }
 
-/// Whoever is in the middle of a request when the controller dies does not know whether the topic
-/// was created. The next controller recognises it.
+/// If the controller dies during a request, the requester does not know whether the topic was
+/// created. The next controller recognises the topic.
 #[tokio::test(flavor = "multi_thread")]
 async fn topics_are_created_through_every_broker_while_the_controller_is_killed() {
     const TOPICS: usize = 12;
@@ -177,7 +177,8 @@ async fn a_forwarded_request_goes_to_the_successor_of_a_controller_that_hangs() 
     assert_eq!(answer.responses[0].error_code, ErrorCode::None);
 }
 
-/// Two of three brokers serve clients, but the topic of groups would have two replicas for good.
+/// Two of three brokers serve clients. If `__consumer_offsets` were created now, it would keep only
+/// two replicas.
 #[tokio::test(flavor = "multi_thread")]
 async fn groups_of_a_new_cluster_wait_until_their_topic_can_have_all_replicas() {
     let plan = Plan::new();

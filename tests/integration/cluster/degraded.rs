@@ -1,4 +1,4 @@
-//! What clients and operators are told while replicas are missing, and how the replicas return.
+//! The responses to clients and operators while replicas are missing, and how the replicas return.
 
 use std::fs;
 

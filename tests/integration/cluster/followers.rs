@@ -1,4 +1,4 @@
-//! Brokers beside the controllers: they do not vote, and are brokers like any other.
+//! Brokers that are not controllers: they do not vote, and otherwise work like any other broker.
 
 use odradek_client::{Address, Admin, ClientConfig, admin::topics::NewTopic};
 use odradek_tests::{broker::Broker, http, wait};
@@ -32,8 +32,7 @@ pub(super) fn admin_of(broker: &Broker) -> Admin {
     Admin::new(ClientConfig::new(servers))
 }
 
-/// Creates a topic of one partition that these brokers have, through a broker that is no
-/// controller.
+/// Creates a topic of one partition with these replicas, through a broker that is not a controller.
 pub(super) async fn create_on(follower: &Broker, name: &str, replicas: &[i32]) {
     let topic = NewTopic {
         assignments: vec![replicas.to_vec()],
@@ -53,7 +52,7 @@ fn sources(follower: &Broker) -> Vec<i32> {
     ids.map(|(_, id)| id.trim().parse().unwrap()).collect()
 }
 
-/// What `kafka-metadata-quorum describe --replication` says of the broker: its lag.
+/// The broker's lag, as `kafka-metadata-quorum describe --replication` shows it.
 pub(super) fn lag(asked: &Broker, node: i32) -> Option<i64> {
     let (_, table, _) = quorum(asked, &["describe", "--replication"]);
     let columns = |row: &str| row.split('\t').map(|it| it.trim().to_owned()).collect();
@@ -80,7 +79,7 @@ async fn a_broker_without_a_vote_leads_on_when_its_controller_is_killed() {
         (sources(&follower).last() != Some(&source)).then_some(())
     });
     load.wait_for_more(50);
-    // It learns what is new, and leads the partition that it led.
+    // The broker still gets new metadata, and still leads its partition.
     let others: Vec<_> = NODES.into_iter().filter(|node| *node != source).collect();
     create_on(&follower, "new", &[FOLLOWER, others[0]]).await;
     let asked = admin_of(&follower);
@@ -90,7 +89,7 @@ async fn a_broker_without_a_vote_leads_on_when_its_controller_is_killed() {
         Some(FOLLOWER)
     );
 
-    // Somebody else leads while it is away, and it catches up.
+    // Another broker leads while this one is stopped; then this one catches up.
     assert!(follower.stop().success());
     load.wait_for_more(50);
     follower.start_again();

@@ -1,4 +1,4 @@
-//! Who belongs to the cluster, and who does not.
+//! Which nodes belong to the cluster, and which are refused.
 
 use odradek_client::{Address, Admin, ClientConfig, admin::topics::NewTopic};
 use odradek_protocol::{
@@ -19,12 +19,12 @@ use crate::{
     wire::Wire,
 };
 
-/// Waits until the broker has said this.
+/// Waits until the broker has printed these words.
 pub(super) fn wait_for_words(broker: &Broker, words: &str) {
     wait::until(words, || broker.printed().contains(words).then_some(()));
 }
 
-/// A plan in which node 1 is at another place.
+/// A plan in which node 1 has another port and the given directory id.
 fn with_another_first_node(plan: &Plan, directory_id: Uuid) -> Plan {
     let mut plan = plan.clone();
     plan.voters[0] = (1, port::unused(), directory_id);
@@ -99,7 +99,7 @@ async fn check_nobody_is_disturbed(cluster: &Cluster) {
     assert_eq!(nodes.len(), 3);
 }
 
-/// With a disk of its own, and with what was meant for the disk of the first one.
+/// The second broker has a new directory id in one case, and that of the first broker in the other.
 #[tokio::test(flavor = "multi_thread")]
 async fn more_brokers_with_the_same_node_id_disturb_nobody() {
     let cluster = Cluster::start();
@@ -125,7 +125,7 @@ async fn a_broker_of_another_cluster_is_refused() {
     stranger.kill();
 }
 
-/// Replicas read what is not committed yet, and their requests say what counts as committed.
+/// Replicas may read uncommitted records, and their fetch requests move the high watermark.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_that_poses_as_a_replica_is_refused() {
     let cluster = Cluster::start();

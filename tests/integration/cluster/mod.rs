@@ -1,17 +1,17 @@
-//! Three brokers that form one cluster, each in a process of its own, and what such a cluster
-//! survives.
+//! Three brokers that form one cluster, each in its own process, and the failures that such a
+//! cluster survives.
 //!
-//! - [`records`]: what was acknowledged stays, whoever is killed.
+//! - [`records`]: acknowledged records survive the kill of any broker.
 //! - [`failover`]: how clients find the next leader, and when the old one leads again.
-//! - [`degraded`]: what clients and operators are told while replicas are missing.
+//! - [`degraded`]: the responses to clients and operators while replicas are missing.
 //! - [`disks`]: replicas that are damaged, deleted or without space.
 //! - [`host_names`]: voters whose name gets another address.
 //! - [`coordination`]: groups and new topics while a coordinator or the controller is gone.
-//! - [`transactions`]: whole or not at all, whoever is killed.
+//! - [`transactions`]: transactions stay atomic when any broker is killed.
 //! - [`liveness`]: how dead brokers and slow followers are found.
-//! - [`membership`]: who belongs to the cluster, and who does not.
+//! - [`membership`]: which nodes belong to the cluster, and which are refused.
 //! - [`moves`]: partitions that move to other brokers.
-//! - [`balance`]: which partitions should, and how fast.
+//! - [`balance`]: which partitions should move, and how fast.
 //! - [`operating`]: brokers that are drained and removed.
 //! - [`protected`]: mutual TLS and an authorizer between the brokers.
 //! - [`quotas`]: quotas of forwarded requests, and none for brokers.
@@ -19,7 +19,7 @@
 //! - [`voters`]: controllers that come and go.
 //! - [`followers`]: brokers beside the controllers, which do not vote.
 //! - [`encryption`]: a running cluster moves to TLS between brokers.
-//! - [`overload`]: clients that want more than there is.
+//! - [`overload`]: clients that overload the brokers.
 
 mod balance;
 mod coordination;
@@ -61,13 +61,13 @@ use crate::{client, closable::Closable};
 /// The node ids of the cluster's brokers.
 const NODES: [i32; 3] = [1, 2, 3];
 
-/// What all brokers of a cluster agree on before their first start.
+/// The settings that all brokers of a cluster share before their first start.
 #[derive(Debug, Clone)]
 struct Plan {
     cluster_id: String,
     /// Node id, port for controllers and directory id of each voter.
     voters: Vec<(i32, u16, Uuid)>,
-    /// Settings of single nodes beside those of all.
+    /// Additional settings of single nodes.
     settings: Vec<(i32, &'static str, &'static str)>,
 }
 
@@ -89,8 +89,8 @@ impl Plan {
         }
     }
 
-    /// Formats the data folder of a node as one of those that begin the quorum, and starts its
-    /// broker, without waiting for anything.
+    /// Formats the data folder of a node as an initial voter, and starts its broker without waiting
+    /// for it.
     fn launch(&self, node: i32) -> Broker {
         let voters = self.voters.iter().map(|(node, port, directory)| {
             let directory = uuid_text::encode(*directory);
@@ -100,7 +100,7 @@ impl Plan {
         self.launch_as(node, &["--initial-controllers", &voters])
     }
 
-    /// The same with other options of the command that formats.
+    /// The same with other options for the `format` command.
     fn launch_as(&self, node: i32, beginning: &[&str]) -> Broker {
         let voter = self.voters.iter().find(|voter| voter.0 == node);
         let &(_, port, _) = voter.expect("the node is one of the voters");
@@ -144,8 +144,8 @@ impl Plan {
         of_node.fold(common, |setup, (_, key, value)| setup.set(key, value))
     }
 
-    /// `controller` is what `listeners` has beside the one for clients; empty for a broker that
-    /// does not vote.
+    /// `controller` is the controller's entry in `listeners`; empty for a broker that does not
+    /// vote.
     fn format(&self, node: i32, controller: &str, log_dir: &Path, beginning: &[&str]) {
         let file = log_dir.with_file_name("server.properties");
         // Nobody listens yet, so any port will do for clients.
@@ -207,7 +207,7 @@ impl Cluster {
         Admin::new(ClientConfig::new(servers))
     }
 
-    /// A producer of librdkafka that may use all brokers and loses or doubles nothing.
+    /// A librdkafka producer that may use all brokers, and never loses or duplicates a record.
     fn producer(&self) -> Closable<FutureProducer> {
         client::producer(
             self.broker(1),

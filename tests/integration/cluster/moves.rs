@@ -1,4 +1,4 @@
-//! Partitions that move to other brokers while they are written to (KIP-455), and leaders that do.
+//! Partitions that move to other brokers while they are written to (KIP-455), and leader changes.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,7 @@ use crate::{
     wire::Wire,
 };
 
-/// Creates a topic with one partition, and tells on which brokers it is.
+/// Creates a topic with one partition, and returns its replicas.
 async fn created(cluster: &Cluster, name: &str, replicas: i16) -> Vec<i32> {
     let topic = NewTopic::new(name)
         .partitions(1)
@@ -80,7 +80,8 @@ async fn a_topic_of_one_broker_gets_replicas_and_outlives_that_broker() {
     assert_eq!(sent, [(0, 10)]);
 }
 
-/// Asks a broker that need be neither the controller nor the one that is configured.
+/// Changes the configuration of `broker`. The request may go to any broker, not only to that one or
+/// the controller.
 async fn configure(cluster: &Cluster, broker: i32, key: &str, change: ConfigChange) {
     let changes = BTreeMap::from([(key.to_owned(), change)]);
     let wanted = BTreeMap::from([(ConfigResource::Broker(broker), changes)]);

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::cli::said_by;
 
-/// What `asked` answers to a change; the broker has to agree.
+/// Sends a change to `asked`, which must accept it. Returns the response.
 fn change(asked: &Broker, broker: i32, verb: &str) -> Value {
     let path = format!("/v1/brokers/{broker}/{verb}");
     let (status, body) = http::post(asked.admin_port(), &path).unwrap();
@@ -30,7 +30,7 @@ fn refusal(asked: &Broker, broker: i32, verb: &str) -> String {
     body
 }
 
-/// What `asked` says of a broker; `None` if there is none of that number.
+/// The state of a broker as `asked` reports it; `None` if there is no broker with that id.
 fn state(asked: &Broker, broker: i32) -> Option<Value> {
     let answer = http::get(asked.admin_port(), &format!("/v1/brokers/{broker}"));
     let (status, body) = answer.ok().filter(|(status, _)| *status != 404)?;
@@ -116,7 +116,7 @@ async fn what_can_never_come_true_is_refused_and_changes_nothing() {
     assert_eq!(status, 404);
 }
 
-/// The asked broker and the controller die in the middle, and the rest goes on by itself.
+/// The asked broker and the controller die during the removal, which continues by itself.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_broker_leaves_under_load_whoever_is_killed_meanwhile() {
     let (mut cluster, follower) = followers::start();

@@ -1,4 +1,4 @@
-//! Clients that want more than there is hold up nothing that brokers say to each other.
+//! Clients that overload the brokers do not delay the requests between brokers.
 
 use std::time::{Duration, Instant};
 
@@ -18,7 +18,7 @@ const BUDGET_BYTES: u64 = 2 << 20;
 
 const RECORD_BYTES: usize = 900_000;
 
-/// Sends large records as fast as they go until `end`, whatever becomes of them.
+/// Sends large records as fast as possible until `end`, and ignores the results.
 async fn overload(producer: Closable<FutureProducer>, end: Instant) {
     let value = vec![b'x'; RECORD_BYTES];
     while Instant::now() < end {

@@ -1,4 +1,4 @@
-//! What was acknowledged stays, whoever is killed.
+//! Acknowledged records survive the kill of any broker.
 
 use std::{
     collections::BTreeSet,
@@ -26,8 +26,8 @@ use crate::{
     wire::Wire,
 };
 
-/// How long nothing may be acknowledged after a leader was killed: less than a broker may be silent
-/// (`broker.session.timeout.ms`) and an election, on a machine that is busy with other tests.
+/// The longest allowed time without an acknowledgement after a leader was killed. It is less than
+/// `broker.session.timeout.ms` plus an election, on a machine that is busy with other tests.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 
 /// Sends one record after the other until it is told to end.
@@ -61,7 +61,7 @@ impl Load {
         }
     }
 
-    /// Waits until so many more records are acknowledged.
+    /// Waits until `more` further records are acknowledged.
     pub(super) fn wait_for_more(&self, more: usize) {
         let enough = self.acknowledged.load(Ordering::Relaxed) + more;
         wait::until("more records are acknowledged", || {
@@ -102,7 +102,7 @@ async fn a_killed_leader_takes_no_acknowledged_record_along_and_has_a_successor_
     let successor = cluster.leader("kept").await;
     assert_ne!(successor, victim);
 
-    // What it missed meanwhile comes back with it.
+    // The victim restarts and copies the records that it missed.
     cluster.broker_mut(victim).start_again();
     load.wait_for_more(50);
     let (count, silence) = load.end().await;
@@ -168,8 +168,8 @@ async fn a_cluster_whose_brokers_are_all_killed_at_once_comes_back_with_everythi
     assert_eq!(more, [(0, 500)]);
 }
 
-/// The second one says good-bye: two that are killed at once leave no majority that could take them
-/// out of the in-sync set.
+/// The second broker stops cleanly: two brokers that are killed at once leave no majority that
+/// could remove them from the in-sync set.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_last_of_three_brokers_refuses_writes_to_all_and_serves_reads() {
     let mut cluster = Cluster::start();
@@ -194,8 +194,9 @@ async fn the_last_of_three_brokers_refuses_writes_to_all_and_serves_reads() {
     assert_eq!((fetched.high_watermark, count), (10, 10));
 }
 
-/// The files of the brokers need not agree on `min.insync.replicas`, as in the middle of a rolling
-/// change. Broker 1 would commit alone, and the controller would elect whoever was there before.
+/// The files of the brokers may disagree on `min.insync.replicas`, as during a rolling change. The
+/// risk: broker 1 commits a record alone, and the controller then elects an earlier in-sync
+/// replica.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lower_minimum_of_one_broker_costs_no_acknowledged_record() {
     let mut cluster = Cluster::start_with(&[(1, "min.insync.replicas", "1")]);

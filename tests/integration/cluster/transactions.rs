@@ -149,7 +149,7 @@ fn some_records(consumer: &BaseConsumer) -> Vec<(i64, Vec<u8>)> {
     batch
 }
 
-/// Ends a transaction that copied what lies below `next`. Returns whether it is committed.
+/// Ends a transaction that copied the records below `next`. Returns whether it is committed.
 ///
 /// librdkafka looks for the coordinator of the group without a time limit, and can stop asking
 /// after an error. Then this returns `false`, and the next producer aborts the transaction.
@@ -176,7 +176,7 @@ fn commit(copier: &FutureProducer, consumer: &BaseConsumer, next: i64) -> bool {
     })
 }
 
-/// Reads, and writes what was read, with the positions in the same transaction.
+/// Copies records to another topic, and commits the offsets in the same transaction.
 #[tokio::test(flavor = "multi_thread")]
 async fn records_are_copied_exactly_once_while_brokers_are_killed() {
     const RECORDS: usize = 120;

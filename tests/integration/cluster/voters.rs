@@ -15,7 +15,7 @@ use crate::{cli::said_by, client::watermarks, golden};
 
 const LATER: &[&str] = &["--no-initial-controllers"];
 
-/// What `kafka-metadata-quorum` does and says.
+/// Runs `kafka-metadata-quorum`. Returns its success, standard output and standard error.
 pub(super) fn quorum(asked: &Broker, arguments: &[&str]) -> (bool, String, String) {
     let mut tool = Command::new(program::cli());
     tool.args(["metadata-quorum", "--bootstrap-server", &asked.bootstrap()]);
@@ -25,7 +25,7 @@ pub(super) fn quorum(asked: &Broker, arguments: &[&str]) -> (bool, String, Strin
     (output.status.success(), said, problem)
 }
 
-/// Adds the controller of a broker that waits; gives what the tool warns of.
+/// Adds the controller of a waiting broker as a voter. Returns the tool's warnings.
 fn add(asked: &Broker, new: &Broker) -> String {
     wait_for_words(new, "waits until it is added to the metadata quorum");
     let file = new.log_dir().with_file_name("server.properties");
@@ -73,7 +73,7 @@ async fn a_broker_that_has_lost_its_disk_is_replaced_while_records_are_written()
         .wait_for("kept", |partition| partition.isr.len() == 3)
         .await;
     load.wait_for_more(50);
-    // The new one counts: with it, two are a majority.
+    // The new voter counts: it and one other voter are a majority.
     cluster.broker_mut(1).kill();
     load.wait_for_more(50);
     let (count, _) = load.end().await;
@@ -113,7 +113,7 @@ async fn one_broker_grows_to_three_and_is_then_no_longer_needed() {
     let load = Load::start(cluster.producer(), "grown");
     load.wait_for_more(50);
 
-    // A controller that lives leaves the quorum, and its broker stays.
+    // A running controller leaves the quorum, and its broker stays.
     let (_, status, _) = quorum(cluster.broker(1), &["describe", "--replication"]);
     let row = status.lines().find(|line| line.starts_with("1 "));
     let directory = row.unwrap().split('\t').nth(1).unwrap();

@@ -1,4 +1,4 @@
-//! ACLs against a hostile client, and the decisions of Kafka's that are easy to get wrong.
+//! ACLs against a hostile client, and Kafka's authorization rules that are easy to get wrong.
 
 use std::net::TcpStream;
 

@@ -1,4 +1,4 @@
-//! Access rules, as the clients of real users meet them.
+//! ACLs, tested with the clients of authenticated users.
 
 use odradek_client::{
     Error, ErrorCode,
@@ -12,7 +12,7 @@ use odradek_tests::{
 
 use super::{Keys, admin, create, keys, read, write};
 
-/// A broker that judges. Whoever comes by the open listener is a super user.
+/// A broker with an authorizer. Clients of the plaintext listener are super users.
 pub(super) fn broker(port: u16) -> Broker {
     let users = "org.apache.kafka.common.security.plain.PlainLoginModule required \
                  user_alice=\"a\" user_bob=\"b\";";
@@ -76,7 +76,7 @@ async fn each_right_is_given_and_taken_by_a_rule() {
     let alice = client(port, "alice");
     let orders = (ResourceType::Topic, LITERAL, "orders");
 
-    // Without a rule: nothing, and the topic cannot be seen.
+    // Without an ACL every operation is denied, and the topic is not listed.
     let denied = Some(ErrorCode::TopicAuthorizationFailed);
     assert!(admin(&alice).list_topics().await.unwrap().is_empty());
     assert_eq!(code(&create(&admin(&alice), "mine").await), denied);

@@ -1,4 +1,4 @@
-//! Keys of TLS and SASL that change while the broker serves.
+//! TLS and SASL settings that change while the broker runs.
 
 use std::fs;
 
@@ -94,7 +94,7 @@ async fn a_listener_switches_to_another_keystore_only_if_it_can_be_read() {
     wait_for_expiry(3_786_912_000);
     admin(&trusting(&new, port)).list_topics().await.unwrap();
     refusal(&trusting(&old, port)).await;
-    // The broker follows the new file, too.
+    // The broker also reloads the new keystore file when it changes.
     new.issue_until("broker", 2100);
     wait_for_expiry(4_102_444_800);
 
@@ -102,7 +102,7 @@ async fn a_listener_switches_to_another_keystore_only_if_it_can_be_read() {
     broker.start_again();
     admin(&trusting(&new, port)).list_topics().await.unwrap();
 
-    // The settings of the file may be weaker, so they do not replace a lost keystore.
+    // The settings in the properties file may be weaker, so they do not replace a lost keystore.
     broker.stop();
     fs::remove_file(keystore).unwrap();
     broker.expect_error("the listener SSL");

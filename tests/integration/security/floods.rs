@@ -1,4 +1,4 @@
-//! What refused clients cost a broker. `--nocapture` prints the figures.
+//! The cost of refused clients for a broker. `--nocapture` prints the figures.
 
 use std::{
     collections::VecDeque,
@@ -17,7 +17,7 @@ use super::{
 };
 use crate::bad_input::cpu_seconds;
 
-/// Runs `client` so many times, and checks the broker's processor time and memory. The limits are
+/// Runs `client` `count` times, and checks the broker's processor time and memory. The limits are
 /// for a debug build on a slow machine.
 #[expect(clippy::print_stdout, reason = "the figures of docs/security.md")]
 pub(super) fn check_cost(broker: &Broker, what: &str, count: u32, mut client: impl FnMut()) {
@@ -41,10 +41,10 @@ async fn ten_thousand_unfinished_handshakes_keep_nobody_out() {
     let mut open = VecDeque::new();
     check_cost(&broker, "unfinished handshakes", 10_000, || {
         let mut wire = connect(port);
-        // The beginning of a first message that announces more.
+        // The start of a TLS handshake message whose rest never arrives.
         let _ = wire.stream.write_all(&[0x16, 3, 1, 2, 0, 1]);
         open.push_back(wire);
-        // The broker keeps 1000. The test frees a descriptor only when the broker has done so.
+        // The broker keeps 1000 such connections. The test closes one only after the broker did.
         if 1500 < open.len() {
             assert!(open.pop_front().unwrap().is_closed());
         }

@@ -1,5 +1,5 @@
-//! Who may connect, and what they may do: TLS, logins and access rules, with clients that are
-//! configured as Java's are.
+//! Authentication and authorization: TLS, SASL and ACLs, with clients that use Java's configuration
+//! keys.
 
 mod acl_traps;
 mod acls;
@@ -22,7 +22,7 @@ use odradek_client::{
 };
 use odradek_tests::wait::PATIENCE;
 
-/// How long a call may take that is to fail.
+/// The timeout of a call that must fail, in milliseconds.
 const SHORT: &str = "2000";
 
 /// A client's configuration in Java's keys.
@@ -42,7 +42,7 @@ fn admin(keys: &Keys<'_>) -> Admin {
     Admin::new(ClientConfig::from_properties(properties(keys)).unwrap())
 }
 
-/// The error of a client that is refused for good, and so does not retry.
+/// The error of a client that is refused permanently, and so does not retry.
 async fn refusal(keys: &Keys<'_>) -> String {
     let error = admin(keys).list_topics().await.unwrap_err();
     assert!(!matches!(error, Error::TimedOut { .. }), "{error}");
@@ -76,7 +76,7 @@ async fn write(keys: &Keys<'_>, topic: &str, value: &[u8]) -> Result<(), Error> 
     delivered.map(drop)
 }
 
-/// Reads the first records of a partition, until so many have come.
+/// Reads the first `count` records of a partition.
 async fn read(keys: &Keys<'_>, topic: &str, count: usize) -> Result<Vec<Vec<u8>>, Error> {
     let cluster = ClientConfig::from_properties(properties(keys)).unwrap();
     let mut consumer = Consumer::new(ConsumerConfig {

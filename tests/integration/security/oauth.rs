@@ -45,7 +45,7 @@ fn key_set(number: u8) -> String {
     json!({"keys": [{"kty": "OKP", "crv": "Ed25519", "kid": kid, "x": x}]}).to_string()
 }
 
-/// A token of alice that ends in so many seconds.
+/// A token for alice that expires in `seconds`.
 fn token(algorithm: &str, key_number: u8, audience: &str, seconds: i64) -> String {
     let end = UNIX_EPOCH.elapsed().unwrap().as_secs().cast_signed() + seconds;
     let header = json!({"alg": algorithm, "kid": key_number.to_string()});
@@ -120,7 +120,7 @@ impl Provider {
     }
 }
 
-/// A broker on which only alice may do anything. `options` are those of its `sasl.jaas.config`.
+/// A broker that allows operations only to alice. `options` go into its `sasl.jaas.config`.
 fn start(port: u16, keys_url: &str, options: &str) -> Broker {
     let own = |key| format!("listener.name.sasl_plaintext.oauthbearer.{key}");
     let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";

@@ -1,4 +1,4 @@
-//! Logins: by name and password, or by proof.
+//! SASL logins with PLAIN and SCRAM.
 
 use std::{
     io::{Read as _, Write as _},
@@ -27,7 +27,7 @@ use crate::{cli::said, wire::Wire};
 const USERS: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required \
                      user_alice=\"wonderland\" user_bob=\"builder\";";
 
-/// A broker whose second listener wants a login.
+/// A broker whose second listener requires SASL.
 pub(super) fn broker(port: u16, settings: &[(&str, &str)]) -> Broker {
     let setup = Setup::default()
         .listener("SASL_PLAINTEXT", port)
@@ -97,7 +97,7 @@ async fn users_log_in_by_every_mechanism_and_nobody_else_does() {
             );
         }
     }
-    // Without a login there is no answer at all.
+    // A client without a login gets no response.
     refused(&keys(port, &[])).await;
 
     // Users survive a restart, and can be removed.

@@ -1,4 +1,4 @@
-//! Listeners with TLS: what is encrypted arrives, and who has no good certificate stays out.
+//! TLS listeners: encrypted records arrive, and clients without a valid certificate are refused.
 
 use odradek_client::ErrorCode;
 use odradek_tests::{
@@ -9,7 +9,7 @@ use odradek_tests::{
 
 use super::{Keys, admin, create, keys, read, refusal, refused, write};
 
-/// A broker with a TLS listener on that port, beside the open one.
+/// A broker with a TLS listener on `port`, in addition to the plaintext listener.
 pub(super) fn broker(authority: &Authority, port: u16, settings: &[(&str, &str)]) -> Broker {
     let setup = Setup::default()
         .listener("SSL", port)
@@ -91,7 +91,7 @@ async fn without_a_good_certificate_nobody_gets_in() {
     ] {
         refused(&client(keystore)).await;
     }
-    // Nor does somebody who trusts others.
+    // A client that trusts another certificate authority cannot connect either.
     let other = trusting(&stranger, port);
     let reason = refusal(&other).await;
     assert!(reason.contains("invalid peer certificate"), "{reason}");
@@ -180,8 +180,8 @@ async fn a_client_tries_again_after_a_broken_handshake() {
     }
 }
 
-/// A client that does not know of TLS gets a closed connection and no answer that it could take for
-/// one; the other way round, too.
+/// A plaintext client on a TLS listener gets a closed connection, and no bytes that look like a
+/// response. A TLS client on a plaintext listener fails too.
 #[tokio::test(flavor = "multi_thread")]
 async fn plain_text_and_tls_do_not_mix() {
     let (authority, port) = (Authority::new(), port::unused());

@@ -1,4 +1,4 @@
-//! The promises of the quorum, checked while it runs and at the end.
+//! The invariants of the quorum, checked during a run and at its end.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -8,17 +8,17 @@ use std::{
 use odradek_quorum::{LogId, ReplicaKey};
 use parking_lot::Mutex;
 
-/// What clients and state machines have seen. Clones share it.
+/// The observations of clients and state machines. Clones share them.
 #[derive(Clone, Default)]
 pub(crate) struct Checks(Arc<Mutex<Seen>>);
 
 #[derive(Default)]
 struct Seen {
-    /// What some state machine applied at each index.
+    /// The entry that was first applied at each index, by any state machine.
     applied: BTreeMap<u64, (LogId, u64)>,
     index_of: BTreeMap<u64, u64>,
     acknowledged: BTreeMap<u64, LogId>,
-    /// Values of which a client was told that they left no trace.
+    /// Values whose proposal was refused. They must not be in any log.
     refused: BTreeSet<u64>,
     leaders: BTreeMap<u64, ReplicaKey>,
     problem: Option<String>,
@@ -40,7 +40,7 @@ impl Checks {
         self.0.lock().problem.clone()
     }
 
-    /// Logs agree, and nothing is applied twice.
+    /// Checks that the logs agree and that no value is applied at two indexes.
     pub(crate) fn applied(&self, id: LogId, value: u64) {
         let mut seen = self.0.lock();
         let known = *seen.applied.entry(id.index).or_insert((id, value));
@@ -67,12 +67,12 @@ impl Checks {
         seen.acknowledged.insert(value, id);
     }
 
-    /// A client was told that `value` left no trace.
+    /// A client was told that `value` was not written.
     pub(crate) fn refused(&self, value: u64) {
         self.0.lock().refused.insert(value);
     }
 
-    /// An epoch has one leader.
+    /// Checks that an epoch has only one leader.
     pub(crate) fn leads(&self, epoch: u64, who: ReplicaKey) {
         let mut seen = self.0.lock();
         let leader = *seen.leaders.entry(epoch).or_insert(who);
@@ -86,7 +86,8 @@ impl Checks {
         self.0.lock().acknowledged.values().map(|id| id.index).max()
     }
 
-    /// A confirmed leader has `last`, which was acknowledged before it asked for the confirmation.
+    /// Checks that a confirmed leader has applied `last`, which was acknowledged before the
+    /// confirmation.
     pub(crate) fn read(&self, who: ReplicaKey, last_applied: Option<u64>, last: Option<u64>) {
         let mut seen = self.0.lock();
         if last_applied < last {
@@ -96,7 +97,7 @@ impl Checks {
         }
     }
 
-    /// After everything was healed, `found` is what a state machine has.
+    /// Checks the entries of a state machine after all faults have ended.
     pub(crate) fn at_the_end(&self, who: ReplicaKey, found: &[(LogId, u64)]) {
         let mut seen = self.0.lock();
         let found: BTreeMap<u64, LogId> = found.iter().map(|(id, value)| (*value, *id)).collect();

@@ -1,4 +1,4 @@
-//! Clients: write numbers that nobody wrote before, and read from whoever may decide.
+//! Clients that write unique numbers and read from the active leader.
 
 use std::{sync::Arc, time::Duration};
 
@@ -8,7 +8,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::{life::Machines, machine::Surroundings};
 
-/// How long a client waits for an answer. What it does not hear may have happened.
+/// How long a client waits for a response. A write that times out may still be committed.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// Writes and reads until `is_over`.
@@ -35,7 +35,7 @@ pub(crate) async fn run(
         }
         around.checks.leads(epoch, who);
         let last = around.checks.last_acknowledged();
-        // Not always: a leader that is cut off must get proposals, too.
+        // Confirm only sometimes: a leader that is cut off must get proposals, too.
         if random.bool() && process.quorum.proposer().confirm(epoch).await.is_ok() {
             around.checks.read(who, process.ledger.last_index(), last);
             around.trace.event("linearizable read", who);
@@ -56,7 +56,7 @@ pub(crate) async fn run(
         let outcome = timeout(PATIENCE, proposed).await;
         around.trace.event("answer", (&values, &outcome));
         if !process.life.is_going_on() {
-            // The dead do not answer.
+            // A dead process sends no response.
             continue;
         }
         match outcome {

@@ -1,4 +1,4 @@
-//! One seed from beginning to end: trouble, healing, and whether all promises were kept.
+//! The run of one seed: faults, recovery, and the final checks of the invariants.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -22,30 +22,30 @@ use crate::{
     trouble,
 };
 
-/// Machines, of which 1, 3 or 5 vote.
+/// The number of machines. 1, 3 or 5 of them are voters.
 const MACHINES: i32 = 5;
 
-/// How long everything goes wrong.
+/// How long faults are injected.
 const TROUBLE: Duration = Duration::from_secs(12);
 
-/// How long the voters may take to agree when nothing goes wrong any more.
+/// How long the voters may take to agree after the faults end.
 const HEALING_MAX: Duration = Duration::from_secs(30);
 
-/// What one seed gave.
+/// The result of one seed.
 pub(crate) struct Outcome {
-    /// The promise that was broken, if one was.
+    /// The violated invariant, if any.
     pub(crate) problem: Option<String>,
-    /// Equal for two runs of the same seed.
+    /// The hash of the trace. It is equal for two runs of the same seed.
     pub(crate) trace: u64,
     pub(crate) counts: BTreeMap<&'static str, u64>,
 }
 
-/// The machines of one life. Clones are the same.
+/// The machines of one run. Clones share them.
 #[derive(Clone)]
 pub(crate) struct Machines(pub(crate) Arc<Mutex<Vec<Machine>>>);
 
 impl Machines {
-    /// The voters that run.
+    /// The running voters.
     pub(crate) fn processes(&self) -> Vec<Process> {
         let machines = self.0.lock();
         let running = machines
@@ -56,13 +56,13 @@ impl Machines {
             .collect()
     }
 
-    /// The voter that may decide.
+    /// The active leader, if there is one.
     pub(crate) fn leader(&self) -> Option<Process> {
         let mut processes = self.processes().into_iter();
         processes.find(|process| process.quorum.view().active_epoch().is_some())
     }
 
-    /// Who lives on the first `count` machines now.
+    /// The current replica keys of the first `count` machines.
     pub(crate) fn keys(&self, count: usize) -> Vec<ReplicaKey> {
         let machines = self.0.lock();
         machines
@@ -96,7 +96,7 @@ impl Machines {
         });
     }
 
-    /// A voter that stops by itself, on a disk that is well, has failed.
+    /// Fails the run if a voter with a healthy disk has stopped by itself.
     fn check_health(&self, checks: &Checks) {
         for machine in &*self.0.lock() {
             let process = machine.process.as_ref();
@@ -109,7 +109,7 @@ impl Machines {
     }
 }
 
-/// Lives one life. The same seed gives the same.
+/// Runs one seed. The same seed gives the same outcome.
 pub(crate) fn live(seed: u64, plant: Option<Plant>) -> Outcome {
     let runtime = Builder::new_current_thread()
         .enable_time()
@@ -181,7 +181,7 @@ async fn run(around: &Surroundings, random: fastrand::Rng, plant: Option<Plant>)
     }
 }
 
-/// Waits until the voters are those wanted and all have the same.
+/// Waits until the voter set is the wanted one and all voters have the same entries.
 async fn agree(machines: &Machines, around: &Surroundings, voters: &Mutex<trouble::Voters>) {
     let mut value = u64::MAX;
     loop {

@@ -17,7 +17,7 @@ use crate::{
     trace::Trace,
 };
 
-/// What all machines share.
+/// The state that all machines share.
 #[derive(Clone)]
 pub(crate) struct Surroundings {
     pub(crate) network: Network,
@@ -30,13 +30,13 @@ pub(crate) struct Surroundings {
 pub(crate) struct Machine {
     pub(crate) key: ReplicaKey,
     pub(crate) disk: MemoryDisk,
-    /// The latest process, from its first moment on; it may be dead.
+    /// The latest process, also while it starts. It may be dead.
     pub(crate) life: Life,
     /// The running voter, once it has started.
     pub(crate) process: Option<Process>,
-    /// Whether the disk is about to stop in the middle of something.
+    /// Whether the disk is about to stop in the middle of its work.
     pub(crate) is_dying: bool,
-    /// Whether its disk takes its time.
+    /// Whether the disk is slow.
     is_slow: Arc<Mutex<bool>>,
 }
 
@@ -69,7 +69,7 @@ impl Machine {
         }
     }
 
-    /// Everything on the disk is gone; what comes back is another voter.
+    /// Erases the disk. The machine returns as a new voter, with a new directory id.
     pub(crate) fn wipe(&mut self) {
         self.disk = empty_disk();
         let next = self.key.directory_id.as_u128() + 1;
@@ -80,7 +80,7 @@ impl Machine {
         *self.is_slow.lock() = is_slow;
     }
 
-    /// What is needed to start a voter on this machine.
+    /// Collects everything needed to start a voter on this machine.
     pub(crate) fn plan(&self, around: &Surroundings, standalone: bool) -> Plan {
         Plan {
             config: QuorumConfig {
@@ -150,7 +150,7 @@ impl Plan {
     }
 }
 
-/// The state machine: every number that was committed, in order. Clones are the same ledger.
+/// The state machine: every committed number, in order. Clones share the entries.
 #[derive(Clone)]
 pub(crate) struct Ledger {
     entries: Arc<Mutex<Vec<(LogId, u64)>>>,

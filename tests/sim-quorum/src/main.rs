@@ -1,17 +1,17 @@
-//! Voters of the metadata quorum in virtual time, with everything going wrong that can.
+//! Simulates the voters of the metadata quorum in virtual time, with injected faults.
 //!
-//! Each seed is one life of five machines: the shipped quorum on a simulated disk and network.
-//! While clients write and read, processes die, power fails, disks are slow or wiped, messages are
-//! late or lost, and voters come and go. Then everything is healed, and `checks` says whether a
-//! promise was broken. The same seed always gives the same life.
+//! Each seed is one run of five machines: the production quorum code on a simulated disk and
+//! network. While clients write and read, processes die, power fails, disks are slow or wiped,
+//! messages are late or lost, and voters join and leave. Then all faults end, and `checks` reports
+//! any violated invariant. The same seed always gives the same run.
 //!
 //! - `life`: one seed from beginning to end
 //! - `machine`: a disk and the voter on it
-//! - `network`: messages between them
-//! - `clients`: who writes and reads
-//! - `trouble`: what goes wrong, and the operator who changes voters
-//! - `checks`: the promises
-//! - `trace`: what happened, as a number to compare and as counts
+//! - `network`: messages between the voters
+//! - `clients`: the writers and readers
+//! - `trouble`: the faults, and the operator who changes voters
+//! - `checks`: the invariants
+//! - `trace`: the events of a run, as a hash to compare and as counts
 
 mod checks;
 mod clients;

@@ -20,7 +20,7 @@ use tokio::{sync::oneshot, time::sleep};
 
 use crate::trace::Trace;
 
-/// The network of one life. Clones are the same.
+/// The network of one run. Clones share it.
 #[derive(Clone)]
 pub(crate) struct Network {
     state: Arc<Mutex<State>>,
@@ -30,12 +30,12 @@ pub(crate) struct Network {
 struct State {
     random: fastrand::Rng,
     voters: BTreeMap<ReplicaKey, (Life, Quorum)>,
-    /// From which node to which nothing arrives.
+    /// The links that deliver nothing, as pairs of sender and receiver.
     cut: BTreeSet<(i32, i32)>,
     is_healed: bool,
 }
 
-/// A process, as long as it lives. Whoever holds this knows when it is dead.
+/// A shared flag that says whether a process is alive.
 #[derive(Clone)]
 pub(crate) struct Life(Arc<AtomicBool>);
 
@@ -62,13 +62,13 @@ impl Life {
     }
 }
 
-/// What becomes of one message.
+/// The outcome of sending one message.
 #[derive(Debug, Clone, Copy)]
 enum Fate {
     Arrives(Duration),
-    /// The sender learns at once that it is lost.
+    /// The message is lost, and the sender gets an error at once.
     Refused,
-    /// The sender hears nothing.
+    /// The message is lost, and the sender is not told.
     Lost,
 }
 
@@ -90,7 +90,7 @@ impl Network {
         self.state.lock().voters.insert(key, (life, quorum));
     }
 
-    /// Nothing arrives any more from the first to the second.
+    /// Drops all further messages from `from` to `to`.
     pub(crate) fn cut(&self, from: i32, to: i32) {
         self.state.lock().cut.insert((from, to));
     }
@@ -127,7 +127,7 @@ impl Network {
         }
     }
 
-    /// Lets a message travel; gives nothing if it does not arrive.
+    /// Waits for the delay of a message. Returns `None` if the message is lost.
     async fn travel(&self, from: i32, to: i32) -> Option<()> {
         match self.fate(from, to) {
             Fate::Arrives(delay) => {
@@ -149,7 +149,7 @@ impl Network {
         }
     }
 
-    /// Takes a message to its receiver, and the answer back. Goes on when the sender gave up.
+    /// Delivers a request and returns the response. Continues even if the sender has given up.
     async fn deliver(self, request: PeerRequest) -> Option<PeerResponse> {
         let (from, to) = (request.from, request.to);
         self.travel(from.node_id, to.node_id).await?;
@@ -165,7 +165,7 @@ impl Network {
     }
 }
 
-/// The end of the network at one process.
+/// The connection of one process to the network.
 pub(crate) struct Connection {
     pub(crate) network: Network,
     pub(crate) life: Life,

@@ -1,4 +1,4 @@
-//! What happened: counts for people, and one number that two equal runs have in common.
+//! The events of a run: counts for people, and a hash that is equal for equal runs.
 
 use std::{
     collections::BTreeMap,
@@ -10,7 +10,7 @@ use std::{
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// The record of one life. Clones write to the same.
+/// The trace of one run. Clones share it.
 #[derive(Clone)]
 pub(crate) struct Trace {
     begun: Instant,
@@ -50,7 +50,7 @@ impl Trace {
         }
     }
 
-    /// The trace as a number, and the counts.
+    /// The hash of the trace, and the counts.
     pub(crate) fn end(&self) -> (u64, BTreeMap<&'static str, u64>) {
         let state = self.state.lock();
         (state.hasher.finish(), state.counts.clone())

@@ -1,4 +1,4 @@
-//! What goes wrong, and the operator who changes the voters meanwhile.
+//! The injected faults, and the operator who changes the voters meanwhile.
 
 use std::{sync::Arc, time::Duration};
 
@@ -9,17 +9,17 @@ use tokio::time::{Instant, sleep};
 
 use crate::{Plant, life::Machines, machine::Surroundings};
 
-/// Who should vote, and how far that is.
+/// The wanted voter set, and the progress towards it.
 #[derive(Debug)]
 pub(crate) struct Voters {
-    /// The voters are on so many of the first machines.
+    /// The first `wanted` machines should be the voters.
     pub(crate) wanted: usize,
-    /// Whether a change is on its way.
+    /// Whether a change is in progress.
     is_changing: bool,
-    /// Whether a voter lost its disk and was not replaced yet. No second one may, or nobody could
-    /// promise anything.
+    /// Whether a voter lost its disk and is not replaced yet. No second voter may lose its disk
+    /// then, because the invariants would no longer hold.
     is_one_wiped: bool,
-    /// How many voters the last change gave.
+    /// The number of voters after the last change.
     reached: usize,
 }
 
@@ -40,7 +40,7 @@ impl Voters {
     }
 }
 
-/// The operator: lets the voters be those wanted.
+/// The operator: changes the voter set to the wanted one.
 pub(crate) async fn operate(machines: Machines, around: Surroundings, voters: Arc<Mutex<Voters>>) {
     loop {
         sleep(Duration::from_millis(200)).await;
@@ -70,7 +70,7 @@ pub(crate) async fn operate(machines: Machines, around: Surroundings, voters: Ar
     }
 }
 
-/// Makes trouble until `end`, and then starts every machine that is down.
+/// Injects faults until `end`, and then starts every machine that is down.
 pub(crate) async fn make(
     machines: &Machines,
     around: &Surroundings,
@@ -127,11 +127,11 @@ pub(crate) async fn make(
             }
         }
     }
-    // Whoever is down comes back by itself.
+    // Machines that are down already have a restart scheduled.
     end_dying(machines, around);
 }
 
-/// Nobody hears a machine any more; unless the cut is one way, it hears nobody either.
+/// Drops all messages from a machine. Unless the cut is one-way, also drops all messages to it.
 fn cut_off(around: &Surroundings, node_id: i32, machines: usize, is_one_way: bool) {
     around.trace.event("network cut", node_id);
     for other in (1..=machines as i32).filter(|other| *other != node_id) {
@@ -142,7 +142,7 @@ fn cut_off(around: &Surroundings, node_id: i32, machines: usize, is_one_way: boo
     }
 }
 
-/// Takes a machine's disk away, if the quorum can lose one.
+/// Erases the disk of a machine, if the quorum can survive that.
 fn wipe(
     machines: &Machines,
     around: &Surroundings,
@@ -160,7 +160,7 @@ fn wipe(
     }
 }
 
-/// Starts the machines that still wait for the end of their process.
+/// Ends slow disks, and restarts the machines whose process is about to die.
 fn end_dying(machines: &Machines, around: &Surroundings) {
     let count = machines.0.lock().len();
     for at in 0..count {
@@ -178,7 +178,7 @@ fn end_dying(machines: &Machines, around: &Surroundings) {
     }
 }
 
-/// Ends the process on a machine; `left` says what is on the disk afterwards.
+/// Kills the process on a machine. `left` gives the contents of the disk afterwards.
 fn kill(machines: &Machines, at: usize, left: impl FnOnce(&MemoryDisk) -> MemoryDisk) {
     let machine = &mut machines.0.lock()[at];
     machine.life.end();
@@ -190,7 +190,7 @@ fn kill(machines: &Machines, at: usize, left: impl FnOnce(&MemoryDisk) -> Memory
     machine.is_dying = false;
 }
 
-/// Starts a machine after a while: at once, soon, or when the others have long gone on.
+/// Starts a machine after a very short, a medium or a long pause.
 fn start_later(machines: &Machines, around: &Surroundings, at: usize, random: &mut fastrand::Rng) {
     let pause = match random.u32(..3) {
         0 => random.u64(1..30),
@@ -201,7 +201,7 @@ fn start_later(machines: &Machines, around: &Surroundings, at: usize, random: &m
     let down = machines.0.lock()[at].life.clone();
     spawn(async move {
         sleep(Duration::from_millis(pause)).await;
-        // Somebody else may have started it meanwhile.
+        // Another task may have started the machine meanwhile.
         let is_down = machines.0.lock()[at].life.is(&down);
         if is_down {
             machines.start(at, &around);
@@ -209,7 +209,7 @@ fn start_later(machines: &Machines, around: &Surroundings, at: usize, random: &m
     });
 }
 
-/// Power fails in the middle of what the disk does.
+/// Cuts the power while the disk is working.
 async fn lose_power(
     machines: &Machines,
     around: &Surroundings,
@@ -229,7 +229,7 @@ async fn lose_power(
     start_later(machines, around, at, random);
 }
 
-/// How many operations a disk forgets whose syncs lie.
+/// The number of operations that a disk loses with `Plant::LyingSyncs`.
 const FORGOTTEN: usize = 12;
 
 fn power_loss(disk: &MemoryDisk, random: &mut fastrand::Rng, plant: Option<Plant>) -> MemoryDisk {

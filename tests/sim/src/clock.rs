@@ -1,4 +1,4 @@
-//! The virtual time, and whose turn it is, in front of what brokers log.
+//! Prefixes each log line of a broker with the virtual time and the broker's number.
 
 use std::{cell::Cell, fmt};
 
@@ -8,7 +8,7 @@ thread_local! {
     static NOW: Cell<(u64, usize)> = const { Cell::new((0, 0)) };
 }
 
-/// It is this millisecond now, and the turn of the broker on `host`.
+/// Sets the virtual time and the host whose broker runs now.
 pub(crate) fn set(now_ms: u64, host: usize) {
     NOW.set((now_ms, host));
 }

@@ -1,19 +1,19 @@
-//! What goes wrong, and when.
+//! The faults, and the events that a run counts.
 
 use std::fmt;
 
-/// Something that must happen now and then, or the simulation proves little.
+/// An event that must happen sometimes, or the simulation proves little.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Event {
-    /// The process died; what it wrote is still there.
+    /// The process died. Its writes are not lost.
     ProcessDeath,
-    /// The power failed; of what was not synced, anything may be lost.
+    /// The power failed. Any unsynced data may be lost.
     PowerLoss,
-    /// The process stopped in order.
+    /// The process stopped cleanly.
     CleanStop,
-    /// A start cut off the end of a log.
+    /// A start truncated a log.
     Truncation,
-    /// A follower cut off the end of its log, because its leader has other records.
+    /// A follower truncated its log, because its leader has other records.
     FollowerTruncation,
     /// The disk was full, and a request failed.
     FullDisk,
@@ -21,19 +21,19 @@ pub(crate) enum Event {
     FailedOperation,
     /// A topic was deleted.
     TopicDeletion,
-    /// A power loss took records that nobody had promised to keep.
+    /// A power loss removed records that did not have to be synced.
     LostRecords,
-    /// The process stood still for a while, as after SIGSTOP.
+    /// The process was paused for a while, as after SIGSTOP.
     Pause,
-    /// One broker and the others did not hear each other.
+    /// One broker was cut off from the others in both directions.
     Partition,
-    /// One broker was not heard, but heard others; or the other way round.
+    /// One broker was cut off from the others in one direction.
     OneWayPartition,
-    /// A disk was lost, and its broker began anew with an empty one.
+    /// A disk was lost, and its broker started again with an empty one.
     LostDisk,
-    /// A connection between brokers broke, with what was under way.
+    /// A connection between brokers broke, and the bytes in flight were lost.
     BrokenConnection,
-    /// Something that a broker sent to another one came late.
+    /// A message between brokers was delayed.
     LateMessage,
     /// A partition got another leader.
     NewLeader,
@@ -43,27 +43,27 @@ pub(crate) enum Event {
     IsrChange,
     /// A broker was drained.
     Drain,
-    /// A broker was to leave the cluster.
+    /// The removal of a broker was accepted.
     Removal,
     /// A controller began to add or remove a voter.
     VoterChange,
-    /// A disk answered nothing for a while.
+    /// A disk hung for a while.
     HangingDisk,
     /// Every machine lost its power at the same time.
     Blackout,
-    /// A partition arrived at the brokers to which it was moved, or was back where it had been.
+    /// A partition reassignment was completed or cancelled.
     Move,
-    /// A broker was taken out of the cluster, and a new one took its place.
+    /// A broker was removed from the cluster, and a new one replaced it.
     Replacement,
-    /// A member of a group found it at another broker.
+    /// A group member found its coordinator on another broker.
     NewCoordinator,
-    /// A group told every position that was committed.
+    /// A group returned all its committed offsets at the end.
     KeptGroup,
     /// The commit of a transaction was acknowledged.
     Commit,
     /// The abort of a transaction was acknowledged.
     Abort,
-    /// A producer got no answer to a commit or an abort.
+    /// A producer got no response to a commit or an abort.
     UnansweredEnd,
     /// A request arrived after the end of its transaction.
     LateRequest,
@@ -72,7 +72,7 @@ pub(crate) enum Event {
 }
 
 impl Event {
-    /// What happens to a broker that is alone.
+    /// The events expected with a single broker.
     pub(crate) const OF_ONE: &[Self] = &[
         Self::ProcessDeath,
         Self::PowerLoss,
@@ -84,7 +84,7 @@ impl Event {
         Self::LostRecords,
     ];
 
-    /// What happens to a cluster.
+    /// The events expected in a cluster.
     pub(crate) const OF_SEVERAL: &[Self] = &[
         Self::ProcessDeath,
         Self::PowerLoss,
@@ -157,17 +157,17 @@ impl fmt::Display for Event {
     }
 }
 
-/// What is done to the machine of a broker that is alone.
+/// A fault for the machine of a single broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Fault {
-    /// The process dies in the middle of what it writes.
+    /// The process dies in the middle of a write.
     ProcessDeath,
-    /// So does the machine.
+    /// The machine loses power in the middle of a write.
     PowerLoss,
     CleanStop,
     /// The disk is full for some seconds.
     FullDisk,
-    /// One operation fails.
+    /// One disk operation fails.
     FailedOperation,
 }
 

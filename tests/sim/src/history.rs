@@ -1,11 +1,11 @@
-//! What clients were promised, and what they saw.
+//! The records that were acknowledged to clients or read by them.
 //!
-//! Each record carries a number that no other record has. So the history knows of every offset
-//! which record belongs there, and of every record where it is.
+//! Each record carries a unique number. So the history knows the record at each offset, and the
+//! offset of each record.
 
 use std::collections::BTreeMap;
 
-/// A topic, and one that is deleted and created again and again.
+/// A topic name. The topic may be deleted and created again many times.
 #[derive(Debug)]
 pub(crate) struct Topic {
     pub(crate) name: &'static str,
@@ -14,7 +14,7 @@ pub(crate) struct Topic {
     /// Whether it may be deleted.
     pub(crate) is_passing: bool,
     pub(crate) standing: Standing,
-    /// Tells the topic from earlier ones of its name.
+    /// Distinguishes the topic from earlier topics with the same name.
     incarnation: u64,
     pub(crate) logs: Vec<Log>,
 }
@@ -22,15 +22,15 @@ pub(crate) struct Topic {
 /// Whether a topic exists, as far as clients know.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Standing {
-    /// It does not, or its creation was not confirmed.
+    /// The topic does not exist, or its creation was not confirmed.
     Absent,
-    /// Its creation was confirmed, and nobody asked to delete it since.
+    /// The creation was confirmed, and no deletion was requested since.
     Present,
-    /// Its deletion was asked for, and not confirmed.
+    /// The deletion was requested, and not confirmed.
     Leaving,
 }
 
-/// What is known of one partition.
+/// The known records of one partition.
 #[derive(Debug, Default)]
 pub(crate) struct Log {
     /// Records that were acknowledged or read, by offset.
@@ -38,11 +38,11 @@ pub(crate) struct Log {
     offsets: BTreeMap<u64, i64>,
 }
 
-/// One record that must be there.
+/// One record that must be in the log.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Known {
     pub(crate) number: u64,
-    /// The last reading of everything found it.
+    /// Whether the final read found the record.
     pub(crate) is_found: bool,
 }
 
@@ -58,14 +58,14 @@ pub(crate) struct Place {
 #[derive(Debug)]
 pub(crate) struct History {
     pub(crate) topics: Vec<Topic>,
-    /// Where each record was sent, by its number.
+    /// The topic and partition to which each record was sent, by record number.
     sent: Vec<(usize, i32)>,
 }
 
 pub(crate) const PARTITIONS: i32 = 2;
 
 impl History {
-    /// With a topic that comes and goes, if `has_passing` says so.
+    /// `has_passing` adds a topic that is deleted and created again.
     pub(crate) fn new(has_passing: bool) -> Self {
         let topic = |name, is_flushed, is_passing| Topic {
             name,
@@ -97,7 +97,7 @@ impl History {
         places.collect()
     }
 
-    /// The topic was created.
+    /// Notes that the topic was created.
     pub(crate) fn created(&mut self, topic: usize) {
         let topic = &mut self.topics[topic];
         topic.standing = Standing::Present;
@@ -105,13 +105,13 @@ impl History {
         topic.logs = (0..PARTITIONS).map(|_| Log::default()).collect();
     }
 
-    /// A new record is sent; gives its number.
+    /// Notes that a new record is sent, and returns its number.
     pub(crate) fn send(&mut self, place: Place) -> u64 {
         self.sent.push((place.topic, place.partition));
         self.sent.len() as u64 - 1
     }
 
-    /// The record of that number is at that offset: a producer was told so, or a consumer read it.
+    /// Notes and checks that record `number` is at `offset`, according to a producer or a consumer.
     pub(crate) fn seen(&mut self, place: Place, offset: i64, number: u64) -> Result<(), String> {
         let Some(log) = self.log(place) else {
             return Ok(());
@@ -144,7 +144,7 @@ impl History {
         Ok(())
     }
 
-    /// Everything that is known must be found once more.
+    /// Marks every known record as not found, before the final read.
     pub(crate) fn look_for_everything(&mut self) {
         let logs = self.topics.iter_mut().flat_map(|topic| &mut topic.logs);
         for known in logs.flat_map(|log| log.records.values_mut()) {
@@ -152,7 +152,7 @@ impl History {
         }
     }
 
-    /// The log of a place, unless its topic is another one by now.
+    /// The log of a partition. `None` if its topic may have been deleted since.
     pub(crate) fn log(&mut self, place: Place) -> Option<&mut Log> {
         let topic = self.topics.get_mut(place.topic)?;
         if topic.incarnation != place.incarnation || topic.standing != Standing::Present {
@@ -167,7 +167,7 @@ impl History {
 }
 
 impl Log {
-    /// Forgets the records from `end` on. Gives whether there were any.
+    /// Forgets the records from `end` on. Returns whether there were any.
     pub(crate) fn forget_from(&mut self, end: i64) -> bool {
         let lost = self.records.split_off(&end);
         for known in lost.values() {

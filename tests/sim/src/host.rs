@@ -1,7 +1,7 @@
 //! One machine: a disk in memory, and the broker that runs on it, whose process can die.
 //!
-//! The broker has a tokio runtime of its own with a clock that stands still. [`Host::tick`] lets
-//! one millisecond pass there.
+//! The broker has its own tokio runtime with a paused clock. [`Host::tick`] advances that clock by
+//! one millisecond.
 
 use std::sync::{
     Arc,
@@ -32,10 +32,10 @@ pub(crate) const EPOCH_MS: i64 = 1_700_000_000_000;
 
 const TICK: Duration = Duration::from_millis(1);
 
-/// Connections that wait at a port until the broker takes them, as in a kernel's queue.
+/// The number of connections that can wait at a port to be accepted, like a listen backlog.
 const BACKLOG: usize = 64;
 
-/// What a person would write into `server.properties`, with times that fit into a short run.
+/// The lines of `server.properties`, with times that fit into a short run.
 const CONFIG: &[&str] = &[
     "log.dirs=/data",
     "auto.create.topics.enable=false",
@@ -54,24 +54,24 @@ pub(crate) struct Host {
     config: Config,
     network: Network,
     disk: MemoryDisk,
-    /// Files cannot grow, whatever process comes.
+    /// Whether the disk is full. It stays full when the process restarts.
     is_full: bool,
     hang: Arc<Hang>,
     /// Whether the disk was full or hung since the process started.
     had_bad_disk: bool,
-    /// So many events of the disk were told.
+    /// The number of disk events that were reported already.
     told_events: usize,
     life: Life,
     starts: u64,
     /// How far the clock of the machine is ahead.
     clock_ahead_ms: i64,
-    /// The process stands still until then, as after SIGSTOP.
+    /// The process is paused until this time, as after SIGSTOP.
     paused_until_ms: u64,
-    /// For so long it has stood still.
+    /// How long the process has been paused.
     missed: Duration,
 }
 
-/// A disk that does not answer. Times are virtual milliseconds.
+/// A disk that hangs. Times are virtual milliseconds.
 #[derive(Debug, Default)]
 struct Hang {
     now_ms: AtomicU64,
@@ -79,7 +79,7 @@ struct Hang {
 }
 
 impl Hang {
-    /// How long whatever begins now has to wait.
+    /// How long an operation that starts now has to wait.
     fn for_now(&self) -> Duration {
         let [now_ms, until_ms] =
             [&self.now_ms, &self.until_ms].map(|time| time.load(Ordering::Relaxed));
@@ -91,13 +91,13 @@ impl Hang {
 enum Life {
     Down {
         until_ms: u64,
-        /// The machine is off: nobody refuses connections.
+        /// The machine is off, so connection attempts get no reply, not even a refusal.
         is_off: bool,
     },
     Up(Process),
 }
 
-/// Fields are dropped in their order: the runtime last, with all that the broker left there.
+/// Fields are dropped in order. The runtime comes last, with the remaining tasks of the broker.
 #[derive(Debug)]
 struct Process {
     stage: Stage,
@@ -120,17 +120,17 @@ pub(crate) enum Port {
     Controllers,
 }
 
-/// What becomes of an attempt to connect.
+/// The outcome of a connection attempt.
 #[derive(Debug)]
 pub(crate) enum Answer {
     Taken,
-    /// Nobody listens.
+    /// No process listens.
     Refused,
     /// The machine is off, or has no room for another connection.
     Silence,
 }
 
-/// What a millisecond brought.
+/// The result of one tick.
 #[derive(Debug)]
 pub(crate) enum News {
     Nothing,
@@ -138,7 +138,7 @@ pub(crate) enum News {
     Started,
     /// The broker could not start, and its process ended.
     StartFailed(String),
-    /// The process ended in order.
+    /// The process stopped cleanly.
     Stopped,
 }
 
@@ -165,7 +165,7 @@ impl Host {
         }
     }
 
-    /// Sets the clock of the machine wrongly: it is so far ahead, or behind.
+    /// Sets the error of the machine's clock. A negative value means that the clock is behind.
     pub(crate) const fn set_clock(&mut self, ahead_ms: i64) {
         self.clock_ahead_ms = ahead_ms;
     }
@@ -236,12 +236,12 @@ impl Host {
         }
     }
 
-    /// The disk answers nothing until then, except for the metadata log.
+    /// Makes the disk hang until `until_ms`, except for the metadata log.
     pub(crate) fn hang_disk(&self, until_ms: u64) {
         self.hang.until_ms.store(until_ms, Ordering::Relaxed);
     }
 
-    /// Lets a millisecond pass.
+    /// Advances the machine by one millisecond.
     pub(crate) fn tick(&mut self, now_ms: u64) -> News {
         self.hang.now_ms.store(now_ms, Ordering::Relaxed);
         self.had_bad_disk |= self.is_full || !self.hang.for_now().is_zero();
@@ -318,7 +318,7 @@ impl Host {
         });
     }
 
-    /// The machine as its next process finds it.
+    /// The simulated machine for the next process.
     fn machine(&mut self, now_ms: u64) -> SimulatedMachine {
         let seed = self.random.u64(..);
         let [logs, metadata] = [(); 2].map(|()| Mutex::new(self.random.fork()));
@@ -334,14 +334,14 @@ impl Host {
         }
     }
 
-    /// Lets the process stand still until then; its connections stay.
+    /// Pauses the process until `until_ms`. Its connections stay open.
     pub(crate) fn pause(&mut self, until_ms: u64) {
         if let Life::Up(_) = self.life {
             self.paused_until_ms = until_ms;
         }
     }
 
-    /// Nobody starts the machine any more, which is off.
+    /// Turns the machine off, without a scheduled restart.
     pub(crate) fn stay_off(&mut self) {
         self.go_down(u64::MAX, true);
     }
@@ -351,7 +351,7 @@ impl Host {
         self.starts
     }
 
-    /// Asks the broker to stop in order, if it serves.
+    /// Asks the broker to stop cleanly, if it serves.
     pub(crate) fn stop(&mut self) {
         let nobody = Life::Down {
             until_ms: u64::MAX,
@@ -373,7 +373,7 @@ impl Host {
         };
     }
 
-    /// The process dies; the machine too if its power fails, and with it what was not synced.
+    /// Kills the process. If the power fails, the machine goes off and unsynced data may be lost.
     pub(crate) fn crash(&mut self, now_ms: u64, power_fails: bool) {
         let point = self.disk.crash_point();
         let left = if power_fails {
@@ -381,7 +381,7 @@ impl Host {
         } else {
             point.after_process_death(None)
         };
-        // Whatever the dying process still does, it does to the old disk.
+        // Further writes of the dying process go to the old disk.
         let until_ms = now_ms + self.random.u64(1..300);
         self.go_down(until_ms, power_fails);
         self.told_events = left.event_count();
@@ -391,8 +391,8 @@ impl Host {
         }
     }
 
-    /// The process dies, and the disk with it. The next process finds an empty one, formatted for a
-    /// broker that is added to its cluster.
+    /// Kills the process and replaces its disk. The new disk is empty, and formatted for a broker
+    /// that joins an existing cluster.
     pub(crate) fn lose_disk(&mut self, now_ms: u64, cluster_id: &str) {
         self.crash(now_ms, false);
         self.is_full = false;
@@ -412,7 +412,7 @@ impl Host {
         id.and_then(uuid_text::decode).expect("the disk has an id")
     }
 
-    /// What happened to the disk since the last call.
+    /// The disk events since the last call.
     pub(crate) fn disk_events(&mut self) -> Vec<String> {
         let events = self.disk.events_since(self.told_events);
         self.told_events += events.len();
@@ -420,8 +420,8 @@ impl Host {
     }
 }
 
-/// How long work takes that would block a thread: mostly less than a millisecond, now and then long
-/// enough for much other work to overtake it.
+/// The duration of blocking work: mostly less than a millisecond, sometimes long enough for much
+/// other work to overtake it.
 fn work_time(random: &mut fastrand::Rng) -> Duration {
     Duration::from_millis(match random.u32(..100) {
         0..60 => 0,

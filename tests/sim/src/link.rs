@@ -12,10 +12,10 @@ use std::{
 use bytes::{Buf as _, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf, duplex};
 
-/// More than all frames that are under way together.
+/// More than the size of all frames in flight.
 const BUFFER_BYTES: usize = 1 << 20;
 
-/// Bytes of the number in front of a frame that says how long it is.
+/// The size of the length prefix of a frame.
 const PREFIX_BYTES: usize = 4;
 
 /// See the module's documentation. Times are virtual milliseconds.
@@ -70,14 +70,14 @@ impl Link {
         while let Some(request) = self.requests.pop(now_ms) {
             match Pin::new(&mut self.stream).poll_write(&mut context, &request) {
                 Poll::Ready(Ok(written)) => assert_eq!(written, request.len(), "there is room"),
-                // A closed connection shows when answers are collected.
+                // A closed connection is noticed when responses are collected.
                 Poll::Ready(Err(_)) => {}
                 Poll::Pending => panic!("the broker takes no requests"),
             }
         }
     }
 
-    /// Takes what the broker has answered; each answer arrives when `arrival_ms` says.
+    /// Takes the broker's responses. `arrival_ms` gives the arrival time of each.
     pub(crate) fn collect_answers(
         &mut self,
         mut arrival_ms: impl FnMut() -> u64,
@@ -106,7 +106,7 @@ impl Link {
         Ok(())
     }
 
-    /// The next answer that has arrived, without the length in front.
+    /// The next response that has arrived, without its length prefix.
     pub(crate) fn next_answer(&mut self, now_ms: u64) -> Option<Bytes> {
         self.answers.pop(now_ms)
     }

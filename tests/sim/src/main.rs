@@ -1,20 +1,20 @@
-//! Shipped brokers on simulated machines, seed by seed: `cargo xtask sim --seeds N`.
+//! Runs the production broker code on simulated machines: `cargo xtask sim --seeds N`.
 //!
-//! One thread, virtual time, disks in memory. A seed decides what clients ask for, how long disk
-//! and network take, when a process dies, when the power fails, and what else goes wrong: with one
-//! broker its disk, with `--brokers 3` or `5` the network between them.
+//! One thread, virtual time, disks in memory. A seed decides the requests of the clients, the
+//! delays of disk and network, and when a process dies or the power fails. It also decides the
+//! other faults: disk faults with one broker, network faults with `--brokers 3` or `5`.
 //!
-//! In the order of one millisecond of a run:
-//! - [`simulation`], [`cluster`]: the loop of one broker, and that of several: clients, network,
+//! The modules, in the order of one millisecond of a run:
+//! - [`simulation`], [`cluster`]: the main loop for one broker, and for several: clients, network,
 //!   brokers, checks.
-//! - [`clients`]: what is asked, and what is learned from the answers; [`peer`]: of whom.
+//! - [`clients`]: requests and the handling of responses; [`peer`]: the choice of the broker.
 //! - [`link`]: a client's connection, with delays.
 //! - [`host`]: one machine with its disk and its broker, which can die.
-//! - [`network`]: what brokers send to each other.
-//! - [`faults`]: what goes wrong, and how often it did.
-//! - [`history`]: what clients were promised.
-//! - [`invariants`]: what must hold, one file for each.
-//! - [`trace`]: everything that happened, to compare two runs of one seed.
+//! - [`network`]: the connections between brokers.
+//! - [`faults`]: the faults, and the events that are counted.
+//! - [`history`]: the records that were acknowledged or read.
+//! - [`invariants`]: the invariants, one in each file.
+//! - [`trace`]: all events, to compare two runs of one seed.
 //! - [`logged`], [`clock`], [`panics`]: the log lines and the panics of brokers.
 
 mod clients;
@@ -53,7 +53,7 @@ use outcome::Outcome;
 use simulation::Simulation;
 use trace::Trace;
 
-/// In real time. A seed needs a few seconds on an idle machine.
+/// The limit for one seed, in real time. A seed needs a few seconds on an idle machine.
 const SEED_TIME_MAX: Duration = Duration::from_mins(15);
 
 /// Runs seeds until one breaks a promise.
@@ -88,7 +88,7 @@ struct Arguments {
     log: Option<String>,
 }
 
-/// Copies need three brokers, and five survive the loss of two.
+/// Replication needs three brokers, and five survive the loss of two.
 fn brokers(text: &str) -> Result<usize, String> {
     let number = text.parse().ok();
     let number = number.filter(|number| [1, 3, 5].contains(number));
@@ -187,9 +187,9 @@ fn live(brokers: usize, seed: u64, trace: Trace) -> Outcome {
     }
 }
 
-/// Runs one seed twice: if the two differ, no failure could be repeated.
+/// Runs one seed twice. If the runs differ, failures cannot be reproduced.
 fn check_repetition(brokers: usize, seed: u64) -> anyhow::Result<()> {
-    // A broken promise is reported by the run that follows.
+    // The run that follows reports any violated invariant.
     let traced = || live(brokers, seed, Trace::remembering()).trace;
     match traced().first_difference(&traced()) {
         None => Ok(()),

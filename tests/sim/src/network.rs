@@ -1,8 +1,8 @@
-//! The network between brokers, which delays, loses and cuts.
+//! The network between brokers, with delays, losses and cuts.
 //!
-//! It shows a broker what TCP would. Bytes arrive in order or not at all, and those that a cut
-//! holds up are sent again until they pass. The death of a process ends its connections. After a
-//! power loss the others hear nothing, until the machine is on again and knows nothing of them.
+//! It behaves like TCP. Bytes arrive in order or not at all. Bytes that a cut blocks are
+//! retransmitted until they pass. The death of a process closes its connections. After a power loss
+//! the peers get no reply until the machine is on again and resets their connections.
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -30,13 +30,13 @@ use crate::{
     trace::{Trace, digest},
 };
 
-/// What a kernel keeps of one direction of a connection while its process does not read.
+/// The size of the kernel's buffer for one direction of a connection.
 const BUFFER_BYTES: usize = 1 << 18;
 
 /// The port for clients and brokers; controllers use the next one.
 pub(crate) const CLIENT_PORT: u16 = 9092;
 
-/// See the module's documentation. Clones are the same network.
+/// See the module's documentation. Clones share the network.
 #[derive(Debug, Clone)]
 pub(crate) struct Network(Arc<Mutex<State>>);
 
@@ -46,11 +46,11 @@ struct State {
     random: fastrand::Rng,
     dials: Vec<Dial>,
     wires: Vec<Wire>,
-    /// Nothing arrives from the first host at the second.
+    /// The links that deliver nothing, as pairs of sending and receiving host.
     cuts: BTreeSet<(usize, usize)>,
-    /// Nothing is lost and nothing is late any more.
+    /// Whether the faults have ended, so that nothing is lost or late.
     is_calm: bool,
-    /// What happened since the last tick.
+    /// The events since the last tick.
     events: Vec<Event>,
 }
 
@@ -60,7 +60,7 @@ struct Dial {
     from: usize,
     to: usize,
     port: Port,
-    /// When it arrives, or is tried again.
+    /// The time when the attempt arrives, or is retried.
     due_ms: u64,
     dialled: oneshot::Sender<io::Result<DuplexStream>>,
 }
@@ -74,10 +74,10 @@ struct Wire {
 #[derive(Debug)]
 struct End {
     host: usize,
-    /// The kernel's side of the socket; `None` once the machine has forgotten it.
+    /// The kernel's side of the socket; `None` after a power loss.
     stream: Option<DuplexStream>,
-    /// Sent from here and under way, each with the time of its arrival. The end of the stream is
-    /// empty.
+    /// The bytes in flight from this end, with their arrival times. An empty entry marks the end of
+    /// the stream.
     sent: VecDeque<(u64, Bytes)>,
     has_ended: bool,
 }
@@ -118,7 +118,7 @@ impl Network {
         })))
     }
 
-    /// What the broker on `host` dials through.
+    /// The network through which the broker on `host` connects to others.
     pub(crate) fn cable(&self, host: usize) -> odradek_connection::Network {
         let network = self.clone();
         odradek_connection::Network::Simulated(Arc::new(Cable {
@@ -127,30 +127,30 @@ impl Network {
         }))
     }
 
-    /// Nothing arrives any more from the first host at the second.
+    /// Blocks all traffic from `from` to `to`.
     pub(crate) fn cut(&self, from: usize, to: usize) {
         self.0.lock().cuts.insert((from, to));
     }
 
-    /// Whether the two hosts hear each other.
+    /// Whether the two hosts can reach each other in both directions.
     pub(crate) fn connects(&self, one: usize, other: usize) -> bool {
         let state = self.0.lock();
         !state.is_cut(one, other) && !state.is_cut(other, one)
     }
 
-    /// Everything arrives again.
+    /// Removes all cuts.
     pub(crate) fn mend(&self) {
         self.0.lock().cuts.clear();
     }
 
-    /// Everything arrives from now on, and soon.
+    /// Removes all cuts, and ends long delays and broken connections.
     pub(crate) fn calm_down(&self) {
         let mut state = self.0.lock();
         state.cuts.clear();
         state.is_calm = true;
     }
 
-    /// A machine goes off without a word.
+    /// Drops the connections of a machine without telling its peers.
     pub(crate) fn lose_power(&self, host: usize) {
         let mut state = self.0.lock();
         let ends = state.wires.iter_mut().flat_map(|wire| &mut wire.ends);
@@ -161,7 +161,7 @@ impl Network {
         state.dials.retain(|dial| dial.from != host);
     }
 
-    /// Lets arrive what is due. Gives what went wrong on the way.
+    /// Delivers everything that is due. Returns the faults that occurred.
     pub(crate) fn tick(&self, now_ms: u64, hosts: &[Host], trace: &mut Trace) -> Vec<Event> {
         let mut state = self.0.lock();
         state.now_ms = now_ms;
@@ -196,7 +196,7 @@ impl State {
         });
     }
 
-    /// Makes the connections that have been dialled.
+    /// Completes the connection attempts that are due.
     fn connect(&mut self, hosts: &[Host]) {
         for mut dial in std::mem::take(&mut self.dials) {
             if dial.dialled.is_closed() {
@@ -213,7 +213,7 @@ impl State {
             } else {
                 hosts[dial.to].connect(dial.port, to)
             };
-            // Whoever dialled may have given up: the streams then end.
+            // The connecting side may have given up. Then the streams end.
             match answer {
                 Answer::Taken => {
                     let _ = dial.dialled.send(Ok(from));
@@ -236,7 +236,7 @@ impl State {
         self.cuts.contains(&(from, to))
     }
 
-    /// How long bytes are under way: mostly not at all, now and then so long that others give up.
+    /// The network delay: mostly zero, sometimes long enough to cause timeouts.
     fn delay_ms(&mut self) -> u64 {
         match self.random.u32(..1000) {
             0..700 => 0,
@@ -248,12 +248,12 @@ impl State {
         }
     }
 
-    /// When bytes that did not arrive are sent again.
+    /// The delay before bytes that did not arrive are sent again.
     fn retransmission_ms(&mut self) -> u64 {
         self.random.u64(20..300)
     }
 
-    /// Whether a connection breaks with what is sent now.
+    /// Decides whether the current send breaks its connection.
     fn breaks(&mut self) -> bool {
         let breaks = !self.is_calm && self.random.u32(..4000) == 0;
         if breaks {
@@ -263,7 +263,7 @@ impl State {
     }
 }
 
-/// The connection is over for both ends.
+/// The connection is closed at both ends.
 #[derive(Debug)]
 struct Over;
 
@@ -287,7 +287,7 @@ impl End {
         }
     }
 
-    /// Takes what the process has written.
+    /// Takes the bytes that the process has written.
     fn send(&mut self, state: &mut State) -> Result<(), Over> {
         let Some(stream) = self.stream.as_mut().filter(|_| !self.has_ended) else {
             return Ok(());
@@ -299,7 +299,7 @@ impl End {
         while 0 < room {
             let mut part = ReadBuf::uninit(&mut buffer);
             match Pin::new(&mut *stream).poll_read(&mut context, &mut part) {
-                // A socket that ends in an error ends all the same.
+                // An error ends the stream like a normal close.
                 Poll::Ready(_) => {}
                 Poll::Pending => return Ok(()),
             }
@@ -319,7 +319,7 @@ impl End {
         Ok(())
     }
 
-    /// Hands what has arrived to the process at the other end.
+    /// Delivers the bytes that have arrived to the process at the other end.
     fn deliver_to(
         &mut self,
         other: &mut Self,
@@ -334,7 +334,7 @@ impl End {
         {
             let Some(stream) = &mut other.stream else {
                 if hosts[to].is_on() && !state.is_cut(to, from) {
-                    // It has never heard of this connection.
+                    // The restarted machine does not know this connection, and resets it.
                     return Err(Over);
                 }
                 *due_ms = state.now_ms + state.retransmission_ms();
@@ -352,7 +352,7 @@ impl End {
                 return Ok(());
             };
             let Ok(written) = written else {
-                // The process is gone, and its machine says so if it can.
+                // The process is dead. Its machine resets the connection, unless the link is cut.
                 if !state.is_cut(to, from) {
                     return Err(Over);
                 }

@@ -1,4 +1,4 @@
-//! What one seed gave.
+//! The result of one seed.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use crate::{clients::World, faults::Event, trace::Trace};
 /// See the module's documentation.
 #[derive(Debug)]
 pub(crate) struct Outcome {
-    /// The promise that was broken, if one was, and when.
+    /// The violated invariant, if any, with the time.
     pub(crate) problem: Option<String>,
     /// How often each event happened.
     pub(crate) events: BTreeMap<Event, u64>,

@@ -1,4 +1,4 @@
-//! What panicked in a run. tokio and the disk pool catch panics; a run must not.
+//! Records the panics of a run. tokio and the disk pool catch panics, but the run must fail.
 
 use std::{cell::RefCell, panic};
 
@@ -6,7 +6,7 @@ thread_local! {
     static PANICS: RefCell<Vec<String>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Lets runs know of panics wherever they are caught.
+/// Installs a hook that records every panic, even one that is caught.
 pub(crate) fn note() {
     panic::set_hook(Box::new(|info| {
         eprintln!("{info}");
@@ -14,7 +14,7 @@ pub(crate) fn note() {
     }));
 }
 
-/// A run begins on this thread.
+/// Clears the panics of this thread, at the start of a run.
 pub(crate) fn forget() {
     PANICS.take();
 }

@@ -14,12 +14,12 @@ use crate::{
 pub(crate) struct Peer {
     name: String,
     pub(crate) client: Box<dyn Client>,
-    /// The broker that it asks.
+    /// The host of the broker that the client uses.
     host: usize,
-    /// Whether it may ask another one when the connection is gone.
+    /// Whether the client may use another broker after it loses the connection.
     may_move: bool,
     link: Option<Link>,
-    /// When each request without an answer was sent.
+    /// The send time of each unanswered request.
     asked_ms: VecDeque<u64>,
 }
 
@@ -36,7 +36,7 @@ impl Peer {
         }
     }
 
-    /// A client of whichever broker serves it.
+    /// A client that may use any broker.
     pub(crate) fn of_any(name: impl Into<String>, client: impl Client + 'static) -> Self {
         Self {
             may_move: true,
@@ -48,7 +48,7 @@ impl Peer {
         self.host
     }
 
-    /// Sends what the client has to ask now, and hands over what has arrived.
+    /// Sends the client's next request, if any, and delivers the requests that have arrived.
     pub(crate) fn send(&mut self, world: &mut World, trace: &mut Trace) {
         let Some(link) = &mut self.link else {
             return;
@@ -64,7 +64,7 @@ impl Peer {
         link.deliver_requests(world.now_ms);
     }
 
-    /// Gives the client the answers that have arrived.
+    /// Gives the client the responses that have arrived.
     pub(crate) fn receive(
         &mut self,
         world: &mut World,
@@ -88,13 +88,13 @@ impl Peer {
         collected.map_err(|Closed| Interrupted::Closed(self.name.clone()))
     }
 
-    /// Whether a request has waited for its answer for longer than `patience_ms`.
+    /// Whether a request has waited for its response for longer than `patience_ms`.
     pub(crate) fn has_lost_patience(&self, now_ms: u64, patience_ms: u64) -> bool {
         let first = self.asked_ms.front();
         first.is_some_and(|asked_ms| asked_ms + patience_ms < now_ms)
     }
 
-    /// Loses the connection, if there is one.
+    /// Drops the connection, if there is one.
     pub(crate) fn disconnect(&mut self, world: &mut World) {
         if self.link.take().is_some() {
             self.asked_ms.clear();
@@ -102,7 +102,7 @@ impl Peer {
         }
     }
 
-    /// Connects to the broker if that serves, or to any other one if that is as good.
+    /// Connects to a broker if it serves. A client that may move chooses its broker again.
     pub(crate) fn reconnect(&mut self, hosts: &[Host], world: &mut World) {
         let destination = self.client.destination();
         if destination.is_some() {
@@ -125,16 +125,16 @@ impl Peer {
     }
 }
 
-/// Why a client gets no more answers.
+/// The reason why a client gets no more responses.
 #[derive(Debug)]
 pub(crate) enum Interrupted {
     /// The broker closed the connection of the client with this name.
     Closed(String),
-    /// An answer broke a promise.
+    /// A response violated an invariant.
     BrokenPromise(String),
 }
 
-/// How long a frame is under way: mostly not at all, now and then long.
+/// The delay of a frame: mostly zero, sometimes long.
 fn delay_ms(random: &mut fastrand::Rng) -> u64 {
     match random.u32(..50) {
         0..40 => 0,

@@ -1,8 +1,7 @@
-//! One seed of a broker that is alone: clients, network, broker and checks, millisecond by
-//! millisecond.
+//! One seed with a single broker: clients, network, broker and checks, millisecond by millisecond.
 //!
-//! For [`TROUBLE_MS`] things go wrong. Then the disk is well again, the clients finish, and
-//! everything is read once more.
+//! Faults are injected for [`TROUBLE_MS`]. Then the disk is healthy again, the clients finish, and
+//! all records are read once more.
 
 use std::io;
 
@@ -25,10 +24,10 @@ use crate::{
     trace::Trace,
 };
 
-/// So long things go wrong, in virtual time.
+/// How long faults are injected, in virtual time.
 const TROUBLE_MS: u64 = 12_000;
 
-/// By then everything must have been read once more.
+/// The deadline of the final read.
 const END_MS: u64 = TROUBLE_MS + 20_000;
 
 /// See the module's documentation.
@@ -39,15 +38,16 @@ pub(crate) struct Simulation {
     peers: Vec<Peer>,
     trace: Trace,
     next_fault_ms: u64,
-    /// The process is to die at one of its next operations, and the power to fail if this is true.
+    /// `Some` if the process will die at one of its next disk operations, and `Some(true)` if the
+    /// power will fail too.
     dying: Option<bool>,
-    /// The disk is full until then.
+    /// The disk is full until this time.
     full_until_ms: Option<u64>,
-    /// An operation is to fail.
+    /// A disk operation is about to fail.
     is_failing: bool,
-    /// An operation failed since the broker started. What was not opened for that stays closed.
+    /// A disk operation failed since the broker started. Logs that it could not open stay closed.
     has_failed: bool,
-    /// Something was done to the disk since the broker started, so its start or stop may fail.
+    /// A disk fault was injected since the broker started, so its start or stop may fail.
     is_disturbed: bool,
     /// The power failed before this start.
     power_failed: bool,
@@ -81,7 +81,7 @@ impl Simulation {
         }
     }
 
-    /// Runs the seed to its end, or until something is wrong.
+    /// Runs the seed to its end, or until a check fails.
     pub(crate) fn run(mut self) -> Outcome {
         let result = self.go_through();
         Outcome::new(result, self.world, self.trace)
@@ -182,13 +182,13 @@ impl Simulation {
         self.world.full_disks.clear();
     }
 
-    /// The trouble is over: everything is read, once the broker serves.
+    /// Ends the faults, and starts the final read once the broker serves.
     fn calm_down(&mut self) {
         if self.full_until_ms.is_some() {
             self.make_room();
         }
         if self.is_failing || self.has_failed {
-            // What an operator does after the disk was repaired.
+            // Restart the broker, as an operator does after a disk repair.
             self.crash(false);
         }
         let is_ending = self.world.unread.is_some();
@@ -263,8 +263,7 @@ impl Simulation {
         Ok(())
     }
 
-    /// Connects clients, checks what can be seen from outside, and replaces a machine whose disk
-    /// has failed.
+    /// Connects clients, checks the broker's offsets, and restarts a machine whose disk has failed.
     fn look_at_broker(&mut self) -> Result<(), String> {
         if self.is_failing && !self.host.disk().fault_pending() {
             (self.is_failing, self.has_failed) = (false, true);

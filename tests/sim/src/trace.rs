@@ -1,6 +1,6 @@
 //! Everything that happened in a run: messages, disk operations and results, in virtual time.
 
-/// What happened so far.
+/// The events of a run so far.
 #[derive(Debug, Default)]
 pub(crate) struct Trace {
     lines: Vec<String>,
@@ -9,7 +9,7 @@ pub(crate) struct Trace {
 }
 
 impl Trace {
-    /// Keeps nothing, and prints if it is asked to.
+    /// A trace that keeps no lines. It prints them if `prints` is set.
     pub(crate) fn new(prints: bool) -> Self {
         Self {
             prints,
@@ -17,7 +17,7 @@ impl Trace {
         }
     }
 
-    /// Keeps everything.
+    /// A trace that keeps all lines.
     pub(crate) fn remembering() -> Self {
         Self {
             remembers: true,
@@ -25,7 +25,7 @@ impl Trace {
         }
     }
 
-    /// Whether anybody wants to know.
+    /// Whether lines are kept or printed.
     pub(crate) const fn is_wanted(&self) -> bool {
         self.remembers || self.prints
     }
@@ -44,7 +44,7 @@ impl Trace {
         }
     }
 
-    /// Where two runs part.
+    /// The first line in which two runs differ.
     pub(crate) fn first_difference(&self, other: &Self) -> Option<String> {
         let pairs = self.lines.iter().zip(&other.lines);
         let equal = pairs.take_while(|(one, two)| one == two).count();
@@ -57,7 +57,7 @@ impl Trace {
     }
 }
 
-/// A short name for some bytes: different bytes have different ones, as good as always.
+/// The length and a short hash of some bytes. Collisions are very unlikely.
 pub(crate) fn digest(bytes: &[u8]) -> String {
     // FNV-1a
     let hash = bytes.iter().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {

@@ -1,4 +1,4 @@
-//! What every client here has in common: its configuration, its end, and its own cost.
+//! Code that all clients share: configuration, shutdown, and their own processor time.
 
 use std::{fs, ops::Deref, thread, time::Instant};
 
@@ -6,14 +6,14 @@ use anyhow::Context;
 use rdkafka::ClientConfig;
 use serde_json::{Value, json};
 
-/// What a producer may hold: enough to keep every client busy.
+/// The size of a producer's buffer: enough to keep every client busy.
 pub(crate) const BUFFER_BYTES: u64 = 256 << 20;
 
 /// A client of one broker with librdkafka's defaults.
 pub(crate) fn config(broker: &str) -> ClientConfig {
     let mut config = ClientConfig::new();
     config.set("bootstrap.servers", broker);
-    // Loopback by name would try IPv6 first, and nobody listens there.
+    // `localhost` would try IPv6 first, where the broker does not listen.
     config.set("broker.address.family", "v4");
     config
 }
@@ -30,8 +30,8 @@ pub(crate) fn producer_config(broker: &str) -> ClientConfig {
     config
 }
 
-/// A client that is closed on a thread that nobody waits for. librdkafka can hang for ever if it
-/// is closed after a broker has failed (librdkafka issues 4519 and 5476).
+/// A client that is closed on a detached thread. librdkafka can hang for ever if it is closed after
+/// a broker has failed (librdkafka issues 4519 and 5476).
 pub(crate) struct Detached<T: Send + 'static>(Option<T>);
 
 impl<T: Send> Detached<T> {
@@ -64,7 +64,7 @@ pub(crate) fn cpu_seconds() -> anyhow::Result<f64> {
     Ok(ticks / rustix::param::clock_ticks_per_second() as f64)
 }
 
-/// What a load took since its beginning.
+/// The report of a load: records, bytes, elapsed time and processor time.
 pub(crate) fn report(records: u64, bytes: u64, begin: Instant, cpu: f64) -> anyhow::Result<Value> {
     Ok(json!({
         "records": records,

@@ -1,4 +1,4 @@
-//! A topic from its beginning to its end, by assigned partitions: no group, no waiting for one.
+//! Reads a topic from its beginning to its end. Partitions are assigned manually, without a group.
 
 use std::{
     collections::BTreeMap,
@@ -40,7 +40,7 @@ pub(crate) fn run(broker: &str, arguments: &Arguments) -> anyhow::Result<Value> 
     client::report(records, bytes, begin, cpu)
 }
 
-/// Reads at least so many bytes of values. Returns how many records and bytes it were.
+/// Reads at least `bytes_wanted` bytes of values. Returns the number of records and of bytes.
 fn read(consumer: &BaseConsumer, bytes_wanted: u64) -> anyhow::Result<(u64, u64)> {
     let (mut records, mut bytes) = (0, 0);
     while bytes < bytes_wanted {
@@ -76,7 +76,7 @@ pub(crate) fn assigned(
 /// A consumer without partitions, and the number of partitions that the topic has.
 pub(crate) fn unassigned(broker: &str, topic: &str) -> anyhow::Result<(BaseConsumer, i32)> {
     let mut config = client::config(broker);
-    // librdkafka wants a group's name even where no group is used.
+    // librdkafka requires a group id even if no group is used.
     config
         .set("group.id", "load")
         .set("enable.auto.commit", "false");

@@ -1,6 +1,6 @@
-//! When a broker that is being started acknowledges its first record.
+//! Measures when a starting broker acknowledges its first record.
 //!
-//! Started before the broker, so that the start of the client itself is not counted; it retries as
+//! The command starts before the broker, so the client's own startup is not counted. It retries as
 //! fast as librdkafka can.
 
 use std::{
@@ -33,7 +33,7 @@ struct FirstDelivery {
 }
 
 impl ClientContext for FirstDelivery {
-    /// Refused connections are what this program waits through.
+    /// Logs nothing: refused connections are expected while the broker starts.
     fn log(&self, _: rdkafka::config::RDKafkaLogLevel, _: &str, _: &str) {}
 }
 

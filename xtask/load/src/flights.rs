@@ -1,10 +1,10 @@
-//! Real records: each row of a CSV file as a JSON object under the flight's number as its key.
-//! Produced with acks=all and idempotence, consumed back partition by partition, and compared.
+//! Real records: each row of a CSV file is a JSON object, with the flight number as its key. The
+//! rows are produced with acks=all and idempotence, consumed partition by partition, and compared.
 //!
-//! The broker may be killed in the middle as often as one likes: a line with the number of
-//! acknowledged records is printed every thousand of them, so that the killer can aim. What must
-//! hold afterwards: every row is there exactly once, the rows of each partition stand in the order
-//! of the file (so those of each key do), and the bytes are those that were sent.
+//! The broker may be killed any number of times meanwhile. The number of acknowledged records is
+//! printed after every thousand, so the caller can time its kills. Afterwards every row must be
+//! there exactly once, with the bytes that were sent. The rows of each partition, and so of each
+//! key, must be in the order of the file.
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
@@ -41,7 +41,7 @@ struct Flight {
     value: String,
 }
 
-/// Where each row went, by row.
+/// The partition and offset of each row.
 struct Deliveries {
     state: Mutex<State>,
 }
@@ -53,7 +53,7 @@ struct State {
 }
 
 impl ClientContext for Deliveries {
-    /// Lost connections are part of the exercise.
+    /// Logs nothing: lost connections are expected.
     fn log(&self, _: RDKafkaLogLevel, _: &str, _: &str) {}
     fn error(&self, _: KafkaError, _: &str) {}
 }
@@ -148,7 +148,7 @@ fn typed(field: &str) -> Value {
     }
 }
 
-/// Sends every row and returns where each went.
+/// Sends every row, and returns the partition and offset of each.
 fn produce(
     broker: &str,
     topic: &str,
@@ -164,7 +164,7 @@ fn produce(
         .set("partitioner", "murmur2_random")
         .set("compression.type", "lz4")
         .set("linger.ms", "5")
-        // Few enough that a kill finds the producer in the middle of its work.
+        // A small queue, so that a kill hits the producer in the middle of its work.
         .set("queue.buffering.max.messages", "20000")
         .set("reconnect.backoff.max.ms", "200")
         .create_with_context(Deliveries { state: Mutex::new(state) })?;
@@ -189,7 +189,7 @@ fn produce(
     Ok(std::mem::take(&mut state.places))
 }
 
-/// The rows of each partition, in the order in which they must stand there.
+/// The rows of each partition, in their expected order.
 fn by_partition(places: &[Option<(i32, i64)>]) -> anyhow::Result<Vec<Vec<usize>>> {
     let mut partitions: Vec<Vec<usize>> = Vec::new();
     for (row, place) in places.iter().enumerate() {
@@ -203,7 +203,7 @@ fn by_partition(places: &[Option<(i32, i64)>]) -> anyhow::Result<Vec<Vec<usize>>
     Ok(partitions)
 }
 
-/// What stands in one partition.
+/// The contents of one partition.
 #[derive(Default, Clone)]
 struct Found {
     /// Row numbers, in the order of the offsets.
@@ -257,7 +257,7 @@ fn compare(number: usize, expected: &[usize], found: &Found, flights: &[Flight])
     })
 }
 
-/// Keys of which a record stands before one that was sent earlier.
+/// Counts the keys whose records are not in the order in which they were sent.
 fn keys_out_of_order(rows: &[usize], flights: &[Flight]) -> usize {
     let mut last_rows: HashMap<&str, usize> = HashMap::new();
     let mut disordered: HashSet<&str> = HashSet::new();

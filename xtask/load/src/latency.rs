@@ -1,8 +1,8 @@
 //! Time to acknowledgement at a fixed rate.
 //!
-//! An open loop: record number *n* is due at the start plus *n* intervals, whatever became of the
-//! earlier ones, and its clock starts when it was due. So a broker that stalls pays for all the
-//! records that had to wait, as its users would.
+//! An open loop: record number *n* is due at the start plus *n* intervals, regardless of the
+//! earlier records. Its latency counts from that due time. So a stall of the broker counts for all
+//! records that had to wait, as it would for real users.
 
 use std::{
     thread::sleep,
@@ -53,7 +53,7 @@ struct Measured {
 impl ClientContext for Deliveries {}
 
 impl ProducerContext for Deliveries {
-    /// When the record was due; `None` for those before the clock.
+    /// The time when the record was due; `None` during the warm-up.
     type DeliveryOpaque = Box<Option<Instant>>;
 
     fn delivery(&self, result: &DeliveryResult<'_>, due: Self::DeliveryOpaque) {

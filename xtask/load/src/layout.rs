@@ -1,4 +1,4 @@
-//! Who leads what: the controller, and the leader and the replicas of every partition.
+//! Reports the controller, and the leader and the replicas of every partition.
 
 use std::time::Duration;
 
@@ -13,11 +13,11 @@ pub(crate) struct Arguments {
     elect_preferred: bool,
 }
 
-/// How long a broker may take to answer who leads what. None is stopped while that is asked, and on
-/// a busy machine an answer takes seconds.
+/// The timeout of this command's requests. No broker is stopped meanwhile, and on a busy machine a
+/// response takes seconds.
 const ANSWER_LIMIT: Duration = Duration::from_secs(10);
 
-/// One broker of the list may be dead or stopped: the next one is asked soon.
+/// A configuration with short timeouts, because one broker of the list may be dead or stopped.
 pub(crate) fn patient_config(broker: &str) -> anyhow::Result<ClientConfig> {
     let servers = Address::parse_list(broker).context("read --broker")?;
     let mut config = ClientConfig::new(servers);

@@ -1,18 +1,18 @@
-//! Puts load on a broker through librdkafka, a client that is not ours, and prints what happened
-//! as one JSON object per line.
+//! Puts load on a broker through librdkafka, an independent client, and prints the results as one
+//! JSON object per line.
 //!
 //! - [`topics`]: creates topics.
 //! - [`produce`]: as many records as fast as possible.
-//! - [`consume`]: the same way back.
-//! - [`own`]: both by this project's own client, to compare it.
+//! - [`consume`]: reads them back as fast as possible.
+//! - [`own`]: produces and consumes with this project's own client, for comparison.
 //! - [`latency`]: time to acknowledgement at a fixed rate, by an open loop.
-//! - [`first_ack`]: when a broker that is being started acknowledges its first record.
+//! - [`first_ack`]: the time when a starting broker acknowledges its first record.
 //! - [`steady`]: records at a fixed rate through a disturbance, and the proof that none is lost.
 //! - [`flights`]: real records, keyed, and the proof that each arrived once and in order.
-//! - [`layout`]: who leads and who has which partition.
-//! - [`silence`]: how long acknowledgements fail to come while brokers are killed.
-//! - [`history`]: everything that clients saw while brokers were killed, and what is wrong with it.
-//! - [`transfers`]: the same for transactions, which move money between accounts.
+//! - [`layout`]: the leader and the replicas of each partition.
+//! - [`silence`]: the gaps between acknowledgements while brokers are killed.
+//! - [`history`]: checks everything that clients saw while brokers were killed.
+//! - [`transfers`]: a similar check for transactions, which move money between accounts.
 #![expect(
     clippy::print_stdout,
     clippy::print_stderr,

@@ -1,4 +1,4 @@
-//! The same by this project's own client: to compare it with librdkafka and others.
+//! Load through this project's own client, to compare it with librdkafka and others.
 
 use std::{
     collections::VecDeque,
@@ -19,14 +19,14 @@ use tokio::task::JoinSet;
 
 use crate::{client, consume, produce};
 
-/// Records whose outcome nobody has looked at yet: more than `buffer.memory` holds.
+/// The maximum number of deliveries that are not checked yet: more than `buffer.memory` holds.
 const DELIVERIES_MAX: usize = 500_000;
 
 /// How long `connect` runs, and how many connections it opens at a time.
 const CONNECT_TIME: Duration = Duration::from_secs(5);
 const CONNECT_TASKS: usize = 8;
 
-/// The keys that reach the brokers: with TLS if there is a truststore.
+/// The connection properties, with TLS if there is a truststore.
 pub(crate) fn cluster(brokers: &str, truststore: Option<String>) -> Properties {
     let cluster = Properties::default().with("bootstrap.servers", brokers);
     match truststore {
@@ -37,7 +37,7 @@ pub(crate) fn cluster(brokers: &str, truststore: Option<String>) -> Properties {
     }
 }
 
-/// Counts connections that get an answer to ApiVersions.
+/// Counts connections that get a response to ApiVersions.
 pub(crate) fn connect(cluster: Properties) -> anyhow::Result<Value> {
     let config = ClientConfig::from_properties(cluster)?;
     let options = ConnectionOptions {
@@ -95,7 +95,7 @@ async fn produce_all(cluster: Properties, arguments: &produce::Arguments) -> any
     client::report(records, records * arguments.size as u64, begin, cpu)
 }
 
-/// Sends so many records, and waits until all are acknowledged.
+/// Sends `records` records, and waits until all are acknowledged.
 async fn send(
     producer: &Producer,
     topic: &Arc<str>,
@@ -141,7 +141,7 @@ async fn consume_all(cluster: Properties, arguments: &consume::Arguments) -> any
     client::report(records, bytes, begin, cpu)
 }
 
-/// Reads at least so many bytes of values. Returns how many records and bytes it were.
+/// Reads at least `bytes_wanted` bytes of values. Returns the number of records and of bytes.
 async fn read(consumer: &mut Consumer, bytes_wanted: u64) -> anyhow::Result<(u64, u64)> {
     let (mut records, mut bytes) = (0, 0);
     let mut silent_since = Instant::now();

@@ -38,7 +38,7 @@ pub(crate) struct Arguments {
 }
 
 impl Arguments {
-    /// How many records hold at least so many bytes.
+    /// The number of records needed for at least `bytes` bytes.
     pub(crate) fn records_of(&self, bytes: u64) -> u64 {
         bytes.div_ceil(self.size as u64)
     }
@@ -96,7 +96,7 @@ pub(crate) fn run(broker: &str, arguments: &Arguments) -> anyhow::Result<Value> 
     report
 }
 
-/// Sends so many records, and waits until all are acknowledged.
+/// Sends `records` records, and waits until all are acknowledged.
 fn send_all(
     producer: &BaseProducer<Deliveries>,
     topic: &str,

@@ -1,12 +1,14 @@
-//! The longest silence in acknowledged writes, partition by partition, while somebody else kills
-//! brokers.
+//! Measures the longest silence (time without an acknowledged write) of each partition, while
+//! another process kills brokers.
 //!
-//! Every partition gets one record after the other with acks=all: by this project's own client,
-//! which here tries again after 20 ms, or by librdkafka with its defaults. Each partition has a
-//! producer of its own: records of one request wait for each other, and a silent partition would
-//! silence all that its leader leads. Each line on standard input is a question, and the answer is
-//! one line with the longest silence of each partition that was not over at the question before.
-//! The program ends with its input.
+//! Every partition gets one record after the other with acks=all. The producer is this project's
+//! own client, which here retries after 20 ms, or librdkafka with its defaults. Each partition has
+//! its own producer: records of one request wait for each other, so one silent partition would
+//! silence all partitions of its leader.
+//!
+//! For each line on standard input, the program prints one line with the longest silence of each
+//! partition since the previous line. A silence that began earlier counts in full. The program ends
+//! with its input.
 
 use std::{
     io::BufRead,
@@ -42,7 +44,7 @@ enum Writer {
     Librdkafka(FutureProducer),
 }
 
-/// What one partition has to tell.
+/// The acknowledgement times of one partition.
 #[derive(Debug)]
 struct Pulse {
     partition: TopicPartition,
@@ -52,7 +54,7 @@ struct Pulse {
 #[derive(Debug, Clone, Copy)]
 struct Beats {
     last: Instant,
-    /// The longest time between two acknowledgements since somebody asked.
+    /// The longest time between two acknowledgements since the last report.
     longest: Duration,
 }
 
@@ -119,7 +121,7 @@ async fn start(broker: &str, arguments: &Arguments) -> anyhow::Result<Vec<Arc<Pu
     Ok(pulses)
 }
 
-/// A record that fails is no acknowledgement: the silence goes on, and the next record is sent.
+/// After a failed record the silence continues, and the next record is sent.
 async fn write(writer: Writer, pulse: Arc<Pulse>) {
     loop {
         match writer.write(&pulse.partition).await {

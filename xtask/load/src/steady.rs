@@ -1,5 +1,6 @@
-//! Numbered records at a steady rate while something happens to the cluster: the longest time in
-//! which a partition acknowledged nothing, and whether every acknowledged record is still there.
+//! Produces numbered records at a steady rate while the cluster is disturbed. Reports the longest
+//! time in which a partition acknowledged nothing, and whether every acknowledged record is still
+//! there.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,7 +20,7 @@ use serde_json::{Value, json};
 
 use crate::client;
 
-/// How long the last records may take, and reading all of them.
+/// The time limit for delivering the last records, and for reading all records.
 const LIMIT: Duration = Duration::from_mins(2);
 
 #[derive(Debug, clap::Args)]
@@ -47,7 +48,7 @@ struct Seen {
 }
 
 impl ClientContext for Deliveries {
-    /// Lost connections are what this program waits through.
+    /// Logs nothing: lost connections are expected.
     fn log(&self, _: rdkafka::config::RDKafkaLogLevel, _: &str, _: &str) {}
 }
 
@@ -138,7 +139,7 @@ fn read(broker: &str, topic: &str, prefix: &str) -> anyhow::Result<BTreeSet<usiz
     let mut found = BTreeSet::new();
     while 0 < left {
         ensure!(Instant::now() < deadline, "{left} records do not come");
-        // librdkafka reports a broker that restarts as an error, and goes on by itself.
+        // librdkafka reports a restarting broker as an error, and recovers by itself.
         let Some(Ok(record)) = consumer.poll(Duration::from_millis(100)) else {
             continue;
         };
@@ -150,8 +151,7 @@ fn read(broker: &str, topic: &str, prefix: &str) -> anyhow::Result<BTreeSet<usiz
     Ok(found)
 }
 
-/// Asks again until there is an answer: librdkafka gives a question up when the broker that it
-/// asked leaves the cluster.
+/// Retries until `deadline`: librdkafka fails a request when its broker leaves the cluster.
 fn insist<T>(deadline: Instant, ask: impl Fn() -> KafkaResult<T>) -> KafkaResult<T> {
     loop {
         match ask() {

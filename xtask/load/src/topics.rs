@@ -68,7 +68,7 @@ fn create(broker: &str, arguments: &Arguments, names: &[String]) -> anyhow::Resu
     Ok(())
 }
 
-/// An answered CreateTopics does not promise that the partitions can be written to.
+/// A CreateTopics response does not guarantee that the partitions accept writes.
 fn wait_for_leaders(broker: &str, names: &[String], deadline: Instant) -> anyhow::Result<()> {
     let consumer: BaseConsumer = client::config(broker).create()?;
     for name in names {

@@ -1,8 +1,8 @@
-//! Clients beside each other on one broker of ours, in alternation: throughput, and what it costs
-//! the client.
+//! Compares the throughput and the processor time of clients, which take turns on one Odradek
+//! broker.
 //!
-//! All of them have the same size of batches, the same linger and idempotence; each warms up before
-//! its clock starts, which matters most to Java.
+//! All clients have the same batch size, linger time and idempotence. Each warms up before it is
+//! measured, which matters most for Java.
 
 use std::{
     fs,
@@ -35,7 +35,7 @@ enum Client {
     Java(PathBuf),
 }
 
-/// What it does.
+/// The work of a client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Job {
     Produce,
@@ -117,11 +117,11 @@ impl Client {
         }
     }
 
-    /// The program about to do a job on the topic that has its name.
+    /// The command that runs a job on the topic with the client's name.
     fn command(&self, bench: &Bench, job: Job, broker: &str) -> Command {
         let numbers = match job {
             Job::Produce => vec![WARM_UP_BYTES, GB, BATCH_BYTES],
-            // Polls end where they like: something has to be left behind the last byte that counts.
+            // A poll may read more than needed, so some data must remain after the measured bytes.
             Job::Consume => vec![WARM_UP_BYTES / 2, GB],
         };
         let numbers: Vec<_> = numbers.iter().map(ToString::to_string).collect();
@@ -130,8 +130,8 @@ impl Client {
             Self::FranzGo(program) => Command::new(program),
             Self::Java(class_path) => {
                 let mut command = Command::new("java");
-                // The heap of Kafka's brokers: its tools have half of that, too little for the
-                // buffers that all clients have here.
+                // The heap size of Kafka's brokers. Kafka's tools have half of that, which is too
+                // little for the buffers that all clients have here.
                 command.args(["-Xmx1G", "-Xms1G", "-cp"]).arg(class_path);
                 command.arg("Load");
                 command
@@ -184,7 +184,7 @@ fn measure(
 
     let spent_by_broker = running.cpu()?.since(broker_cpu).total();
     let spent_by_all = machine_busy_seconds()? - busy;
-    // The warm-up included, unlike the other figures.
+    // This figure includes the warm-up, unlike the others.
     let spent_by_client = number(&report, "process_cpu_seconds")?;
     let other = spent_by_all - spent_by_broker - spent_by_client;
     let other = (other / begin.elapsed().as_secs_f64()).max(0.0);

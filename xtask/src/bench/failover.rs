@@ -1,11 +1,11 @@
-//! How long writes are not acknowledged when a broker of three fails.
+//! Measures how long writes are not acknowledged when one of three brokers fails.
 //!
 //! Each fault is repeated on a healthy cluster, while each [`Writer`] sends records to every
 //! partition, one at a time. Partitions are grouped by the role of the failed broker: leader,
 //! follower, or none. A silence is a time without acknowledgements. The report also shows the
 //! longest silence in an equal time without a fault, because the machine causes pauses too.
 //!
-//! Apache Kafka's cluster has its turn after ours: the two never run at the same time.
+//! Apache Kafka's cluster runs after ours, never at the same time.
 
 use std::{
     collections::BTreeMap,
@@ -29,10 +29,10 @@ use crate::{
     workspace,
 };
 
-/// How long the silences after a fault are watched at least.
+/// The minimum time for which silences are measured after a fault.
 const WATCH: Duration = Duration::from_millis(1500);
 
-/// How long the silences are watched at least, after a broker has got its partitions back.
+/// The minimum time for which silences are measured after a broker leads its partitions again.
 const HAND_BACK: Duration = Duration::from_millis(500);
 
 /// How long a stopped process stays stopped: longer than the session timeout.
@@ -106,7 +106,7 @@ pub(super) enum Role {
     Nobody,
 }
 
-/// One partition's answer to a question.
+/// A writer's report for one partition.
 #[derive(Debug, Deserialize)]
 struct Silence {
     topic: String,
@@ -115,10 +115,10 @@ struct Silence {
     ongoing_ms: f64,
 }
 
-/// The longest silence in ms that each writer met at the partitions of each role.
+/// The longest silence in ms, by the victim's role in the partition and by writer.
 type Longest = BTreeMap<(Role, Writer), f64>;
 
-/// Longest silences in ms, one for each fault that was made.
+/// Longest silences in ms, one for each injected fault.
 type Figures = BTreeMap<(Fault, Row), Vec<f64>>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -132,7 +132,7 @@ pub(super) enum Row {
     Returning(Writer),
 }
 
-/// A cluster in which faults are made while some partitions are written to.
+/// A cluster into which faults are injected while some partitions are written to.
 pub(super) struct Failover {
     /// The program `odradek-load`.
     pub(super) load: PathBuf,
@@ -140,11 +140,11 @@ pub(super) struct Failover {
     writers: Vec<(Writer, Dialogue)>,
     /// The victim of the last fault.
     victim: Option<i32>,
-    /// Since when each earlier victim leads its partitions again.
+    /// The time since which each earlier victim leads its partitions again.
     back_since: BTreeMap<i32, Instant>,
 }
 
-/// What `odradek-load topics` tells.
+/// The report of `odradek-load topics`.
 #[derive(Debug, Deserialize)]
 struct Created {
     seconds: f64,
@@ -170,7 +170,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Makes the faults on a cluster of that program, which lives as long as this runs.
+/// Starts a cluster of `program`, injects the faults, and stops the cluster.
 fn measure(
     program: &Program,
     load: &Path,
@@ -223,7 +223,7 @@ impl Failover {
     ) -> anyhow::Result<Self> {
         let folder = workspace::target_folder("failover")?;
         let mut cluster = Cluster::start(program, &folder, port, 3, &[])?;
-        // The start has deleted the last cluster. The disk must not be busy with that any more.
+        // The start has deleted the previous cluster. Wait until the disk has finished that work.
         rustix::fs::sync();
         let servers = cluster.bootstrap_servers();
         for (topic, partitions, replicas) in TOPICS {
@@ -270,12 +270,12 @@ impl Failover {
         Running::start("the load", &mut command)
     }
 
-    /// Waits until the cluster is whole.
+    /// Waits until the cluster is healthy.
     pub(super) fn heal(&mut self) -> anyhow::Result<Layout> {
         Layout::heal(&self.load, &mut self.cluster)
     }
 
-    /// Chooses the next victim in a whole cluster. Leaders take turns.
+    /// Chooses the next victim in a healthy cluster. Leaders take turns.
     fn choose(&mut self, fault: Fault, layout: &Layout) -> anyhow::Result<i32> {
         let last = self.victim.map(|id| (id, Instant::now()));
         self.back_since.extend(last);
@@ -294,8 +294,9 @@ impl Failover {
         self.victim.context("there is only the controller")
     }
 
-    /// Makes one fault on a whole cluster, measures, and makes the cluster whole again. A restarted
-    /// broker follows for the time `rest`, and then leads for twice that time before it is killed.
+    /// Injects one fault into a healthy cluster, measures, and lets the cluster recover. A
+    /// restarted broker follows for the time `rest`, and then leads for twice that time before it
+    /// is killed.
     pub(super) fn strike(
         &mut self,
         fault: Fault,
@@ -350,8 +351,8 @@ impl Failover {
         Ok(rows)
     }
 
-    /// Watches a stopped broker until the probe goes on, and resumes it. The other writers may wait
-    /// for its answer until then, because their timeouts are 30 s or more.
+    /// Measures until the probe writes again, and then resumes the stopped broker. The other
+    /// writers may wait for its response until then, because their timeouts are 30 s or more.
     fn watch_pause(&mut self, layout: &Layout, victim: i32) -> anyhow::Result<Longest> {
         let mut longest = self.watch(layout, victim, PAUSE, Some(Writer::Probe))?;
         self.cluster.resume(victim)?;
@@ -363,9 +364,8 @@ impl Failover {
         Ok(longest)
     }
 
-    /// The longest silence that each writer meets at each role's partitions from now on. Watches
-    /// for at least `time`, and until all partitions accept writes. With `only`, waits just for
-    /// that writer.
+    /// Measures the longest silence from now on, by role and writer. Watches for at least `time`,
+    /// and until all partitions accept writes. With `only`, waits just for that writer.
     fn watch(
         &mut self,
         layout: &Layout,

@@ -1,4 +1,4 @@
-//! How long it takes to list the topics of one broker of ours: our tool beside Apache Kafka's.
+//! Measures how long our tool and Apache Kafka's take to list the topics of one Odradek broker.
 
 use std::{
     path::Path,
@@ -19,7 +19,7 @@ use crate::{
 };
 
 const TOPICS: usize = 10;
-/// Times that each tool is started in a run; the run's figure is the median.
+/// How often each tool is started in a run. The run's figure is the median.
 const STARTS: usize = 21;
 const STARTS_OF_KAFKAS: usize = 3;
 

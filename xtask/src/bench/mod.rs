@@ -1,21 +1,24 @@
-//! The figures of docs/benchmarks.md: Odradek and Apache Kafka on one machine, in one run, in
-//! alternation; the brokers under a client that belongs to neither.
+//! Measures the figures of docs/benchmarks.md. Odradek and Apache Kafka take turns on one machine
+//! in one run, under load from an independent client.
 //!
-//! - [`rows`]: what is measured, and the rows about brokers.
-//! - [`clients`]: our client beside others.
-//! - [`list`]: our tool that lists topics beside Kafka's.
+//! - [`rows`]: the list of measurements, and the rows about brokers.
+//! - [`clients`]: our client compared with others.
+//! - [`list`]: our tool that lists topics, compared with Kafka's.
 //! - [`transactions`]: transactions of three sizes.
-//! - [`failover`]: how long writes wait when a broker of three fails.
-//! - [`replication`]: what it costs to have three copies of each record.
-//! - [`size`]: what thousands of partitions cost.
+//! - [`failover`]: how long writes wait when one of three brokers fails.
+//! - [`replication`]: the cost of three replicas of each record.
+//! - [`size`]: the cost of thousands of partitions.
 //! - [`tls`]: records and handshakes over TLS.
 //! - [`report`]: the figures as JSON and as tables.
 //!
-//! Traps that cost us, and how they are avoided: a virtual machine pays for memory that its host
-//! took back, so memory is warmed before every run; a Java program is slow for its first
-//! gigabytes, so both brokers are warmed up before they are measured; other work on the machine
-//! shows in every clock, so what it used is reported beside each figure and processor time is
-//! compared before throughput; two brokers are never loaded at the same time.
+//! Known sources of error, and how they are avoided:
+//!
+//! - A virtual machine is slow on memory that its host took back, so memory is warmed before every
+//!   run.
+//! - A Java program is slow for its first gigabytes, so both brokers are warmed up first.
+//! - Other work on the machine affects all times. Its processor use is reported beside each figure,
+//!   and processor time is compared before throughput.
+//! - Two brokers are never under load at the same time.
 
 mod clients;
 mod failover;
@@ -160,7 +163,7 @@ impl Bench {
         self.brokers_with(&[], &[])
     }
 
-    /// The same with more listeners (see [`more_listeners`]) and more settings.
+    /// Like `brokers`, with more listeners (see [`more_listeners`]) and more settings.
     fn brokers_with(&self, protocols: &[&str], more: &[String]) -> anyhow::Result<Vec<Broker>> {
         fn all<'a>(listeners: &'a [String], more: &'a [String]) -> Vec<&'a str> {
             listeners.iter().chain(more).map(String::as_str).collect()

@@ -1,8 +1,7 @@
-//! What replication costs: three brokers that copy each other's partitions, beside three of Apache
-//! Kafka.
+//! Measures the cost of replication on three brokers, for Odradek and for Apache Kafka.
 //!
-//! Three replicas, two in sync at least, `acks=all`. The two clusters have their turns one after
-//! the other, and again: they never run at the same time.
+//! Three replicas, at least two in sync, `acks=all`. The two clusters take turns and never run at
+//! the same time.
 
 use std::{path::Path, process::Command, thread::sleep, time::Duration};
 
@@ -20,7 +19,7 @@ use crate::{
     workspace,
 };
 
-/// What each cluster is given before it is measured: a Java program is slow until then.
+/// The bytes that each cluster gets before it is measured: a Java program is slow at first.
 const WARM_UP_BYTES: u64 = 2 * GB;
 
 #[derive(Debug, clap::Args)]

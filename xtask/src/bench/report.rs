@@ -1,4 +1,5 @@
-//! The figures: collected by row, shown as a table, saved with the machine they come from.
+//! Collects the figures by row, shows them as tables, and saves them with the machine's
+//! description.
 
 use std::{
     collections::BTreeMap,
@@ -34,7 +35,7 @@ struct Figure {
     values: BTreeMap<&'static str, Vec<f64>>,
 }
 
-/// What stands beside each other.
+/// The kind of subjects that a table compares.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Table {
     /// Brokers, or tools: Odradek, and Apache Kafka or another commit of ours.
@@ -43,11 +44,11 @@ pub(super) enum Table {
     Clients,
 }
 
-/// The figure that says how much to believe the others: not one to compare.
+/// The load from other processes. It shows how reliable a row is, and is not compared.
 pub(super) const OTHERS: &str = "other cores busy";
-/// The subject in Apache Kafka's place when two commits are compared.
+/// The subject that replaces Apache Kafka when two commits are compared.
 pub(super) const OTHER_COMMIT: &str = "other-commit";
-/// The figures of which more is better; of all others less is.
+/// Higher is better for these two figures. Lower is better for all others.
 const THROUGHPUT: &str = "MB/s";
 pub(super) const CONNECTION_RATE: &str = "connections/s";
 
@@ -98,9 +99,9 @@ impl Figures {
         }
     }
 
-    /// Markdown tables: least, median and greatest of the runs, and between the products the ratio
-    /// of the medians. Between two commits also whether every run of one was better than every run
-    /// of the other.
+    /// Markdown tables with the minimum, median and maximum of the runs. Products also get the
+    /// ratio of the medians. For two commits a column shows whether every run of one was better
+    /// than every run of the other.
     pub(super) fn tables(&self) -> String {
         let products = self.table(Table::Products);
         let clients = self.table(Table::Clients);
@@ -151,7 +152,7 @@ impl Figure {
         self.values.get(subject).map_or(&[], Vec::as_slice)
     }
 
-    /// Odradek's median divided by that of the other.
+    /// Odradek's median divided by the median of `other`.
     fn ratio(&self, other: &str) -> String {
         match (median(self.values("odradek")), median(self.values(other))) {
             (Some(odradek), Some(other)) if other != 0.0 && self.name != OTHERS => {
@@ -161,7 +162,7 @@ impl Figure {
         }
     }
 
-    /// `better` or `worse` if the ranges of the two commits lie apart.
+    /// `better` or `worse` if the ranges of the two commits do not overlap.
     fn verdict(&self) -> &'static str {
         let (ours, others) = (self.values("odradek"), self.values(OTHER_COMMIT));
         let is_below = |lower: &[f64], upper: &[f64]| {
@@ -206,7 +207,7 @@ fn spread(values: &[f64]) -> String {
     }
 }
 
-/// Three digits that mean something.
+/// Formats a value with about three significant digits.
 fn short(value: f64) -> String {
     match value.abs() {
         v if 100.0 <= v => format!("{value:.0}"),

@@ -1,4 +1,4 @@
-//! What is measured, and how each figure is obtained.
+//! The rows of the benchmark, and how each figure is obtained.
 
 use std::{
     process::{Child, Command, Stdio},
@@ -19,9 +19,9 @@ use crate::{
 };
 
 pub(super) const GB: u64 = 1_000_000_000;
-/// What each broker is given before it is measured: a Java program is slow until then.
+/// The bytes that each broker gets before it is measured: a Java program is slow at first.
 const WARM_UP_BYTES: u64 = 2 * GB;
-/// What is touched before each run, so that its memory is there.
+/// The memory that is touched before each run, so that the host has mapped it.
 const WARM_MEMORY_BYTES: u64 = 4 * GB;
 pub(super) const STOP_LIMIT: Duration = Duration::from_mins(2);
 
@@ -67,13 +67,13 @@ impl Row {
         Self::Transactions,
     ];
 
-    /// Whether it is measured on brokers that run through several rows.
+    /// Whether the row is measured on brokers that keep running for several rows.
     pub(super) fn shares_brokers(self) -> bool {
         matches!(self, Self::Produce | Self::Consume | Self::Latency)
     }
 }
 
-/// A broker that runs through several rows.
+/// A broker that keeps running for several rows.
 pub(super) struct Subject {
     pub(super) broker: Broker,
     pub(super) running: Running,
@@ -172,7 +172,7 @@ fn measure_latency(
     let (cpu, busy) = (subject.running.cpu()?, machine_busy_seconds()?);
     let report = client(bench, &subject.broker, &["latency", "--topic", topic])?;
     let spent = subject.running.cpu()?.since(cpu);
-    // 15 s that count and 5 s before.
+    // The load lasts 20 s: 5 s of warm-up and 15 s of measurement.
     let other = (machine_busy_seconds()? - busy - spent.total()) / 20.0;
     let name = subject.broker.name();
     let row = "ack latency at 5 000/s";
@@ -276,7 +276,7 @@ fn measure_restart(bench: &Bench, broker: &Broker, figures: &mut Figures) -> any
     running.kill_now()?;
 
     let mut waiting = start_client(bench, broker, &["first-ack", "--topic", "restart"])?;
-    // The client has to be in its retry loop, which starting a process takes less than this for.
+    // Wait until the client is in its retry loop. Its start takes less time than this.
     sleep(Duration::from_millis(300));
     let exec_epoch_ms = epoch_ms();
     let running = broker.spawn(&bench.log(broker));
@@ -297,7 +297,7 @@ fn measure_restart(bench: &Bench, broker: &Broker, figures: &mut Figures) -> any
     Ok(())
 }
 
-/// What a broker and everybody else spent while a client ran.
+/// The processor time of a broker and of all other processes while a client runs.
 pub(super) struct Cost {
     cpu: crate::process::Cpu,
     busy: f64,

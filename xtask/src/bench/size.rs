@@ -1,8 +1,8 @@
 //! Measures the cost of idle partitions on three brokers: creation time, memory, open files, and
 //! the extra time to start a broker and to elect new leaders.
 //!
-//! The failover is the one of [`failover`](super::failover): a few partitions are written to, and
-//! their leader is killed. It must not last longer because of those that are idle.
+//! The failover is measured as in [`failover`](super::failover): a few partitions are written to,
+//! and their leader is killed. The idle partitions must not make it slower.
 
 use std::{
     path::Path,
@@ -18,7 +18,7 @@ use anyhow::Context;
 /// Topics that are created while a producer keeps the disks busy.
 const NEW_TOPICS: u32 = 15;
 
-/// What that producer writes, at most.
+/// The maximum number of bytes that this producer writes.
 const LOAD_BYTES: u64 = 8_000_000_000;
 
 /// Apache Kafka refuses a request that needs more than 10 000 metadata records.

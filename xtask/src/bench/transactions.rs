@@ -1,8 +1,8 @@
 //! Transactions per second, their latency and their cost for the broker. One Java producer commits
 //! one transaction after the other, in the newer protocol (KIP-890).
 //!
-//! Every step is bound by time: 36 s of load for each broker in each run. Many producers warm the
-//! broker up, because Java compiles code by the number of its calls, and one producer mostly waits.
+//! Every step has a fixed duration: 36 s of load for each broker in each run. Many producers warm
+//! the broker up, because Java compiles code only after many calls, and one producer mostly waits.
 
 use serde::Deserialize;
 
@@ -56,7 +56,7 @@ pub(super) fn run(bench: &Bench, runs: u32, figures: &mut Figures) -> anyhow::Re
             println!("{} is warmed up by {warm_up} transactions", broker.name());
             for (_, row) in SIZES {
                 println!("{row} run {run} {}", broker.name());
-                // The step before has filled the warmed memory with its records.
+                // The previous step has filled the warmed memory with its records.
                 warm()?;
                 let (cpu, busy) = (running.cpu()?, machine_busy_seconds()?);
                 let report: Report = client.ask()?;

@@ -93,7 +93,7 @@ impl Voter {
             file.read_exact_at(&mut bytes, 0)?;
             let mut rest = bytes.as_slice();
             let base = number(&take(&mut rest, SEGMENT_HEADER_BYTES)?[16..24]);
-            // A segment overrides the earlier segments from its base on.
+            // A segment overrides the earlier segments from its base index on.
             log.retain(|index, _| *index < base);
             log.extend(std::iter::from_fn(|| frame(&mut rest)));
         }

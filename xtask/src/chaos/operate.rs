@@ -1,10 +1,10 @@
-//! An operator at work: partitions move, brokers are drained, added and removed, from three to five
-//! and back, while others are killed.
+//! A simulated operator moves partitions, and drains, adds and removes brokers, while other brokers
+//! are killed. The cluster has three to five brokers.
 //!
-//! Apache Kafka's own tools move the partitions. `odradek` does what Kafka has no tool for. A step
-//! ends when the cluster is whole again. In a step without a kill, no tool may fail, and no
-//! partition may fall below `min.insync.replicas`. This is not sampled: every entry that the step
-//! has added to the metadata log is read from the files of the voters.
+//! Apache Kafka's own tools move the partitions. `odradek` is used where Kafka has no tool. A step
+//! ends when the cluster is healthy again. In a step without a kill, no tool may fail, and no
+//! partition may fall below `min.insync.replicas`. The check does not sample: it reads every entry
+//! that the step added to the metadata log, from the files of the voters.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -27,22 +27,22 @@ use crate::{
     workspace,
 };
 
-/// As many brokers as there are at most, and at least.
+/// The minimum and maximum number of brokers.
 const BROKERS: std::ops::RangeInclusive<usize> = 3..=5;
 
 /// Replicas of each partition.
 const REPLICAS: usize = 3;
 
-/// A broker is killed in one of so many steps.
+/// A broker is killed in one of this many steps, on average.
 const STEPS_PER_KILL: u32 = 3;
 
 /// `min.insync.replicas` of every topic.
 const MIN_IN_SYNC: usize = 2;
 
-/// How long a command may be repeated while a broker is away.
+/// How long a command may be retried while a broker is down.
 const PATIENCE: Duration = Duration::from_mins(2);
 
-/// What an operator does.
+/// An action of the operator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Verb {
     /// Some partitions go to other brokers.
@@ -54,7 +54,7 @@ enum Verb {
     Add,
     /// A broker is emptied and unregistered with the tools that Kafka has for it.
     Unregister,
-    /// The same with `odradek broker remove`.
+    /// A broker is emptied and unregistered with `odradek broker remove`.
     Remove,
 }
 
@@ -75,14 +75,14 @@ struct Operator<'a> {
     tools: &'a Tools,
     /// The program `odradek`.
     odradek: PathBuf,
-    /// For the files that tools read.
+    /// The folder for the input files of the tools.
     folder: PathBuf,
     cluster: &'a mut Cluster,
     done: BTreeMap<Verb, u32>,
     kills: u32,
 }
 
-/// Does what an operator does, so many steps. Returns what was done.
+/// Runs the requested number of operator steps. Returns a summary.
 pub(super) fn run(
     arguments: &Arguments,
     load: &Path,
@@ -137,7 +137,7 @@ pub(super) fn run(
 }
 
 impl Operator<'_> {
-    /// Each verb once, and then any, as far as the number of brokers allows.
+    /// Chooses each verb once, and then at random, as far as the number of brokers allows.
     fn choose(&mut self, step: u32) -> Verb {
         let first = VERBS.get(step as usize).copied();
         let verb = first
@@ -172,7 +172,7 @@ impl Operator<'_> {
         }
     }
 
-    /// Half of the partitions on any three brokers, in any order.
+    /// A plan that moves about half of the partitions to three random brokers, in random order.
     fn any_plan(&mut self) -> anyhow::Result<serde_json::Value> {
         let layout = Layout::ask(self.load, self.cluster)?;
         let mut brokers = self.cluster.ids();
@@ -191,7 +191,7 @@ impl Operator<'_> {
         Ok(json!({"version": 1, "partitions": moves}))
     }
 
-    /// Begins to move partitions, and kills a broker while they do.
+    /// Starts a reassignment. With `is_killing`, kills a broker while the partitions move.
     fn reassign(&mut self, plan: &serde_json::Value, is_killing: bool) -> anyhow::Result<()> {
         let file = self.folder.join("plan.json");
         fs::write(&file, plan.to_string())?;
@@ -220,7 +220,7 @@ impl Operator<'_> {
         self.tool(&[&["configs"], &broker[..], &change].concat(), None)
     }
 
-    /// The cluster empties the last broker by itself, and forgets it when it has stopped.
+    /// The cluster empties the last broker by itself, and unregisters it when it has stopped.
     fn remove(&mut self, is_killing: bool) -> anyhow::Result<()> {
         let mut others = self.cluster.ids();
         let leaving = others.pop().context("there are brokers")?;
@@ -246,7 +246,7 @@ impl Operator<'_> {
         self.configure(leaving, ["--add-config", "cordoned.log.dirs=*"])?;
         let plan = self.plan_without(&others)?;
         self.reassign(&plan, is_killing)?;
-        // Another broker may get its id.
+        // A later broker may reuse this id.
         self.configure(leaving, ["--delete-config", "cordoned.log.dirs"])?;
         self.cluster.terminate(leaving)?;
         let id = leaving.to_string();
@@ -254,7 +254,7 @@ impl Operator<'_> {
         self.cluster.remove(leaving)
     }
 
-    /// What `--generate` proposes for these brokers and all topics.
+    /// The plan that `--generate` proposes for these brokers and all topics.
     fn plan_without(&self, others: &[i32]) -> anyhow::Result<serde_json::Value> {
         let layout = Layout::ask(self.load, self.cluster)?;
         let topics = layout.partitions.iter().map(|it| it.topic.as_str());
@@ -276,7 +276,7 @@ impl Operator<'_> {
         ids[self.random.usize(0..ids.len())]
     }
 
-    /// Kills any broker, if that is wanted, and returns which.
+    /// Kills a random broker if `is_killing` is set, and returns its id.
     fn kill_if(&mut self, is_killing: bool) -> anyhow::Result<Option<i32>> {
         is_killing
             .then(|| self.kill_one_of(&self.cluster.ids()))
@@ -292,14 +292,14 @@ impl Operator<'_> {
         Ok(victim)
     }
 
-    /// Starts a broker again that was killed, a little later.
+    /// Restarts a killed broker after a short pause.
     fn come_back(&mut self, victim: i32) -> anyhow::Result<()> {
         sleep(Duration::from_millis(self.random.u64(0..2000)));
         self.cluster.spawn(victim)?;
         self.cluster.wait_until_ready(victim)
     }
 
-    /// Runs a tool, which must succeed. While `victim` is dead it may fail: then it is repeated
+    /// Runs a tool, which must succeed. It may fail while `victim` is dead, and is then retried
     /// when that broker is back.
     fn tool(&mut self, arguments: &[&str], victim: Option<i32>) -> anyhow::Result<()> {
         let deadline = Instant::now() + PATIENCE;
@@ -330,7 +330,7 @@ impl Operator<'_> {
             self.tools.command(tool)?
         };
         let servers = self.cluster.bootstrap_servers();
-        // A subcommand stands before the options.
+        // A subcommand comes before the options.
         let is_command = rest.first().is_some_and(|word| !word.starts_with('-'));
         let (word, rest) = rest.split_at(usize::from(is_command));
         command

@@ -1,5 +1,5 @@
 //! Clients move money between accounts in transactions while brokers are killed. After each fault
-//! the clients pause, and the committed records must be exactly those that the clients know.
+//! the clients pause, and the committed records must match the clients' own state exactly.
 //!
 //! A third of the kills hit a coordinator between a decision and its last marker. To make this
 //! moment last, the leader of a partition is stopped first.
@@ -22,7 +22,7 @@ use crate::{
     workspace,
 };
 
-/// The number of decided transactions that lack a committed marker.
+/// The metric that counts decided transactions that still lack a committed marker.
 const ENDING: &str = "odradek_transactions_ending";
 
 /// How long it may take to stop a leader at the right moment.

@@ -1,8 +1,8 @@
 //! A network namespace for one run, in which the connections between brokers can be cut.
 //!
 //! The namespace has only loopback, and ends with its last process, so no rule is ever left behind.
-//! Each broker runs with a group id of its own. nftables finds the sender of a packet by this id,
-//! and the receiver by the port. Packets are dropped in silence, as by a broken switch.
+//! Each broker runs with its own Unix group id. nftables finds the sender of a packet by this id,
+//! and the receiver by the port. Packets are dropped silently, as by a broken switch.
 
 use std::{env, ops::RangeInclusive, os::unix::process::CommandExt, process::Command};
 
@@ -10,7 +10,7 @@ use anyhow::{Context, ensure};
 
 use crate::workspace;
 
-/// Holds the namespace that this program has left.
+/// The environment variable that names the namespace that this program has left.
 const OUTER_VARIABLE: &str = "ODRADEK_OUTER_NETWORK";
 
 /// A broker's group id is this number plus its node id.
@@ -22,12 +22,12 @@ const TABLE: &str = "add table ip cuts; \
     add chain ip cuts received { type filter hook input priority 0; }; \
     add rule ip cuts received meta mark 1 drop";
 
-/// Starts this program again in a new namespace, with the same arguments. Returns in the new
-/// namespace, or after a line that says why there is none. Nothing can be downloaded afterwards.
+/// Restarts this program in a new namespace, with the same arguments. Returns in the new namespace,
+/// or prints why there is none and returns. Nothing can be downloaded afterwards.
 pub(crate) fn enter() -> anyhow::Result<()> {
     if is_own() {
         workspace::output(Command::new("ip").args(["link", "set", "lo", "up"]))?;
-        // With only 127.0.0.1, glibc takes IPv4 for unused and resolves no address for librdkafka.
+        // With only 127.0.0.1, glibc treats IPv4 as unused and resolves no address for librdkafka.
         workspace::output(Command::new("ip").args(["address", "add", "127.0.0.2/8", "dev", "lo"]))?;
         return nft(TABLE);
     }

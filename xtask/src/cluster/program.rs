@@ -1,4 +1,4 @@
-//! What runs on the nodes of a cluster: Odradek, or Apache Kafka to compare it with.
+//! The program on the nodes of a cluster: Odradek, or Apache Kafka for comparison.
 
 use std::{
     io::{Read, Write},
@@ -56,17 +56,17 @@ impl Program {
         command
     }
 
-    /// Whether a node says that clients may come.
+    /// Whether a node is ready for clients.
     pub(super) fn is_ready(&self, client: SocketAddr, admin: SocketAddr) -> bool {
         match self {
             Self::Odradek(_) => says_ready(admin),
-            // It answers nobody before the controller lets it serve.
+            // Kafka answers no request before the controller lets it serve.
             Self::Kafka(_) => answers_metadata(client),
         }
     }
 }
 
-/// Whether `/readyz` says yes.
+/// Whether `/readyz` returns 200.
 fn says_ready(address: SocketAddr) -> bool {
     request(address, "GET", "/readyz").is_ok_and(|answer| answer.starts_with("HTTP/1.1 200"))
 }
@@ -79,7 +79,7 @@ pub(super) fn metric(address: SocketAddr, name: &str) -> Option<f64> {
     value.trim().parse().ok()
 }
 
-/// Asks the admin port for a page, and returns the answer with its header.
+/// Sends a request to the admin port, and returns the response with its header.
 pub(super) fn request(address: SocketAddr, method: &str, page: &str) -> std::io::Result<String> {
     let mut stream = TcpStream::connect_timeout(&address, Duration::from_millis(200))?;
     stream.set_read_timeout(Some(Duration::from_secs(5)))?;

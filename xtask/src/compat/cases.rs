@@ -1,13 +1,13 @@
-//! The cases: what every client is asked to do, in the order of the table.
+//! The cases that every client runs, in the order of the table.
 //!
-//! The names are the agreement with the programs under `tests/compat`; what a case means is written
-//! here once and becomes part of docs/compatibility.md.
+//! The programs under `tests/compat` use the same names. The meaning of each case is written only
+//! here, and becomes part of docs/compatibility.md.
 
 /// One row of the table.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Case {
     pub(super) name: &'static str,
-    /// What passing it shows.
+    /// The behaviour that a pass proves.
     pub(super) meaning: &'static str,
 }
 
@@ -147,11 +147,11 @@ pub(super) const CASES: &[Case] = &[
     ),
 ];
 
-/// The cases of these names, in the order of the table; all of them without a name.
+/// The cases with these names, in the order of the table. All cases if `names` is empty.
 ///
 /// # Errors
 ///
-/// The first name that is no case.
+/// Names the first unknown case.
 pub(super) fn named(names: &[String]) -> anyhow::Result<Vec<&'static Case>> {
     if let Some(unknown) = names
         .iter()

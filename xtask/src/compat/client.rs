@@ -1,7 +1,7 @@
-//! A client program: a folder under `tests/compat`, what it needs, and how it is built.
+//! A client program: its folder under `tests/compat`, its requirements, and its build.
 //!
-//! A folder is copied to `target/compat/build` and built there, so that what package managers
-//! download and compilers write never lands beside the sources.
+//! The folder is copied to `target/compat/build` and built there, so that downloads and build
+//! output never land beside the sources.
 
 use std::{
     collections::BTreeMap,
@@ -17,7 +17,7 @@ use serde::Deserialize;
 
 use crate::{peer::Peer, process::wait_at_most, workspace};
 
-/// What a client needs when it needs Apache Kafka's tools: not a program, but the fetched jars.
+/// The requirement of a client that needs Apache Kafka's tools. It means the fetched jars.
 const KAFKA_TOOLS: &str = "kafka-tools";
 
 /// The time limit of each build step, so that a dead network does not block other clients.
@@ -27,7 +27,7 @@ const BUILD_LIMIT: Duration = Duration::from_mins(5);
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Manifest {
-    /// What people call it.
+    /// The client's display name.
     pub(super) name: String,
     /// The pinned version.
     pub(super) version: String,
@@ -37,19 +37,19 @@ pub(super) struct Manifest {
     /// Programs that must be on the PATH, or `kafka-tools`.
     #[serde(default)]
     needs: Vec<String>,
-    /// Downloads what the build needs, or checks that it is there. Where this fails the client is
-    /// skipped: a machine without a network is no reason to fail.
+    /// The command that downloads the build's dependencies, or checks that they are there. If it
+    /// fails, the client is skipped: a machine without a network is no reason to fail.
     prepare: Option<Vec<String>>,
-    /// Compiles it, offline. Where this fails the run fails.
+    /// The command that compiles the client, offline. If it fails, the run fails.
     build: Option<Vec<String>>,
-    /// Runs one case: BOOTSTRAP PREFIX CASE are added.
+    /// The command that runs one case. BOOTSTRAP PREFIX CASE are appended.
     run: Vec<String>,
 }
 
 /// A client, found but not built.
 #[derive(Debug)]
 pub(super) struct Client {
-    /// The folder's name, by which it is chosen.
+    /// The name of the client's folder, which selects it on the command line.
     pub(super) id: String,
     pub(super) manifest: Manifest,
 }
@@ -65,11 +65,11 @@ pub(super) struct Program {
 /// The result of building a client.
 pub(super) enum Build {
     Ready(Program),
-    /// Something is not there on this machine.
+    /// A requirement is missing on this machine.
     Skipped(String),
 }
 
-/// The clients of these ids, sorted; all of them without an id.
+/// The clients with these ids, sorted. All clients if `ids` is empty.
 pub(super) fn find(ids: &[String]) -> anyhow::Result<Vec<Client>> {
     let folder = workspace::root().join("tests/compat");
     let mut clients = Vec::new();
@@ -102,7 +102,7 @@ fn read(path: &Path) -> anyhow::Result<Client> {
 }
 
 impl Client {
-    /// Copies, prepares and builds it.
+    /// Copies, prepares and builds the client.
     ///
     /// # Errors
     ///
@@ -143,7 +143,7 @@ impl Client {
         Ok(Build::Ready(program))
     }
 
-    /// Brings the build folder up to date with the sources and leaves what was built there.
+    /// Copies changed sources to the build folder, and keeps the earlier build output.
     fn copy(&self) -> anyhow::Result<PathBuf> {
         let prefix = format!("tests/compat/{}/", self.id);
         let build = workspace::target_folder(&format!("compat/build/{}", self.id))?;
@@ -153,7 +153,7 @@ impl Client {
             };
             let target = build.join(name);
             let source = fs::read(workspace::root().join(&file))?;
-            // An untouched file keeps its time, so that nothing is built again for it.
+            // An unchanged file keeps its modification time, so it causes no rebuild.
             if fs::read(&target).is_ok_and(|there| there == source) {
                 continue;
             }
@@ -171,12 +171,12 @@ impl Program {
         self.start(&self.argv)
     }
 
-    /// `{workspace}` in a word is the folder of the root manifest.
+    /// Builds a command. `{workspace}` in a word stands for the folder of the root manifest.
     fn start(&self, argv: &[String]) -> Command {
         let root = workspace::root().display().to_string();
         let mut words = argv.iter().map(|word| word.replace("{workspace}", &root));
         let program = words.next().unwrap_or_default();
-        // A program of the folder itself is found there, one of the system on the PATH.
+        // Look for the program in the client's folder, and otherwise on the PATH.
         let local = self.folder.join(&program);
         let mut command = if program.contains('/') && local.is_file() {
             Command::new(local)
@@ -191,7 +191,7 @@ impl Program {
         command
     }
 
-    /// Runs a step of the build to its end; `Err` inside holds the last line of its output.
+    /// Runs a build step to its end. The inner `Err` holds the last line of its output.
     fn finish(&self, argv: &[String], log: &Path) -> anyhow::Result<Result<(), String>> {
         let output = fs::File::create(log)?;
         let mut command = self.start(argv);

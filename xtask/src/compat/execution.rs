@@ -1,4 +1,4 @@
-//! Running cases: one process for each, several at a time, none for longer than its limit.
+//! Runs cases: one process for each, several at a time, each with a time limit.
 
 use std::{
     fs,
@@ -26,7 +26,7 @@ const CASE_LIMIT: Duration = Duration::from_mins(3);
 /// A program exits with this code if its client cannot do the case.
 const CANNOT: i32 = 77;
 
-/// How a case went.
+/// The result of a case.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Outcome {
     Passed,
@@ -39,12 +39,12 @@ pub(super) enum Outcome {
 /// Where and under which name cases run.
 #[derive(Debug)]
 pub(super) struct Place<'a> {
-    /// The folder's name of the client.
+    /// The name of the client's folder.
     pub(super) client: &'a str,
     pub(super) bootstrap: &'a str,
-    /// Where each case's output goes, as `CASE.out` and `CASE.err`.
+    /// The folder for the output of each case: `CASE.out` and `CASE.err`.
     pub(super) logs: &'a Path,
-    /// Cases at a time.
+    /// The number of cases that run at the same time.
     pub(super) jobs: usize,
     /// More environment variables for the program.
     pub(super) environment: &'a [(&'a str, String)],

@@ -1,13 +1,13 @@
 //! Kills a leader in the middle of each case. The cases of one round share one kill.
 //!
 //! Many cases take only milliseconds, so their processes are paused with SIGSTOP. The files of the
-//! brokers show how far a case is. A round has three steps:
+//! brokers show the progress of a case. A round has three steps:
 //!
 //! 1. Each case is paused when its topic exists. The victim becomes the leader of partition 0.
 //! 2. Each case goes on, and is paused again when its first records are in a log.
 //! 3. The victim is killed, and all cases go on.
 //!
-//! A case that passed without the death of its leader runs again. A case that failed does not.
+//! A case that passed without losing its leader runs again. A case that failed does not.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -67,7 +67,7 @@ const RUNS_MAX: u32 = 3;
 #[derive(Clone, Copy)]
 struct Turn {
     case: &'static Case,
-    /// From 1.
+    /// The number of this run of the case, from 1.
     run: u32,
 }
 
@@ -126,7 +126,7 @@ pub(super) fn run_all(
             }
             outcomes.insert(case.name, outcome);
         }
-        // Also after the last round: the victim must be able to copy what it missed.
+        // Also after the last round: the victim must be able to replicate the records it missed.
         killer.cluster.wait_until_ready(victim)?;
         Layout::heal(&killer.load, &mut killer.cluster)?;
     }
@@ -191,7 +191,7 @@ impl Killer<'_> {
         Ok(cases)
     }
 
-    /// Pauses each case that has a partition with at least so many bytes. Returns whether all
+    /// Pauses each case that has a partition with at least `bytes_min` bytes. Returns whether all
     /// cases are paused or have ended.
     fn pause_at(&self, cases: &mut [Started], bytes_min: u64) -> anyhow::Result<bool> {
         let folders = self.partition_folders()?;

@@ -1,9 +1,9 @@
-//! One group of three different clients: whatever they agree on, every record is read, and no
-//! partition has two readers.
+//! One group of three different clients. With every assignor, every record must be read, and no
+//! partition may have two readers.
 //!
 //! Java, librdkafka and this project's client share the partitions of one topic while a producer
-//! writes into it, and come and go one after the other. Each program has a mode for that in which
-//! it prints what it is assigned and what it reads, and leaves when its standard input ends.
+//! writes into it. They join and leave one after the other. Each program has a mode for this test:
+//! it prints its assignment and the records that it reads, and leaves when its standard input ends.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -31,7 +31,7 @@ pub(super) const ASSIGNORS: [&str; 3] = ["range", "roundrobin", "cooperative-sti
 
 const PARTITIONS: usize = 6;
 
-/// For each change of the group, for the rest of the records, and for a member to end.
+/// The time limit for a change of the group, for the remaining records, and for a member to end.
 const PATIENCE: Duration = Duration::from_mins(1);
 
 /// The group is stable after this time without a change. It covers several heartbeats.
@@ -62,7 +62,7 @@ const CHANGES: [Change; 9] = [
     Change::Dies("java"),
 ];
 
-/// Plays all changes with each assignor at the same time.
+/// Runs all changes once for each assignor, in parallel.
 pub(super) fn run(
     programs: &BTreeMap<&'static str, Program>,
     bootstrap: &str,
@@ -84,16 +84,16 @@ pub(super) fn run(
 /// A partition and an offset.
 type Place = (u32, u64);
 
-/// What a program says.
+/// One line of a program's output.
 #[derive(Debug, PartialEq, Eq)]
 enum Line {
-    /// `= 0 1 2`: what it reads from now on.
+    /// `= 0 1 2`: the partitions that the program reads from now on.
     Assigned(BTreeSet<u32>),
-    /// `2:17`: a record that it has read, or written.
+    /// `2:17`: a record that the program has read or written.
     Record(Place),
 }
 
-/// A line of a program's, or the end of its output.
+/// A program's name with one of its lines, or with `None` at the end of its output.
 type Event = (&'static str, Option<Line>);
 
 struct Group<'a> {
@@ -109,19 +109,19 @@ struct Group<'a> {
     seen: Seen,
 }
 
-/// What the programs have said so far.
+/// The state that the programs have reported so far.
 #[derive(Debug, Default)]
 struct Seen {
     assigned: BTreeMap<&'static str, BTreeSet<u32>>,
-    /// Since when nobody's partitions have changed.
+    /// The time of the last change of an assignment.
     unchanged_since: Option<Instant>,
-    /// Since when some partition has two readers.
+    /// The time since which some partition has two readers.
     overlapping_since: Option<Instant>,
     written: BTreeSet<Place>,
     read: BTreeSet<Place>,
 }
 
-/// The name of the program that writes, beside those of the members.
+/// The name of the program that writes. It differs from the names of the members.
 const WRITER: &str = "writer";
 
 impl<'a> Group<'a> {
@@ -190,7 +190,7 @@ impl<'a> Group<'a> {
         Ok(())
     }
 
-    /// Ends a program's input and waits until it has ended in good order.
+    /// Closes a program's input and waits until it exits successfully.
     fn leave(&mut self, name: &'static str) -> anyhow::Result<()> {
         let mut child = self.running.remove(name).context("it runs")?;
         drop(child.stdin.take());
@@ -233,7 +233,7 @@ impl<'a> Group<'a> {
         bail!("{name} does not end")
     }
 
-    /// Waits until all partitions are shared, and stay so.
+    /// Waits until all partitions are assigned evenly and the group is stable.
     fn settle(&mut self) -> anyhow::Result<()> {
         let deadline = Instant::now() + PATIENCE;
         loop {
@@ -344,7 +344,7 @@ impl Seen {
         self.unchanged_since.is_some_and(lasts)
     }
 
-    /// Every partition has one reader, and every member its part.
+    /// Whether every partition has one reader, and every member has an equal share.
     fn is_shared(&self) -> bool {
         let fair = PARTITIONS.checked_div(self.assigned.len());
         !self.overlaps()
@@ -353,7 +353,7 @@ impl Seen {
     }
 }
 
-/// Sends a program's lines on until it ends.
+/// Forwards a program's lines until it ends.
 fn forward(name: &'static str, output: ChildStdout, sender: &Sender<Event>) {
     let lines = BufReader::new(output).lines().map_while(Result::ok);
     for line in lines.filter_map(|line| parse(&line)) {
@@ -361,11 +361,11 @@ fn forward(name: &'static str, output: ChildStdout, sender: &Sender<Event>) {
             return;
         }
     }
-    // Nobody listens any more when the run has failed.
+    // The receiver is gone if the run has failed.
     let _ = sender.send((name, None));
 }
 
-/// Whatever else a program prints is of no interest.
+/// Returns `None` for all other output of a program.
 fn parse(line: &str) -> Option<Line> {
     if let Some(partitions) = line.strip_prefix('=') {
         let partitions = partitions.split_whitespace().map(str::parse);

@@ -1,9 +1,9 @@
-//! Every client people use, every case, on a fresh Odradek and on a fresh Apache Kafka.
+//! Runs every case with every common client, on a fresh Odradek and on a fresh Apache Kafka.
 //!
 //! In the order of a run:
 //!
-//! - [`client`]: the programs under `tests/compat`: what each needs, copied and built.
-//! - [`cases`]: what each is asked to do.
+//! - [`client`]: copies and builds the programs under `tests/compat`.
+//! - [`cases`]: the cases that each client runs.
 //! - [`execution`]: one process per case.
 //! - [`nemesis`]: kills one broker after the other while the mixed group runs.
 //! - [`leader_kill`]: kills a leader in the middle of each case.
@@ -127,7 +127,7 @@ impl Subject {
     }
 }
 
-/// What all clients of a run share.
+/// The state that all clients of a run share.
 struct Run {
     odradek: Option<PathBuf>,
     peer: Option<Peer>,
@@ -143,7 +143,7 @@ struct Run {
 enum Brokers {
     One,
     Three,
-    /// One of them is killed again and again.
+    /// Three brokers, one of which is killed again and again.
     ThreeOneDying,
 }
 
@@ -182,7 +182,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     findings.judge(arguments.require == Some(Require::All))
 }
 
-/// What each part found out, if it ran.
+/// The results of each part, if it ran.
 #[derive(Debug)]
 struct Findings {
     clients: Option<Results>,
@@ -351,7 +351,8 @@ impl Run {
         Ok(MixedResults::Played(outcomes))
     }
 
-    /// Starts a broker for one purpose; its output goes into the folder.
+    /// Starts a fresh broker, and calls `purpose` with its address. The broker's output goes into
+    /// `logs`.
     fn on_a_fresh_broker<T>(
         &self,
         subject: Subject,
@@ -418,7 +419,7 @@ fn remove(folder: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The first of so many free ports in a row.
+/// The first of `count` consecutive free ports.
 fn free_ports(from: u16, count: u16) -> anyhow::Result<u16> {
     let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
     let mut firsts = (from..32768 - count).step_by(usize::from(count));

@@ -1,4 +1,4 @@
-//! Kills one broker of a cluster after the other while clients are at work.
+//! Kills one broker of a cluster after the other while clients run.
 
 use std::{
     sync::mpsc::{self, RecvTimeoutError},
@@ -10,13 +10,13 @@ use anyhow::anyhow;
 
 use crate::cluster::Cluster;
 
-/// How long all brokers run between two kills: clients get some work done.
+/// How long all brokers run between two kills, so that clients make progress.
 const PEACE: Duration = Duration::from_secs(5);
 
-/// How long a killed broker stays away.
+/// How long a killed broker stays down.
 pub(super) const ABSENCE: Duration = Duration::from_secs(2);
 
-/// Does `work` with the addresses of all brokers, while one after the other dies and comes back.
+/// Calls `work` with the addresses of all brokers, and meanwhile kills and restarts them in turn.
 pub(super) fn beside<T>(
     mut cluster: Cluster,
     work: impl FnOnce(&str) -> anyhow::Result<T>,

@@ -10,7 +10,7 @@ use crate::{peer, workspace};
 const BEGIN: &str = "<!-- Written by `cargo xtask compat --save` from here -->";
 const END: &str = "<!-- to here -->";
 
-/// All that a run found out.
+/// The results of all clients.
 #[derive(Debug)]
 pub(super) struct Results {
     cases: Vec<&'static Case>,
@@ -18,11 +18,11 @@ pub(super) struct Results {
     columns: Vec<Column>,
 }
 
-/// What one client found out.
+/// The results of one client.
 #[derive(Debug)]
 pub(super) struct Column {
     pub(super) client: Client,
-    /// Why it did not run.
+    /// The reason why the client did not run.
     skipped: Option<String>,
     /// In the order of the cases.
     pub(super) outcomes: Vec<(Subject, Vec<Outcome>)>,
@@ -91,7 +91,7 @@ impl Results {
         marks.join(" ")
     }
 
-    /// For a terminal.
+    /// The table for a terminal.
     pub(super) fn table(&self) -> String {
         let names: Vec<_> = self.subjects.iter().map(|s| s.name()).collect();
         let ids = self.columns.iter().map(|column| column.client.id.clone());
@@ -104,7 +104,7 @@ impl Results {
         lines.join("\n")
     }
 
-    /// Why clients were skipped, cases could not be done, or failed.
+    /// The reasons for skipped clients, unsupported cases and failed cases.
     pub(super) fn remarks(&self) -> Vec<String> {
         self.columns
             .iter()
@@ -141,7 +141,7 @@ impl Results {
         lines
     }
 
-    /// What is written into docs/compatibility.md.
+    /// The text for docs/compatibility.md.
     fn markdown(&self) -> String {
         let clients = self.columns.iter().map(|column| {
             let Client { id, manifest } = &column.client;
@@ -172,12 +172,12 @@ impl Results {
     }
 }
 
-/// How the group of different clients fared.
+/// The results of the group of different clients.
 #[derive(Debug)]
 pub(super) enum MixedResults {
-    /// Why it did not run.
+    /// The group did not run, for this reason.
     Skipped(String),
-    /// For each broker and assignor.
+    /// The outcomes for each broker and assignor.
     Played(Vec<(Subject, Vec<Outcome>)>),
 }
 
@@ -198,7 +198,7 @@ impl MixedResults {
         outcomes.filter(|it| **it != Outcome::Passed).count()
     }
 
-    /// For a terminal.
+    /// The text for a terminal.
     pub(super) fn text(&self) -> String {
         let mut lines = Vec::new();
         if let Self::Skipped(reason) = self {
@@ -219,7 +219,7 @@ impl MixedResults {
         lines.join("\n")
     }
 
-    /// For docs/compatibility.md: ours, and then Kafka's.
+    /// The table for docs/compatibility.md: Odradek's mark, and then Kafka's.
     fn markdown(&self) -> String {
         let mut text = "| Assignor | Result |\n|---|---|\n".to_owned();
         for (number, assignor) in ASSIGNORS.iter().enumerate() {
@@ -234,7 +234,7 @@ impl MixedResults {
     }
 }
 
-/// Adds a case to those of its reason, once.
+/// Adds a case to the list of its reason, once.
 fn add<'a>(reasons: &mut Vec<(&'a str, Vec<&'a str>)>, reason: &'a str, case: &'a str) {
     match reasons.iter_mut().find(|(known, _)| *known == reason) {
         Some((_, cases)) if cases.contains(&case) => {}
@@ -249,7 +249,7 @@ fn in_columns(first: &str, rest: impl Iterator<Item = String>) -> String {
     line.trim_end().to_owned()
 }
 
-/// Writes what lies between the marks of docs/compatibility.md.
+/// Replaces the text between the marks of docs/compatibility.md.
 pub(super) fn save(findings: &Findings) -> anyhow::Result<()> {
     let (Some(clients), Some(mixed), Some(commands)) =
         (&findings.clients, &findings.mixed, &findings.commands)
@@ -280,7 +280,7 @@ pub(super) fn save(findings: &Findings) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What the second table shows.
+/// The description of the second table.
 const MIXED: &str = "\
 Java, librdkafka and this project's client share the six partitions of one topic while a producer
 writes. They join and leave one after the other, and one is killed. After each change every

@@ -31,12 +31,12 @@ const PACKAGE: &str = "org.apache.kafka.common.security";
 #[derive(Debug, Clone, Copy)]
 struct Access {
     protocol: &'static str,
-    /// `None` for SSL, where the client shows a certificate.
+    /// `None` for SSL, where the client presents a certificate.
     mechanism: Option<&'static str>,
     port: u16,
 }
 
-/// What all clients of a run share.
+/// The state that all clients of a run share.
 struct Ground<'a> {
     run: &'a Run,
     cases: Vec<&'static Case>,
@@ -215,7 +215,7 @@ impl Ground<'_> {
 }
 
 impl Access {
-    /// All ways into a broker whose first listener has that port.
+    /// All ways to connect to a broker whose first listener has that port.
     fn all(port: u16) -> impl Iterator<Item = Self> {
         let listeners = PROTOCOLS.into_iter().zip(port + 2..);
         listeners.flat_map(|(protocol, port)| {
@@ -241,7 +241,7 @@ impl Access {
     }
 }
 
-/// A part of the names of topics.
+/// This text becomes part of topic names.
 impl fmt::Display for Access {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mechanism = self.mechanism.unwrap_or("certificate");

@@ -1,5 +1,5 @@
-//! One list of commands for every set of tools and every broker: an administrator sets up users,
-//! ACLs and quotas, and then right and wrong clients try each protected listener.
+//! One list of commands for every set of tools and every broker. An administrator sets up users,
+//! ACLs and quotas. Then clients with good and bad credentials try each protected listener.
 
 use std::process::Stdio;
 
@@ -44,7 +44,7 @@ const ADMINISTRATION: &[(&str, &str)] = &[
     ),
 ];
 
-/// The command of the clients. alice has the right to it, and bob has not.
+/// The command that each client tries. alice is allowed to run it, and bob is not.
 const ATTEMPT: &str = "configs --alter --topic orders --add-config retention.ms=86400000";
 
 /// Whether a command succeeds, and a pattern in its output.
@@ -117,7 +117,7 @@ fn attempts() -> [(Client, Expected<'static>); 12] {
         (plain("bob", "b"), NO_RIGHT),
         (plain("alice", "b"), BAD_PASSWORD),
         (scram(Some("alice"), "alice", "a"), SERVED),
-        // The login names the principal, not the certificate.
+        // The principal comes from the SASL login, not from the certificate.
         (scram(Some("alice"), "bob", "b"), NO_RIGHT),
         (scram(Some("alice"), "alice", "b"), BAD_PASSWORD),
         (scram(Some("expired"), "alice", "a"), BAD_CERTIFICATE),

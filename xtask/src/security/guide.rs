@@ -14,7 +14,7 @@ const BEFORE: &str = "trap bin/kafka-server-stop.sh EXIT
 bin/kafka-server-start.sh -daemon config/server.properties
 ";
 
-/// The record of the guide has arrived, and alice has no right that the guide did not give her.
+/// Checks that the guide's record has arrived, and that alice has only the rights from the guide.
 const AFTER: &str = r#"
 as="--bootstrap-server localhost:9092 --command-config"
 test "$(bin/kafka-get-offsets.sh $as admin.properties --topic orders)" = orders:0:1

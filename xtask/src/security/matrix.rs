@@ -1,4 +1,4 @@
-//! Compares the answers of two brokers to the requests of `tests/compat/rights`.
+//! Compares the responses of two brokers to the requests of `tests/compat/rights`.
 
 use std::{fs, process::Command};
 
@@ -18,8 +18,8 @@ pub(super) fn ask(setup: &Setup, seed: Option<u64>) -> anyhow::Result<String> {
     workspace::output(command.args([seed.to_string(), cells.to_string()]))
 }
 
-/// Prints and counts the differences that docs/compatibility.md does not name. The document names
-/// one by a row of a table that begins with the request, our answer and Kafka's.
+/// Prints and counts the differences that docs/compatibility.md does not list. A listed difference
+/// is a table row that begins with the request, our answer and Kafka's answer.
 pub(super) fn compare(ours: &str, theirs: &str) -> anyhow::Result<usize> {
     let document = fs::read_to_string(workspace::root().join("docs/compatibility.md"))?;
     let cells = ours.lines().count();

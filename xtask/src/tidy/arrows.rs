@@ -1,4 +1,4 @@
-//! Arrows between packages: which one may use which. The table is the one of ARCHITECTURE.md.
+//! Checks the dependencies (arrows) between packages against the table of ARCHITECTURE.md.
 
 use std::process::Command;
 
@@ -8,7 +8,7 @@ use serde::Deserialize;
 use super::Findings;
 use crate::workspace;
 
-/// What each package may use of our own. Tests of a package may use more.
+/// The packages of ours that each package may use. Its tests may use more.
 const CRATES: &[(&str, &[&str])] = &[
     ("odradek-protocol", &[]),
     ("odradek-disk", &[]),

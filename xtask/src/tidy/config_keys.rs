@@ -1,4 +1,4 @@
-//! A setting that is documented as effective and read by nobody would be a lie.
+//! Finds settings that are documented as effective, but that the broker never reads.
 
 use super::{File, Findings};
 

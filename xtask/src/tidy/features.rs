@@ -1,4 +1,4 @@
-//! Dependencies whose features depend on what is built: cargo compiles those twice.
+//! Finds dependencies whose features differ between builds, because cargo compiles them twice.
 //!
 //! Cargo gives a dependency the features that the packages of one command ask for. Two commands
 //! that ask for different features compile the dependency, and everything that uses it, once each.
@@ -14,8 +14,8 @@ const SHIPPED: &[&str] = &[
     "--package=odradek-cli",
 ];
 
-/// Two builds that follow each other, as flags of `cargo tree`, and where to name a feature that
-/// only the second has.
+/// Two consecutive builds, as flags of `cargo tree`, and the place in which to add a feature that
+/// only the second build has.
 const BUILDS: &[(&[&str], &[&str], &str)] = &[
     (
         &["--edges=no-dev", "--package=odradek-broker"],

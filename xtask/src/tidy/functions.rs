@@ -1,5 +1,5 @@
-//! Functions fit on a screen. Those that were longer when the rule came stand in a list that may
-//! only get shorter.
+//! Functions must fit on a screen. A list exempts the functions that were longer before this rule.
+//! That list may only get shorter.
 
 use super::{File, Findings, syntax::Syntax};
 

@@ -1,5 +1,5 @@
-//! Arrows between the modules of one crate point down: no module uses one above it, and no two use
-//! each other, directly or through others.
+//! Checks the dependencies (arrows) between the modules of one crate. No module may use a module of
+//! a higher layer, and modules may not form a cycle.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,8 +8,8 @@ use super::{
     modules::{Arrow, Modules},
 };
 
-/// Folders whose modules stand in layers, upper ones first. A module may use those of lower lines.
-/// Modules of one line may not use each other.
+/// Folders whose modules form layers, one line for each layer, highest first. A module may use the
+/// modules of lower lines. Modules of one line may not use each other.
 const LAYERS: &[(&str, &[&str])] = &[
     (
         "broker/src",
@@ -47,7 +47,8 @@ const LAYERS: &[(&str, &[&str])] = &[
     ),
 ];
 
-/// Arrows that close a circle, older than the rule: folder, who uses, who is used. Add none.
+/// Arrows that close a cycle and are older than the rule: folder, using module, used module. Add
+/// none.
 const KNOWN: &[(&str, &str, &str)] = &[
     ("broker/src/coordinator", "offsets", "shard"),
     ("broker/src/coordinator", "timers", "shard"),
@@ -139,7 +140,7 @@ fn check_circles(
         });
         let steps: Vec<_> = steps.collect();
         findings.add_whole(format!("{folder}: a circle: {}", steps.join(", ")));
-        // Other circles may be there without this one.
+        // Look for other cycles without this one.
         others.retain(|arrow| !circle.iter().any(|step| step.from == arrow.from));
     }
     for (_, from, to) in known.iter().filter(|known| known.0 == folder) {
@@ -153,7 +154,7 @@ fn check_circles(
     }
 }
 
-/// A circle with as few steps as possible for its first module.
+/// A shortest cycle through the first module that is part of one.
 fn circle<'a, 'f>(arrows: &[&'a Arrow<'f>]) -> Option<Vec<&'a Arrow<'f>>> {
     let modules: BTreeSet<&str> = arrows.iter().map(|arrow| arrow.from).collect();
     modules
@@ -161,7 +162,7 @@ fn circle<'a, 'f>(arrows: &[&'a Arrow<'f>]) -> Option<Vec<&'a Arrow<'f>>> {
         .find_map(|module| way(module, module, arrows))
 }
 
-/// The shortest way from one module to another, arrow by arrow.
+/// The shortest path from one module to another, arrow by arrow.
 fn way<'a, 'f>(start: &str, end: &str, arrows: &[&'a Arrow<'f>]) -> Option<Vec<&'a Arrow<'f>>> {
     // The arrow by which each module was reached first.
     let mut reached_by: BTreeMap<&str, &'a Arrow<'f>> = BTreeMap::new();
@@ -194,7 +195,7 @@ mod tests {
         *,
     };
 
-    /// What is found in a folder `a/src` with these files.
+    /// The findings for a folder `a/src` with these files.
     fn findings(
         files: &[(&str, &str)],
         layers: &[&str],

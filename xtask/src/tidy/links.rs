@@ -1,8 +1,7 @@
-//! Documents: a link or a named file that is not there misleads the reader who needs it most.
+//! Finds broken links and names of missing files in documents.
 //!
-//! Checked are relative links, and in the documents about the whole repository also the file names
-//! in backticks that look like paths of it.
-//! Addresses on the net are not followed.
+//! Relative links are checked in all documents. Paths in backticks are checked only in the
+//! documents about the whole repository. Internet addresses are not followed.
 
 use std::path::Path;
 

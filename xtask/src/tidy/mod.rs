@@ -7,14 +7,14 @@
 //! - [`arrows`]: which package may use which.
 //! - [`layers`]: which module may use which, and modules that use each other.
 //! - [`features`]: dependencies that cargo would compile twice.
-//! - [`links`]: documents that point at something that is not there.
-//! - [`config_keys`]: settings that nobody reads.
+//! - [`links`]: broken links in documents.
+//! - [`config_keys`]: settings that the broker never reads.
 //! - [`commits`]: titles and bodies of commits.
 //!
-//! [`syntax`] reads Rust files for these rules, and [`modules`] knows what a path leads to.
+//! [`syntax`] reads Rust files for these rules, and [`modules`] resolves paths to modules.
 //!
-//! A rule that is wrong is changed for everybody. The only exceptions are the long functions and
-//! the circles that are older than their rule; both lists can only get shorter.
+//! A wrong rule is changed for everybody. The only exceptions are the long functions and the cycles
+//! that are older than their rule. Both lists can only get shorter.
 
 #![expect(
     clippy::case_sensitive_file_extension_comparisons,
@@ -57,7 +57,7 @@ impl File {
     }
 }
 
-/// Collects what is wrong, as `file:line: what, and what to do`.
+/// Collects the findings, as `file:line: problem and remedy`.
 #[derive(Default)]
 struct Findings(Vec<String>);
 
@@ -111,7 +111,7 @@ fn check(files: &[File], findings: &mut Findings) -> anyhow::Result<usize> {
     Ok(commits::check(findings))
 }
 
-/// Files that are text; what is not UTF-8 is data.
+/// Reads all text files. A file that is not UTF-8 counts as data and is skipped.
 fn read_files() -> anyhow::Result<Vec<File>> {
     let mut files = Vec::new();
     for path in workspace::files()? {

@@ -6,16 +6,16 @@
 //! an arrow from `api` to `replica`. A name that a folder's own module re-exports leads to the file
 //! that defines it.
 //!
-//! No arrow leads to what a folder's own module defines itself: its files have that in common.
+//! No arrow leads to an item that a folder's own module defines: all its files share such items.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{File, source::is_test_file, syntax::Syntax};
 
-/// How many re-exports may lead from one name to its definition.
+/// The maximum number of re-exports between a name and its definition.
 const RE_EXPORTS_MAX: u32 = 8;
 
-/// The modules of all crates without those that exist for tests.
+/// The modules of all crates, without test modules.
 pub(super) struct Modules<'f> {
     by_name: BTreeMap<&'f str, (&'f File, &'f Syntax)>,
 }
@@ -78,7 +78,8 @@ impl<'f> Modules<'f> {
         arrows
     }
 
-    /// The module in which a path that `user` writes ends. `None` for other crates.
+    /// Resolves a path that the module `user` contains to the module that defines it. `None` for
+    /// other crates.
     fn definition(&self, user: &str, path: &[String], re_exports_max: u32) -> Option<&'f str> {
         let (first, rest) = path.split_first()?;
         let mut module = match first.as_str() {

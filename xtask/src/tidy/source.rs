@@ -1,9 +1,9 @@
-//! Rust files: they say what they are for, and they stay small enough to be read.
+//! Checks that each Rust file has module documentation and is small enough to read.
 
 use super::{File, Findings};
 
 const LINE_CHARS_MAX: usize = 100;
-/// Lines before the tests.
+/// The maximum number of lines before the tests.
 const FILE_LINES_MAX: usize = 600;
 
 pub(super) fn check(file: &File, findings: &mut Findings) {
@@ -32,7 +32,7 @@ pub(super) fn check(file: &File, findings: &mut Findings) {
     }
 }
 
-/// Tests beside the code are named by the file they test, which says what they are for.
+/// Test files need no module documentation: the name of the tested file explains them.
 pub(super) fn is_test_file(file: &File) -> bool {
     file.path.ends_with("_tests.rs")
         || file.path.ends_with("/tests.rs")

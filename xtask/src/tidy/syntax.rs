@@ -1,5 +1,5 @@
-//! What the rules need to know of a Rust file's syntax: the paths that it uses, its modules and its
-//! functions.
+//! Reads the syntax that the rules need from a Rust file: the paths that it uses, its modules and
+//! its functions.
 //!
 //! The file is read as tokens, so comments, strings and line breaks do not matter, and paths inside
 //! macros count. Items under `#[cfg(test)]` are left out: tests may use anything.
@@ -22,7 +22,7 @@ pub(super) struct UsedPath {
     pub(super) line: usize,
     /// A glob ends with `*`.
     pub(super) segments: Vec<String>,
-    /// The name it gets in this file; `None` for a path outside of `use`.
+    /// The name that the import gets in this file; `None` for a path outside of `use`.
     pub(super) name: Option<String>,
 }
 
@@ -31,7 +31,7 @@ pub(super) struct UsedPath {
 pub(super) struct Function {
     pub(super) name: String,
     pub(super) line: usize,
-    /// From `fn` to the closing brace.
+    /// The number of lines from `fn` to the closing brace.
     pub(super) lines: usize,
 }
 
@@ -70,7 +70,7 @@ impl Syntax {
         }
     }
 
-    /// Leaves out what follows `#[cfg(test)]`, to its semicolon or its closing brace.
+    /// Skips the item after `#[cfg(test)]`, up to its semicolon or its closing brace.
     fn skip_test_item<'t>(&mut self, item: &'t [TokenTree]) -> &'t [TokenTree] {
         let end = item.iter().position(|token| match token {
             TokenTree::Punct(mark) => mark.as_char() == ';',
@@ -102,7 +102,8 @@ impl Syntax {
         rest
     }
 
-    /// One path of a `use` with the braces in it; `prefix` stands before the braces around it.
+    /// Reads one tree of a `use`, with nested braces. `prefix` is the path before the enclosing
+    /// braces.
     fn read_use_tree(&mut self, tree: &[TokenTree], prefix: &[String]) {
         let Some(first) = tree.first() else {
             return;
@@ -163,7 +164,7 @@ impl Syntax {
     }
 
     fn read_function(&mut self, line: usize, after: &[TokenTree]) {
-        // Without a name it is the type of a function pointer.
+        // `fn` without a name is a function pointer type.
         let [TokenTree::Ident(name), signature @ ..] = after else {
             return;
         };

@@ -3,7 +3,7 @@
 
 use super::{File, Findings};
 
-/// What must not stand in a file, and what to do instead. Split so that this file may stand here.
+/// Banned words and their remedies. The words are split, so that this file passes the check.
 const BANNED: &[(&str, &str)] = &[
     (
         concat!("FIX", "ME"),
@@ -29,14 +29,14 @@ pub(super) fn check(file: &File, findings: &mut Findings) {
         for (word, remedy) in BANNED.iter().filter(|(word, _)| has_word(line, word)) {
             findings.add(file, number, format!("{word}: {remedy}"));
         }
-        // An empty line of the context in a patch is a space.
+        // An empty context line in a patch is a single space.
         if line.ends_with([' ', '\t']) && !file.path.ends_with(".patch") {
             findings.add(file, number, "white space at the end of the line");
         }
     }
 }
 
-/// Whether the word stands there by itself and not inside another.
+/// Whether the line contains the word on its own, not inside another word.
 fn has_word(line: &str, word: &str) -> bool {
     line.match_indices(word).any(|(at, _)| {
         let before = line[..at].chars().next_back();

@@ -44,10 +44,10 @@ use odradek_protocol::{
 
 use super::{Guarded, Judge, Verdict};
 
-/// The sentence that Kafka's tools print.
+/// The error message that Kafka's tools print.
 const NOT_ALLOWED: &str = "Cluster authorization failed.";
 
-/// APIs that everybody may use: how else would a client learn what to speak, and who it is?
+/// APIs that need no authorization. A client needs them to learn the API versions and to log in.
 macro_rules! for_everybody {
     ($( $request:ident => $response:ident; )*) => { $(
         impl Guarded for $request {
@@ -64,7 +64,7 @@ for_everybody! {
     SaslAuthenticateRequest => SaslAuthenticateResponse;
 }
 
-/// APIs that need one right to the cluster, with what their refusals have besides the code.
+/// APIs that need one right to the cluster. The braces hold extra fields for the error response.
 macro_rules! with_right {
     ($( $operation:ident: $request:ident => $response:ident $({ $($field:tt)* })?; )*) => { $(
         impl Guarded for $request {
@@ -99,7 +99,7 @@ with_right! {
         { error_message: Some(NOT_ALLOWED.to_owned()), };
     Describe: DescribeUserScramCredentialsRequest => DescribeUserScramCredentialsResponse
         { error_message: Some(NOT_ALLOWED.to_owned()), };
-    // Versions without the code have an empty answer.
+    // Versions without a top-level error code get an empty response.
     Describe: DescribeLogDirsRequest => DescribeLogDirsResponse;
     DescribeConfigs: DescribeClientQuotasRequest => DescribeClientQuotasResponse
         { error_message: Some(NOT_ALLOWED.to_owned()), };
@@ -235,7 +235,7 @@ impl Guarded for DeleteAclsRequest {
     }
 }
 
-/// Everybody may know the brokers: without them there is no other request.
+/// Every client may see the brokers, because it needs their addresses for all other requests.
 impl Guarded for DescribeClusterRequest {
     fn guard(&mut self, judge: &Judge) -> Verdict<DescribeClusterResponse> {
         let judge = judge.clone();
@@ -246,7 +246,7 @@ impl Guarded for DescribeClusterRequest {
     }
 }
 
-/// Kafka lets whoever may write to any topic at all have a producer id (KIP-679).
+/// As in Kafka, a client that may write to at least one topic may get a producer id (KIP-679).
 impl Guarded for InitProducerIdRequest {
     fn guard(&mut self, judge: &Judge) -> Verdict<InitProducerIdResponse> {
         let (may, error_code) = if let Some(id) = &self.transactional_id {
@@ -271,7 +271,7 @@ impl Guarded for InitProducerIdRequest {
     }
 }
 
-/// What may not be described is left out.
+/// The response omits transactions that the client may not describe.
 impl Guarded for ListTransactionsRequest {
     fn guard(&mut self, judge: &Judge) -> Verdict<ListTransactionsResponse> {
         let judge = judge.clone();

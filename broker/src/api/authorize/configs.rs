@@ -1,5 +1,5 @@
-//! Rights to configurations: those of a topic or a group belong to it, those of brokers to the
-//! cluster.
+//! Rights to configurations. Topic and group configs need a right to that topic or group. Broker
+//! configs need a right to the cluster.
 
 use odradek_protocol::{
     ErrorCode,
@@ -17,7 +17,7 @@ use odradek_protocol::{
 
 use super::{Guarded, Judge, Verdict, amended, take_out};
 
-/// Kafka's numbers of what has a configuration.
+/// Kafka's numbers for config resource types.
 const TOPIC: i8 = 2;
 const GROUP: i8 = 32;
 

@@ -1,6 +1,7 @@
-//! Rights to consumer groups, and to the topics whose positions they keep.
+//! Rights to consumer groups, and to the topics of their committed offsets.
 //!
-//! As in Kafka the group comes first: whoever may not touch it learns nothing about topics.
+//! As in Kafka, the group is checked first. A client without the right to the group learns nothing
+//! about topics.
 
 use std::collections::BTreeMap;
 
@@ -33,13 +34,13 @@ use odradek_protocol::{
 
 use super::{Guarded, Judge, Verdict, amended, take_out};
 
-/// A key of FindCoordinator that is a transactional id.
+/// The FindCoordinator key type for a transactional id.
 const TRANSACTION: i8 = 1;
 
-/// In place of a broker id and of a port: none.
+/// Means "no broker id" or "no port".
 const NONE: i32 = -1;
 
-/// APIs of a member, who needs the right to read. Refusals have nothing but the code.
+/// APIs of group members, which need Read on the group. A denied request gets only the error code.
 macro_rules! of_members {
     ($( $request:ident => $response:ident $({ $($field:tt)* })?; )*) => { $(
         impl Guarded for $request {
@@ -58,7 +59,7 @@ macro_rules! of_members {
 }
 
 of_members! {
-    // A null is an error in older versions, and an empty name fits all.
+    // Older versions do not allow null. An empty name is valid in all versions.
     JoinGroupRequest => JoinGroupResponse { protocol_name: Some(String::new()), };
     SyncGroupRequest => SyncGroupResponse;
     HeartbeatRequest => HeartbeatResponse;
@@ -75,7 +76,7 @@ impl Guarded for FindCoordinatorRequest {
             _ => (ResourceType::Group, ErrorCode::GroupAuthorizationFailed),
         };
         let may = |key: &String| judge.may(Operation::Describe, resource_type, key);
-        // Older versions have one key, apart from the list.
+        // Older versions have a single `key` field instead of the list.
         if self.coordinator_keys.is_empty() {
             if may(&self.key) {
                 return Verdict::Serve;
@@ -126,7 +127,8 @@ impl Guarded for DescribeGroupsRequest {
     }
 }
 
-/// Whoever may describe the cluster sees all groups, and others those that they may describe.
+/// A client that may describe the cluster sees all groups. Other clients see only the groups that
+/// they may describe.
 impl Guarded for ListGroupsRequest {
     fn guard(&mut self, judge: &Judge) -> Verdict<ListGroupsResponse> {
         if judge.could_to_cluster(Operation::Describe) {
@@ -240,8 +242,8 @@ fn not_fetched(topic: OffsetFetchRequestTopic, error_code: ErrorCode) -> OffsetF
     }
 }
 
-/// Older versions ask for one group, newer ones for several. Positions of topics that were not
-/// named are left out where they may not be described.
+/// Older versions ask for one group, newer ones for several. If the request names no topics, the
+/// response omits the offsets of topics that the client may not describe.
 impl Guarded for OffsetFetchRequest {
     fn guard(&mut self, judge: &Judge) -> Verdict<OffsetFetchResponse> {
         const DENIED: ErrorCode = ErrorCode::TopicAuthorizationFailed;

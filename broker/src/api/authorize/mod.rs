@@ -7,14 +7,14 @@
 //! - `cluster`: APIs about the cluster as a whole
 //! - `configs`: configuration of topics, brokers and groups
 //! - `fetch`: the one exception, because a fetch session reads topics that its request omits
-//! - `groups`: consumer groups and their positions
+//! - `groups`: consumer groups and their committed offsets
 //! - `topics`: topics and their records
 //! - `transactions`: transactional ids
 //!
 //! The decisions themselves are made in [`odradek_metadata::authorization`].
 //!
-//! **Invariant:** every request on a listener for clients is checked, also that of a broker. Only
-//! brokers on the listener of the controllers are exempt, after they have shown ClusterAction.
+//! **Invariant:** every request on a client listener is checked, even a request from a broker. Only
+//! brokers on the controller listener are exempt, after they have passed the ClusterAction check.
 
 mod cluster;
 mod configs;
@@ -39,19 +39,19 @@ use uuid::Uuid;
 use super::{authorized_operations, context::RequestContext};
 pub(super) use fetch::readable_topics;
 
-/// A request that is judged before it is served.
+/// A request that is authorized before it is served.
 pub(super) trait Guarded: Request {
     /// Removes the denied parts from the request.
     fn guard(&mut self, judge: &Judge) -> Verdict<Self::Response>;
 }
 
-/// What comes of judging a request.
+/// The result of authorizing a request.
 pub(super) enum Verdict<R> {
-    /// What is left of the request may be served.
+    /// Serve the remaining parts of the request.
     Serve,
-    /// The same; the response has to be amended.
+    /// Serve the remaining parts, then apply this function to the response.
     Amend(Box<dyn FnOnce(&mut R) + Send>),
-    /// Nothing may be served. This is the answer.
+    /// Serve nothing, and send this response.
     Refuse(R),
 }
 
@@ -69,7 +69,7 @@ pub(super) fn guard<R: Guarded>(ctx: &RequestContext, request: &mut R) -> Verdic
     Judge::new(ctx).map_or(Verdict::Serve, |judge| request.guard(&judge))
 }
 
-/// Whether the client may be a broker of this cluster.
+/// Whether the client is allowed to act as a broker of this cluster.
 pub(super) fn may_be_broker(ctx: &RequestContext) -> bool {
     Judge::new(ctx).is_none_or(|judge| judge.may_to_cluster(Operation::ClusterAction))
 }
@@ -96,8 +96,8 @@ impl Judge {
         }
     }
 
-    /// Whether the operation is allowed. A denial is not reported: use this for filters, and where
-    /// another right would do as well.
+    /// Whether the operation is allowed. A denial is not counted or logged. Use this for filters,
+    /// and where another right is also sufficient.
     fn could(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         self.decide(operation, resource_type, name).is_ok()
     }
@@ -166,9 +166,9 @@ impl Judge {
         self.may(operation, ResourceType::Group, id)
     }
 
-    /// Whether there is any resource of that type to which the client may do that.
+    /// Whether the client may do `operation` on at least one resource of this type.
     fn may_somewhere(&self, operation: Operation, resource_type: ResourceType) -> bool {
-        // Kafka asks for a name that nobody has, so that super users have every right.
+        // Like Kafka, check a dummy name first, so that super users pass.
         self.could(operation, resource_type, "hardcode")
             || self
                 .image
@@ -209,7 +209,7 @@ impl Judge {
         }
     }
 
-    /// Which of the operations in a bit field the client may do (KIP-430).
+    /// Reduces the bit field `asked` to the operations that the client may do (KIP-430).
     fn operations(&self, asked: i32, resource_type: ResourceType, name: &str) -> i32 {
         if asked == authorized_operations::NOT_ASKED {
             return asked;

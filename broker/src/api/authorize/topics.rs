@@ -1,6 +1,6 @@
 //! Rights to topics and their records.
 //!
-//! Whoever may not describe a topic is told the same, whether the topic exists or not.
+//! A client that may not describe a topic gets the same error whether the topic exists or not.
 
 use odradek_protocol::{
     ErrorCode,
@@ -46,14 +46,15 @@ use super::{Guarded, Judge, Verdict, amended, take_out, take_out_failed};
 
 const DENIED: ErrorCode = ErrorCode::TopicAuthorizationFailed;
 
-/// The sentence that Kafka's tools print.
+/// The error message that Kafka's tools print.
 const NOT_ALLOWED: &str = "Authorization failed.";
 
-/// In place of an offset: none.
+/// Means "no offset".
 const NO_OFFSET: i64 = -1;
 
 impl Judge {
-    /// A client that may describe a topic learns that it is missing, also without Delete.
+    /// A client that may describe a topic learns that it does not exist, even without the Delete
+    /// right.
     fn check_deletion(&self, name: &str, id: Uuid) -> Result<(), ErrorCode> {
         self.check_topic(Operation::Describe, name, id)?;
         let is_missing = id.is_nil() && self.image.topic(name).is_none();
@@ -90,7 +91,8 @@ fn has_transactional_batch(request: &ProduceRequest) -> bool {
     headers.any(|header| header.attributes.is_transactional())
 }
 
-/// The batch says whether it belongs to a transaction, also if the request names none.
+/// The batch header decides whether a write is transactional, even if the request has no
+/// transactional id.
 impl Guarded for ProduceRequest {
     fn guard(&mut self, judge: &Judge) -> Verdict<ProduceResponse> {
         let transaction = self.transactional_id.as_deref();
@@ -117,8 +119,8 @@ impl Guarded for ProduceRequest {
     }
 }
 
-/// Without the right to create topics, one that is missing is not created for the client, and it is
-/// told why.
+/// A missing topic is not auto-created for a client that may not create it. The client gets an
+/// authorization error.
 impl Guarded for MetadataRequest {
     fn guard(&mut self, judge: &Judge) -> Verdict<MetadataResponse> {
         let mut denied = Vec::new();
@@ -141,8 +143,8 @@ impl Guarded for MetadataRequest {
                 }));
             }
             if judge.ctx.api_version == 0 && topics.is_empty() && !was_empty {
-                // There an empty list stands for all topics, so a name that no topic can have takes
-                // its place.
+                // In version 0 an empty list means all topics. So ask for a name that no topic can
+                // have.
                 self.allow_auto_topic_creation = false;
                 topics.push(MetadataRequestTopic {
                     name: Some(String::new()),
@@ -186,8 +188,8 @@ fn not_described((topic, error_code): (MetadataRequestTopic, ErrorCode)) -> Meta
     }
 }
 
-/// A request for all topics becomes one for the visible topics. To filter the response is not
-/// enough: its cursor would name the next topic, visible or not.
+/// A request for all topics is rewritten to name only the topics that the client may describe.
+/// Filtering the response is not enough: its cursor could name a hidden topic.
 impl Guarded for DescribeTopicPartitionsRequest {
     fn guard(&mut self, judge: &Judge) -> Verdict<DescribeTopicPartitionsResponse> {
         let names_all = self.topics.is_empty();
@@ -230,7 +232,7 @@ impl Guarded for DescribeTopicPartitionsRequest {
         let judge = judge.clone();
         Verdict::Amend(Box::new(move |response| {
             if names_all {
-                // Topics that were deleted meanwhile.
+                // Omit topics that were deleted in the meantime.
                 let topics = &mut response.topics;
                 topics.retain(|topic| topic.error_code != ErrorCode::UnknownTopicOrPartition);
             }
@@ -244,8 +246,8 @@ impl Guarded for DescribeTopicPartitionsRequest {
     }
 }
 
-/// Whoever may create topics in the cluster need not have the right to each name. The configuration
-/// of the new topic is for those who may describe it.
+/// A client with Create on the cluster needs no right to each topic name. The response has the new
+/// topic's configuration only if the client has DescribeConfigs on the topic.
 impl Guarded for CreateTopicsRequest {
     fn guard(&mut self, judge: &Judge) -> Verdict<CreateTopicsResponse> {
         let denied = if judge.could_to_cluster(Operation::Create) {

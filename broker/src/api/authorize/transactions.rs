@@ -1,4 +1,4 @@
-//! Rights to transactional ids, and to what transactions write to.
+//! Rights to transactional ids, and to the topics and groups that transactions write to.
 //!
 //! As in Kafka a transaction adds all partitions of a request or none.
 

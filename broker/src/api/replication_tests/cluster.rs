@@ -1,5 +1,5 @@
-//! Three brokers in one process that copy from each other. What they say passes no socket; all the
-//! rest is what the broker runs. The controller is made by hand.
+//! Three brokers in one process that replicate from each other. They use no sockets, and the
+//! controller is a hand-written fake. Everything else is the real broker code.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -46,10 +46,10 @@ use crate::{
     },
 };
 
-/// The brokers' numbers.
+/// The broker ids.
 pub(super) const ALL: [i32; 3] = [1, 2, 3];
 
-/// How long logs may take to become equal once nobody writes any more.
+/// How long the logs may take to become equal after the last write.
 const AGREEMENT_TIME_MAX: Duration = Duration::from_secs(40);
 
 /// See the module's documentation.
@@ -59,15 +59,15 @@ pub(super) struct Cluster {
     _stop: DropGuard,
 }
 
-/// What brokers reach of each other, and the controller.
+/// The fake network between the brokers, and the fake controller.
 #[derive(Debug)]
 pub(super) struct Network {
-    /// Committed metadata; whoever holds the sender is the controller.
+    /// The committed metadata. Code that sends on this channel acts as the controller.
     images: watch::Sender<Arc<MetadataImage>>,
     listening: Mutex<BTreeMap<BrokerId, Arc<Listening>>>,
-    /// Brokers that nobody reaches and that reach nobody.
+    /// Brokers that are cut off from the network in both directions.
     isolated: Mutex<BTreeSet<i32>>,
-    /// Every second answer of the controller is lost, after it has done what was asked.
+    /// If set, every second response of the controller is lost after the request was executed.
     loses_answers: AtomicBool,
     proposals: AtomicUsize,
     /// The connections for replicas that are behind hang while this is `true`.
@@ -81,7 +81,7 @@ struct Listening {
     disk: Arc<DiskPool>,
 }
 
-/// The connections of one broker to the others. Each answers one request after the other.
+/// The connections of one broker to the others. Each connection handles one request at a time.
 #[derive(Debug)]
 struct Dialler {
     me: BrokerId,
@@ -89,7 +89,7 @@ struct Dialler {
     connections: Mutex<BTreeMap<(BrokerId, Lane), Connection>>,
 }
 
-/// Locked while a request is under way.
+/// Locked while a request is in flight.
 type Connection = Arc<tokio::sync::Mutex<()>>;
 
 impl Cluster {
@@ -148,8 +148,8 @@ impl Cluster {
         }
     }
 
-    /// Creates a topic with one partition on these brokers, the first of which leads, and waits for
-    /// its logs.
+    /// Creates a topic with one partition on these brokers, and waits for its logs. The first
+    /// broker is the leader.
     pub(super) async fn create(&self, name: &str, replicas: &[i32], configs: &[(&str, &str)]) {
         let topic_id = Uuid::new_v4();
         let topic = TopicRecord {
@@ -179,13 +179,13 @@ impl Cluster {
         until(|| replicas.iter().all(has_log)).await;
     }
 
-    /// What the metadata says of partition 0.
+    /// The metadata of partition 0.
     pub(super) fn partition(&self, topic: &str) -> PartitionImage {
         let image = self.network.images.borrow();
         image.topic(topic).unwrap().partition(0).unwrap().clone()
     }
 
-    /// Changes partition 0 as `change` does.
+    /// Applies `change` to the metadata of partition 0.
     pub(super) fn change(&self, topic: &str, change: impl FnOnce(&mut PartitionRecord)) {
         self.network.images.send_modify(|image| {
             let topic = image.topic(topic).unwrap();
@@ -204,8 +204,8 @@ impl Cluster {
         });
     }
 
-    /// Does what the controller does when a broker has gone silent: another replica in sync leads
-    /// what the broker led, and it leaves the in-sync sets, unless it is the last one.
+    /// Fences a silent broker as the controller does. Another in-sync replica takes over its
+    /// leadership. The broker leaves the in-sync set, unless it is the last member.
     pub(super) fn fence(&self, broker: i32) {
         self.change("t", |partition| {
             let others = partition.isr.iter().copied().filter(|id| *id != broker);
@@ -221,7 +221,7 @@ impl Cluster {
         });
     }
 
-    /// The replica of partition 0 on a broker, in whatever role; `None` while it has no log.
+    /// The replica of partition 0 on a broker, leader or follower. `None` while it has no log.
     pub(super) fn open(&self, broker: i32, topic: &str) -> Option<Arc<Partition>> {
         let online = self.brokers[&broker].replicas().online();
         online
@@ -251,8 +251,8 @@ impl Cluster {
         self.brokers[&broker].replicas()
     }
 
-    /// Waits until the logs on these brokers end at the same offset, with all of it committed, and
-    /// compares them byte by byte. Returns the bytes.
+    /// Waits until the logs on these brokers end at the same offset and are fully committed. Then
+    /// compares them byte by byte, and returns the bytes.
     pub(super) async fn agree(&self, topic: &str, brokers: &[i32]) -> Vec<u8> {
         let replicas: Vec<_> = brokers.iter().map(|id| self.replica(*id, topic)).collect();
         let ends = |replica: &Arc<Partition>| {
@@ -288,7 +288,7 @@ impl Cluster {
 }
 
 impl Network {
-    /// Makes nobody reach a broker, nor it anybody; or lets it be reached again.
+    /// Cuts a broker off from the network in both directions, or reconnects it.
     pub(super) fn isolate(&self, broker: i32, isolated: bool) {
         let mut all = self.isolated.lock();
         if isolated {
@@ -298,12 +298,12 @@ impl Network {
         }
     }
 
-    /// Makes every second answer of the controller get lost.
+    /// Turns the loss of every second controller response on or off.
     pub(super) fn lose_answers(&self, lost: bool) {
         self.loses_answers.store(lost, Ordering::Relaxed);
     }
 
-    /// Tells a broker of new metadata as long as it can be reached.
+    /// Passes new metadata to a broker while it is not isolated.
     async fn inform(self: Arc<Self>, broker: i32, learned: watch::Sender<Arc<MetadataImage>>) {
         let mut images = self.images.subscribe();
         images.mark_changed();
@@ -330,7 +330,7 @@ impl Network {
         self.images.send_modify(|image| commit(image, records));
     }
 
-    /// Decides about one proposal, as the controller does.
+    /// Accepts or refuses one AlterPartition proposal, as the controller does.
     fn decide(&self, topic_id: Uuid, asked: &PartitionRequest) -> PartitionResponse {
         let mut response = PartitionResponse {
             partition_index: asked.partition_index,
@@ -450,13 +450,13 @@ impl ControllerEndpoint for Dialler {
     }
 }
 
-/// Puts the records where the response has gaps for them, as sockets do.
+/// Copies the records into the gaps of the response, as the socket layer does.
 fn fill(response: &mut FetchResponse, slices: Vec<LogSlice>) -> Result<(), Unreachable> {
     let topics = response.responses.iter_mut();
     let partitions = topics.flat_map(|topic| &mut topic.partitions);
     let gaps = partitions.filter(|partition| !partition.records.is_empty());
     for (partition, slice) in gaps.zip(slices) {
-        // A log that is just being cut ends the connection.
+        // A read from a log that is being truncated closes the connection.
         let bytes = read(&slice).map_err(|error| Unreachable(error.to_string()))?;
         partition.records = Records::Inline(bytes.into());
     }

@@ -39,8 +39,8 @@ async fn a_lower_log_start_is_stored_before_the_follower_copies_again() {
     assert!(!stored().contains("t 0 "), "{}", stored());
 }
 
-/// The follower has no record left, so no leader epoch shows that its offsets are those of another
-/// history.
+/// The follower has no records left, so no leader epoch shows that its offsets belong to a diverged
+/// log.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_emptied_follower_copies_what_an_unclean_leader_wrote_below_its_log_start() {
     let cluster = Cluster::start("replica.lag.time.max.ms=1000").await;

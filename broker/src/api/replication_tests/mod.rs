@@ -1,4 +1,5 @@
-//! Followers copy their leader, and the leader knows it: three brokers, everything but the sockets.
+//! Replication tests: followers copy their leader, and the leader tracks them. Three brokers run
+//! without sockets.
 
 mod cluster;
 mod log_start;
@@ -36,7 +37,7 @@ async fn produce(partition: &Arc<Partition>, value: &str) -> Option<i64> {
     Some(in_log.appended.base_offset)
 }
 
-/// The same, which must succeed soon.
+/// Like `produce`, but must succeed within `SOON`.
 async fn produce_soon(partition: &Arc<Partition>, value: &str) -> i64 {
     let offset = timeout(SOON, produce(partition, value)).await;
     offset.expect("committed in time").expect("acknowledged")
@@ -72,7 +73,7 @@ async fn neither_commits_nor_new_partitions_wait_for_the_end_of_a_long_poll() {
     cluster.create("t", &ALL, &[]).await;
     produce_soon(&cluster.replica(1, "t"), "a").await;
     cluster.agree("t", &ALL).await;
-    // Now every follower waits at the leader for news of "t".
+    // Now every follower has a fetch for "t" waiting at the leader.
     for topic in ["u", "v", "w"] {
         cluster.create(topic, &ALL, &[]).await;
         produce_soon(&cluster.replica(1, topic), "a").await;
@@ -131,7 +132,7 @@ async fn a_full_disk_delays_no_commit_and_leads_nothing() {
     assert_eq!(in_sync(&cluster), [1, 2]);
 
     cluster.disk(1).memory.fill();
-    // The space is looked at once a second.
+    // The free disk space is checked once a second.
     until(|| cluster.replicas(1).space().report().produces_refused).await;
     let refused = enqueue(&leader, records(&["c"])).await.unwrap();
     assert!(refused.is_err(), "{refused:?}");
@@ -141,7 +142,7 @@ async fn a_full_disk_delays_no_commit_and_leads_nothing() {
     assert_eq!(in_sync(&cluster), [2]);
 }
 
-/// It says nothing of its state: whoever writes to it waits.
+/// A hanging disk reports no error. Writes to it just block.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_disk_that_hangs_leads_nothing_until_it_answers_again() {
     let cluster = Cluster::start("replica.lag.time.max.ms=1000").await;
@@ -344,7 +345,7 @@ async fn a_replica_that_is_behind_knows_its_lag_and_has_a_connection_of_its_own(
     cluster.agree("t", &ALL).await;
 }
 
-/// Each side has a rate of its own (KIP-73).
+/// The leader and the follower each have their own throttle rate (KIP-73).
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_limited_copy_takes_its_time_and_no_commit_waits_for_it() {
     for side in ["leader", "follower"] {
@@ -369,7 +370,7 @@ async fn a_limited_copy_takes_its_time_and_no_commit_waits_for_it() {
             slowest = slowest.max(sent.elapsed());
             sleep(Duration::from_millis(5)).await;
         }
-        // 200 kB at 100 kB a second; the first answer and the last two need not wait.
+        // 200 kB at 100 kB a second. The first response and the last two need not wait.
         let took = began.elapsed();
         assert!(Duration::from_secs(1) < took, "{side}: {took:?}");
         assert!(slowest < took / 2, "{side}: a commit took {slowest:?}");
@@ -436,14 +437,15 @@ async fn a_record_is_on_the_disk_of_every_replica_where_the_topic_asks_for_it() 
     timeout(SOON, committed).await.unwrap().unwrap();
 }
 
-/// Appends numbered records, each until it is acknowledged, at whoever leads. Returns the offsets.
+/// Appends numbered records at the current leader, and retries each until it is acknowledged.
+/// Returns the offsets.
 async fn produce_numbers(cluster: Arc<Cluster>, producer: i64, stop: Arc<AtomicBool>) -> Vec<i64> {
     let mut offsets = Vec::new();
     while !stop.load(Ordering::Relaxed) {
         let sequence = offsets.len() as i32;
         let value = format!("<{producer}:{sequence}>");
         let mut replicas = ALL.iter().map(|id| cluster.replica(*id, "t"));
-        // Perhaps one that does not know yet that it was deposed.
+        // This may be an old leader that does not know about the election yet.
         let Some(leader) = replicas.find(|replica| replica.is_leader()) else {
             sleep(Duration::from_millis(1)).await;
             continue;
@@ -478,7 +480,7 @@ async fn leadership_goes_round_under_load_and_no_acknowledged_record_is_lost() {
         if end < Instant::now() {
             break;
         }
-        // Now and then before the last leader has said anything.
+        // Some elections come before the previous leader has sent anything.
         sleep(Duration::from_millis([40, 7, 1, 90, 0][round % 5])).await;
         cluster.elect("t", ALL[(round * 2 + round / 7) % 3]);
     }
@@ -486,8 +488,8 @@ async fn leadership_goes_round_under_load_and_no_acknowledged_record_is_lost() {
     check_acknowledged(&cluster, producers).await;
 }
 
-/// Waits for the producers, and looks for every record that was acknowledged in the log on which
-/// all replicas agree.
+/// Waits for the producers. Checks that the replicas have the same log, and that it contains every
+/// acknowledged record.
 async fn check_acknowledged(cluster: &Cluster, producers: Vec<JoinHandle<Vec<i64>>>) {
     let mut acknowledged = Vec::new();
     for (producer, offsets) in (0..).zip(producers) {
@@ -528,7 +530,7 @@ async fn brokers_come_and_go_and_answers_are_lost_but_no_acknowledged_record_is(
     for round in 0..24 {
         let victim = ALL[(round * 2 + round / 5) % 3];
         cluster.network.isolate(victim, true);
-        // Sometimes it is back before anybody has noticed.
+        // Sometimes the broker is back before its failure is noticed.
         sleep(Duration::from_millis([5, 150, 600][round % 3])).await;
         if round % 3 != 0 {
             cluster.fence(victim);

@@ -1,8 +1,8 @@
 //! Keys of Apache Kafka 4.3 that are understood and change nothing here, grouped by the reason.
 //!
-//! Their values are checked all the same. Writing one that differs from its default costs one
-//! warning with the reason, so that nobody believes in an effect that is not there. A key moves to
-//! [`effective`](super::effective) with the change that makes the broker obey it.
+//! Their values are still checked. A value that differs from the default logs one warning with the
+//! reason, so that users know it has no effect. When the broker implements a key, the same change
+//! moves it to [`effective`](super::effective).
 
 use super::Kind;
 
@@ -29,7 +29,7 @@ const COMPRESSION: Kind =
 /// `-2` stands for the whole retention.
 const LOCAL_RETENTION: Kind = Kind::Long(-2, i64::MAX);
 
-/// Why keys have no effect that belong to older versions of Kafka.
+/// The reason for keys that belong to older versions of Kafka.
 pub const REMOVED: &str = "Apache Kafka removed it in version 4.0 or earlier.";
 
 /// The groups.

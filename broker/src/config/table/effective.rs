@@ -1,6 +1,6 @@
-//! The keys the broker obeys, in the order a reader of `server.properties` meets them.
+//! The keys that the broker obeys, in the order of a typical `server.properties`.
 //!
-//! A default that differs from Kafka's says so in its text.
+//! If a default differs from Kafka's, the key's text says so.
 
 mod log;
 mod quotas;
@@ -366,7 +366,7 @@ const CLIENTS: &[Key] = &[
     ),
 ];
 
-/// The one way to choose replicas that there is, under the name of Kafka's class.
+/// The only supported replica selector, named after Kafka's class.
 const RACK_AWARE: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 
 const REPLICAS: &[Key] = &[

@@ -1,7 +1,7 @@
-//! Keys that stop the start when they are set, because ignoring them would leave a broker that is
-//! less safe, or elsewhere, than its file says.
+//! Keys that prevent the start when they are set. If the broker ignored them, it would be less safe
+//! than its file says, or use other locations.
 //!
-//! Their defaults are accepted in silence: many files spell them out.
+//! Their default values are accepted without a warning, because many files list them.
 
 use super::{Key, Kind, Status, Update};
 
@@ -27,7 +27,7 @@ const fn refused(
     }
 }
 
-/// The keys, by what they would have protected.
+/// The refused keys, ordered by their purpose.
 pub const KEYS: &[Key] = &[
     refused("config.providers", Kind::List, Some(""), NO_PROVIDERS),
     refused(

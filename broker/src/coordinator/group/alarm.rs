@@ -1,8 +1,7 @@
-//! A deadline that may move, and the ring that was ordered for it.
+//! A deadline that may move, and its scheduled timer event, called a ring.
 //!
-//! Moving a deadline further away costs nothing: the ring comes too early, is found to be so, and
-//! another one is ordered. So a member that sends heartbeats has one ring under way, not one for
-//! each heartbeat.
+//! Moving the deadline later costs nothing: the ring comes too early, and then schedules another
+//! one. So a member that sends heartbeats has one pending ring, not one for each heartbeat.
 
 use tokio::time::Instant;
 
@@ -10,23 +9,24 @@ use tokio::time::Instant;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Alarm {
     deadline: Option<Instant>,
-    /// The earliest ring under way; never after `deadline` while there is one.
+    /// The time of the earliest pending ring. Never after `deadline`, if that is set.
     rings_at: Option<Instant>,
 }
 
-/// What a ring turned out to be.
+/// The meaning of a ring that has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Ring {
     /// The deadline has passed. The alarm is off now.
     Due,
-    /// The deadline has moved: ring again then.
+    /// The deadline has moved. Schedule another ring for this time.
     Later(Instant),
-    /// The alarm is off, or another ring is under way.
+    /// The alarm is off, or another ring is pending.
     Idle,
 }
 
 impl Alarm {
-    /// Sets or moves the deadline. Returns when to ring, if no ring under way is early enough.
+    /// Sets or moves the deadline. Returns the time for a new ring, unless a pending ring is early
+    /// enough.
     #[must_use]
     pub(super) fn set(&mut self, deadline: Instant) -> Option<Instant> {
         self.deadline = Some(deadline);
@@ -37,12 +37,12 @@ impl Alarm {
         self.rings_at
     }
 
-    /// Switches it off; rings under way come to nothing.
+    /// Switches the alarm off. Pending rings then have no effect.
     pub(super) fn clear(&mut self) {
         self.deadline = None;
     }
 
-    /// A ring has come.
+    /// Handles a ring that has come.
     pub(super) fn rang(&mut self, now: Instant) -> Ring {
         if self.rings_at.is_some_and(|at| now < at) {
             return Ring::Idle;

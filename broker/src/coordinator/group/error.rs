@@ -1,17 +1,17 @@
-//! Why a member or a request about a group is refused, in the words of the classic protocol.
+//! Errors of group requests, in the terms of the classic group protocol.
 
 use crate::coordinator::state_log::StateLogError;
 
-/// See the module's documentation. Kafka's numbers for them are in `api/error_code.rs`.
+/// See the module's documentation. `api/error_code.rs` maps them to Kafka's error codes.
 #[derive(Debug, Clone, thiserror::Error)]
 pub(crate) enum GroupError {
-    /// The group's partition of `__consumer_offsets` is not led from here.
+    /// This broker does not lead the group's partition of `__consumer_offsets`.
     #[error("another broker coordinates the group")]
     NotCoordinator,
     /// That partition is still being replayed.
     #[error("the group is still being loaded")]
     Loading,
-    /// Where a group must have a name.
+    /// The group id is empty, and the request needs one.
     #[error("the group id is empty")]
     InvalidGroupId,
     /// Outside `group.min.session.timeout.ms` to `group.max.session.timeout.ms`.
@@ -23,13 +23,13 @@ pub(crate) enum GroupError {
     /// Only a group without members can be deleted.
     #[error("the group has members")]
     NotEmpty,
-    /// As many members as `group.max.size` allows.
+    /// The group already has `group.max.size` members.
     #[error("the group is full")]
     Full,
-    /// The member is given its id, and must come again with it (KIP-394).
+    /// The member has got its id, and must join again with it (KIP-394).
     #[error("the member must join again with the id that it got")]
     MemberIdRequired,
-    /// Nobody of that id or instance id is in the group.
+    /// The group has no member with this member id or instance id.
     #[error("the member is not in the group")]
     UnknownMember,
     /// Another member has taken over the instance id (KIP-345).
@@ -41,7 +41,7 @@ pub(crate) enum GroupError {
     /// The member must join again.
     #[error("the group is rebalancing")]
     RebalanceInProgress,
-    /// The member has another protocol type, or no protocol that all others know.
+    /// The member has another protocol type, or no protocol that all other members support.
     #[error("the member's protocols do not match those of the group")]
     InconsistentProtocol,
     /// The group's state could not be written.

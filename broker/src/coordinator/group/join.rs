@@ -1,4 +1,4 @@
-//! JoinGroup: who is let in, and what a member's coming causes.
+//! JoinGroup: which members are admitted, and the effects of a join.
 
 use std::{sync::Arc, time::Duration};
 
@@ -9,44 +9,44 @@ use super::{
     Timer, What, change, member, member::Member, ring, stored::record_of,
 };
 
-/// How long a new member's first JoinGroup may wait: it cannot send heartbeats before it is
-/// answered, and whether it is still there cannot be seen otherwise. Kafka's number.
+/// How long a new member's first JoinGroup may wait. The member cannot send heartbeats before it
+/// gets the response, so this timeout is the only liveness check. Kafka uses the same value.
 const NEW_MEMBER_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// A JoinGroup as the group sees it.
 #[derive(Debug, Clone)]
 pub(crate) struct JoinRequest {
     pub(crate) id: RequestId,
-    /// Empty from whoever has none yet.
+    /// Empty if the member has no id yet.
     pub(crate) member_id: String,
-    /// The id that it gets if it needs one. Never given out before.
+    /// A fresh id for the member, in case it needs one. It has never been used.
     pub(crate) new_member_id: MemberId,
     pub(crate) instance_id: Option<Arc<str>>,
     pub(crate) client_id: String,
-    /// With a slash in front.
+    /// The client's IP address, with a slash in front.
     pub(crate) client_host: String,
     pub(crate) session_timeout: Duration,
     pub(crate) rebalance_timeout: Duration,
     pub(crate) protocol_type: String,
-    /// The preferred one first.
+    /// The protocols that the member supports, the preferred one first.
     pub(crate) protocols: Vec<Protocol>,
-    /// Why it joins (KIP-800).
+    /// The member's reason for joining (KIP-800).
     pub(crate) reason: Option<String>,
-    /// Whether a new dynamic member must come again with its id (KIP-394, from version 4).
+    /// Whether a new dynamic member must join a second time, with its id (KIP-394, from version 4).
     pub(crate) needs_member_id: bool,
-    /// Whether a leader can be told not to assign (KIP-814, from version 9).
+    /// Whether the leader can be told to skip the assignment (KIP-814, from version 9).
     pub(crate) can_skip_assignment: bool,
 }
 
-/// A protocol by which partitions are assigned.
+/// A partition assignment protocol.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Protocol {
     pub(crate) name: String,
-    /// What the member says in it. Opaque.
+    /// The member's metadata for this protocol. Opaque to the broker.
     pub(crate) metadata: Bytes,
 }
 
-/// The answer to a JoinGroup.
+/// The response to a JoinGroup.
 pub(crate) type JoinAnswer = Result<Joined, JoinRefusal>;
 
 /// The generation that a member is in.
@@ -57,13 +57,13 @@ pub(crate) struct Joined {
     pub(crate) protocol: String,
     pub(crate) leader: MemberId,
     pub(crate) member_id: MemberId,
-    /// The leader must not assign.
+    /// Tells the leader to skip the assignment.
     pub(crate) skip_assignment: bool,
-    /// Everybody, for the leader; nobody, for the others.
+    /// All members in the leader's response. Empty for the other members.
     pub(crate) members: Vec<JoinedMember>,
 }
 
-/// A member as the leader is told of it.
+/// A member's entry in the leader's response.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct JoinedMember {
     pub(crate) member_id: MemberId,
@@ -71,7 +71,7 @@ pub(crate) struct JoinedMember {
     pub(crate) metadata: Bytes,
 }
 
-/// Why a member is not in a generation.
+/// Why a JoinGroup was refused.
 #[derive(Debug, Clone)]
 pub(crate) struct JoinRefusal {
     pub(crate) error: GroupError,
@@ -79,17 +79,18 @@ pub(crate) struct JoinRefusal {
     pub(crate) member_id: MemberId,
 }
 
-/// A static member that came back under a new id while the group was stable.
+/// A static member that rejoined with a new member id while the group was stable.
 #[derive(Debug)]
 pub(crate) struct StaticReturn {
     request: RequestId,
     generation: i32,
     can_skip_assignment: bool,
     member_id: MemberId,
-    /// The leader before, as clients are told that cannot skip the assignment: one who finds
-    /// itself leader would assign, and the group be stuck with a leader that expects members.
+    /// The previous leader id, sent to clients that cannot skip the assignment. If such a client
+    /// saw itself as leader, it would assign, and the group would be stuck with a leader that
+    /// expects members.
     former_leader: Option<MemberId>,
-    /// What it was before, in case this cannot be stored.
+    /// The member's previous state, to restore if the change cannot be stored.
     former: Former,
 }
 
@@ -102,7 +103,7 @@ struct Former {
 }
 
 impl Settings {
-    /// What can be said of a JoinGroup without knowing its group.
+    /// The checks of a JoinGroup that do not depend on its group.
     pub(crate) fn check(&self, request: &JoinRequest) -> Result<(), JoinRefusal> {
         if self.session_timeout.contains(&request.session_timeout) {
             Ok(())
@@ -159,8 +160,9 @@ impl Group {
         self.join_again(request, now, effects)
     }
 
-    /// While the group prepares, those count that have joined, so that members above a lowered
-    /// limit go as they come; afterwards all members do.
+    /// Whether `group.max.size` allows this member. In `PreparingRebalance` only members that have
+    /// rejoined count. So after the limit is lowered, the members that rejoin last are removed. In
+    /// later states all members count.
     fn has_room_for(&self, member_id: &str) -> bool {
         let max = self.settings.members_max;
         let member = self.roster.get(member_id);
@@ -213,7 +215,7 @@ impl Group {
         Ok(())
     }
 
-    /// A member that was not in the group before.
+    /// Adds a member that was not in the group before.
     fn add(&mut self, id: &MemberId, request: JoinRequest, now: Now, effects: &mut Effects) {
         if self.roster.is_empty() {
             self.protocol_type = Some(request.protocol_type.clone());
@@ -232,7 +234,7 @@ impl Group {
         self.rebalance_or_go_on(format!("member {id} joined"), now, effects);
     }
 
-    /// A member that is in the group already.
+    /// Handles a JoinGroup from a member that is already in the group.
     fn join_again(
         &mut self,
         request: JoinRequest,
@@ -247,11 +249,12 @@ impl Group {
             .is_some_and(|member| member.knows_exactly(&request.protocols));
         match self.state {
             GroupState::PreparingRebalance => self.update(&id, request, now, effects),
-            // Its first request may have been answered without the answer arriving.
+            // The response to its first JoinGroup may have been lost.
             GroupState::CompletingRebalance if unchanged => {
                 self.answer_join_now(&id, request.id, effects);
             }
-            // A follower that wants nothing new. A leader wants a rebalance: it has seen something.
+            // An unchanged follower needs no rebalance. A leader rejoins to trigger one, because it
+            // has noticed a change.
             GroupState::Stable if unchanged && !leads => {
                 self.answer_join_now(&id, request.id, effects);
             }
@@ -268,13 +271,13 @@ impl Group {
                 self.update(&id, request, now, effects);
                 self.rebalance_or_go_on(reason, now, effects);
             }
-            // A member has no place in an empty group; it was checked to have one.
+            // Cannot happen: the member was found in the group, so the group is not empty.
             GroupState::Empty => return Err(refusal(GroupError::UnknownMember, &id)),
         }
         Ok(())
     }
 
-    /// Takes over what the member says now, and lets it wait for the next generation.
+    /// Updates the member from its request, and lets it wait for the next generation.
     fn update(&mut self, id: &MemberId, request: JoinRequest, now: Now, effects: &mut Effects) {
         if let Some(member) = self.roster.get_mut(id) {
             member.session_timeout = request.session_timeout;
@@ -287,8 +290,8 @@ impl Group {
         self.complete_join_if_all_are_here(now, effects);
     }
 
-    /// The member's JoinGroup waits; one that waited already is given up: its client has forgotten
-    /// it, or it would not have sent another.
+    /// Parks the member's JoinGroup. An earlier waiting one gets an error: the client must have
+    /// abandoned it, or it would not have sent another.
     fn wait_join(&mut self, id: &str, request: RequestId, effects: &mut Effects) {
         if let Some(former) = self.roster.wait_join(id, request) {
             let given_up = refusal(GroupError::RebalanceInProgress, id);
@@ -296,12 +299,12 @@ impl Group {
         }
     }
 
-    /// Tells a member the current generation.
+    /// Responds at once with the current generation.
     fn answer_join_now(&mut self, id: &MemberId, request: RequestId, effects: &mut Effects) {
         effects.push(Effect::Join(request, Ok(self.joined(id, false))));
     }
 
-    /// The current generation as that member is told of it.
+    /// This member's JoinGroup response for the current generation.
     pub(super) fn joined(&self, id: &MemberId, skip_assignment: bool) -> Joined {
         let protocol = self.protocol.clone().unwrap_or_default();
         let mut members = Vec::new();
@@ -323,9 +326,9 @@ impl Group {
         }
     }
 
-    /// A static member that has lost its member id, usually by a restart: it takes the place of its
-    /// former self, which is fenced. In a stable group nothing else changes, if it still wants the
-    /// same.
+    /// Handles a static member that has lost its member id, usually in a restart. It replaces the
+    /// old member with the same instance id, which is fenced. A stable group does not rebalance if
+    /// its elected protocol stays the same.
     fn return_static(
         &mut self,
         former: &MemberId,
@@ -353,7 +356,7 @@ impl Group {
                 let record = Box::new(record_of(self, None));
                 effects.push(Effect::Store(record, Storing::StaticMember(back)));
             }
-            // Until the leader has assigned, it may hold the former id in its hands.
+            // Rebalance, because a leader that is still assigning may use the old member id.
             GroupState::Stable | GroupState::CompletingRebalance => {
                 let why = format!("static member {id} came back: {}", why(request));
                 self.prepare_rebalance(why, now, effects);
@@ -364,7 +367,7 @@ impl Group {
         }
     }
 
-    /// Puts a static member in the place of its former self.
+    /// Replaces a static member's old entry with a new one, and fences the old member id.
     fn replace(
         &mut self,
         former: &MemberId,
@@ -384,7 +387,7 @@ impl Group {
             protocols: removed.protocols,
         };
         let mut member = Member::new(Arc::clone(id), request.clone());
-        // Its session runs from now on, as its former self's did.
+        // Its normal session timeout applies from now on, as it did for the old member.
         member.is_new = false;
         member.assignment = removed.assignment;
         self.changes
@@ -393,7 +396,7 @@ impl Group {
         Some(was)
     }
 
-    /// The return of a static member is in the log, or could not be.
+    /// Completes a static member's rejoin after its record was stored, or failed to be stored.
     pub(super) fn on_static_return_stored(
         &mut self,
         back: StaticReturn,
@@ -406,8 +409,8 @@ impl Group {
             .roster
             .get(id)
             .is_some_and(|member| member.waiting_join == Some(back.request));
-        // It may have been replaced or removed, and so answered. And if a rebalance has begun, it
-        // is answered with the next generation.
+        // If the member was replaced or removed, it already got a response. If a rebalance has
+        // begun, it gets its response with the next generation.
         if !waits || self.state != GroupState::Stable || self.generation != back.generation {
             return;
         }
@@ -430,7 +433,7 @@ impl Group {
         effects.push(Effect::Join(back.request, answer));
     }
 
-    /// Memory must not say what the log does not: the former self is back.
+    /// Restores the old static member, because memory must match the log.
     fn undo_return(&mut self, id: &MemberId, former: Former, now: Now, effects: &mut Effects) {
         let Some(mut member) = self.roster.remove(id) else {
             return;
@@ -449,7 +452,7 @@ impl Group {
     }
 }
 
-/// What waits in the name of a former self is told that there is another.
+/// Fails the waiting requests of a replaced static member with `FencedInstance`.
 fn fence(former: &Member, effects: &mut Effects) {
     if let Some(request) = former.waiting_join {
         let fenced = refusal(GroupError::FencedInstance, &former.id);
@@ -460,7 +463,7 @@ fn fence(former: &Member, effects: &mut Effects) {
     }
 }
 
-/// Why it joins, in its own words.
+/// The reason that the member gave for joining.
 fn why(request: &JoinRequest) -> String {
     let reason = request
         .reason

@@ -7,35 +7,36 @@ use hashbrown::HashSet;
 
 use super::{JoinRequest, MemberId, Protocol, RequestId, alarm::Alarm};
 
-/// A member: who it is, what it knows, what it waits for.
+/// A member: its identity, its protocols and its waiting requests.
 #[derive(Debug)]
 pub(super) struct Member {
     pub(super) id: MemberId,
-    /// Its lasting name, if it is a static member (KIP-345).
+    /// The group instance id of a static member (KIP-345).
     pub(super) instance_id: Option<Arc<str>>,
     pub(super) client_id: String,
     pub(super) client_host: String,
     pub(super) session_timeout: Duration,
     pub(super) rebalance_timeout: Duration,
-    /// What it can be assigned by, the preferred one first; no name twice.
+    /// The assignment protocols that it supports, the preferred one first. No name occurs twice.
     pub(super) protocols: Vec<Protocol>,
-    /// What the leader of the last complete generation gave it.
+    /// Its assignment from the last complete generation.
     pub(super) assignment: Bytes,
-    /// It has not been in a generation yet, so it does not know its id and cannot send heartbeats.
+    /// True until its first generation. Until then it does not know its id and cannot send
+    /// heartbeats.
     pub(super) is_new: bool,
-    /// Rings when it has not been heard of for too long.
+    /// Rings when the session times out.
     pub(super) session: Alarm,
-    /// Its JoinGroup that waits. Changed by the roster alone, which counts them.
+    /// Its waiting JoinGroup. Only the roster changes this field, because it keeps a count.
     pub(super) waiting_join: Option<RequestId>,
-    /// Its SyncGroup that waits.
+    /// Its waiting SyncGroup.
     pub(super) waiting_sync: Option<RequestId>,
-    /// It has been told of the generation and has not asked for its assignment yet. Changed by the
-    /// roster alone, which counts them.
+    /// True if it got the JoinGroup response and has not sent SyncGroup yet. Only the roster
+    /// changes this field, because it keeps a count.
     pub(super) must_sync: bool,
 }
 
 impl Member {
-    /// A member that has just come, not waiting for anything.
+    /// A new member without waiting requests.
     pub(super) fn new(id: MemberId, request: JoinRequest) -> Self {
         Self {
             id,
@@ -54,7 +55,7 @@ impl Member {
         }
     }
 
-    /// Its metadata in that protocol; empty if it does not know it.
+    /// Its metadata for this protocol. Empty if it does not support the protocol.
     pub(super) fn metadata(&self, protocol: &str) -> Bytes {
         let known = self.protocols.iter().find(|known| known.name == protocol);
         known
@@ -62,7 +63,7 @@ impl Member {
             .unwrap_or_default()
     }
 
-    /// Whether it knows exactly these protocols, with the same metadata and preference.
+    /// Whether it has exactly these protocols, with the same metadata and order.
     pub(super) fn knows_exactly(&self, protocols: &[Protocol]) -> bool {
         self.protocols == protocols
     }
@@ -73,7 +74,7 @@ impl Member {
     }
 }
 
-/// Keeps the first of each name.
+/// Removes protocols with a duplicate name, and keeps the first one.
 pub(super) fn drop_repetition(protocols: &mut Vec<Protocol>) {
     let mut names = HashSet::new();
     protocols.retain(|protocol| names.insert(protocol.name.clone()));

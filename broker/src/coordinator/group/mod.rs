@@ -9,24 +9,24 @@
 //!        everybody has gone     somebody comes or goes    the leader has assigned
 //! ```
 //!
-//! An event goes in (a request, a ring, an append that ended) with the time at which it happened,
-//! and [`Effects`] come out: what to answer whom, what to append, when to ring. Nothing here reads
-//! a clock, does I/O, takes a lock or draws a random number.
+//! The input is an event and its time: a request, a timer that rings, or a finished append. The
+//! output is [`Effects`]: responses to send, records to append, and timers to set. This code does
+//! not read a clock, do I/O, take a lock or use random numbers.
 //!
-//! - [`join`]: JoinGroup: who is let in, and what a member's coming causes.
-//! - [`rebalance`]: from one generation to the next, and its time limits.
+//! - [`join`]: JoinGroup: which members are admitted, and the effects of a join.
+//! - [`rebalance`]: the change to the next generation, and its timeouts.
 //! - [`sync`]: SyncGroup: the leader's assignment, stored and handed out.
-//! - [`presence`]: heartbeats, commits, leaving, dying.
+//! - [`presence`]: heartbeats, commits, LeaveGroup and session timeouts.
 //! - [`stored`]: the group as its record in `__consumer_offsets`.
 //! - [`view`]: the group as others see it.
-//! - [`roster`], [`member`], [`subscriptions`], [`alarm`]: what it consists of.
+//! - [`roster`], [`member`], [`subscriptions`], [`alarm`]: the parts of a group.
 //!
 //! **Invariants:**
-//! - Every request that waits is answered: at the latest when a time limit of the group is over.
-//! - A member has one JoinGroup waiting at most, and one SyncGroup; a later one takes the place of
-//!   the earlier, which is answered.
-//! - While the group is stable, every member's assignment is that of the current generation, and
-//!   it is in the log.
+//! - Every waiting request gets a response, at the latest when a timeout of the group expires.
+//! - A member has at most one waiting JoinGroup and one waiting SyncGroup. A later request replaces
+//!   the earlier one, which gets a response.
+//! - While the group is stable, every member's assignment belongs to the current generation, and is
+//!   stored in the log.
 
 mod alarm;
 pub(crate) mod error;
@@ -71,11 +71,11 @@ pub(crate) type MemberId = Arc<str>;
 pub(crate) struct Now {
     /// For deadlines and durations.
     pub(crate) instant: Instant,
-    /// For what is stored or shown: milliseconds since 1970.
+    /// Milliseconds since 1970, for times that are stored or shown.
     pub(crate) wall_ms: i64,
 }
 
-/// What the configuration says of groups.
+/// The broker's settings for groups.
 #[derive(Debug, Clone)]
 pub(crate) struct Settings {
     /// `group.min.session.timeout.ms` and `group.max.session.timeout.ms`.
@@ -86,65 +86,65 @@ pub(crate) struct Settings {
     pub(crate) initial_rebalance_delay: Duration,
 }
 
-/// Where a group is in its life.
+/// The state of a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum GroupState {
     /// No members; perhaps committed offsets.
     Empty,
     /// Waits for its members to join the next generation.
     PreparingRebalance,
-    /// Everybody has joined; the leader assigns.
+    /// All members have joined. The group waits for the leader's assignment.
     CompletingRebalance,
-    /// Everybody has its assignment.
+    /// Every member has its assignment.
     Stable,
 }
 
-/// A request that waits for its answer. Unique as long as it waits.
+/// Identifies a request that waits for its response. Unique while the request waits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct RequestId(pub(crate) u64);
 
-/// What rings.
+/// The timers of a group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Timer {
-    /// A member was not heard of for a time.
+    /// A member's session may have timed out.
     Member(MemberId),
-    /// The time for joining, or for syncing, may be over.
+    /// The join phase or the sync phase may have timed out.
     Phase,
 }
 
-/// What has to follow from an event, in this order.
+/// An action that the caller must perform after an event. The order of effects must be kept.
 #[derive(Debug)]
 pub(crate) enum Effect {
     /// Answer a JoinGroup.
     Join(RequestId, JoinAnswer),
     /// Answer a SyncGroup.
     Sync(RequestId, SyncAnswer),
-    /// Append the group's record, and call [`Group::on_stored`] with what came of it.
+    /// Append the group's record, and call [`Group::on_stored`] with the result.
     Store(Box<GroupValue>, Storing),
     /// Call [`Group::on_ring`] at that time.
     Ring(Timer, Instant),
-    /// Tell people.
+    /// Report a finished rebalance in the history and the log.
     Rebalanced(Box<Rebalance>),
 }
 
 /// See [`Effect`].
 pub(crate) type Effects = Vec<Effect>;
 
-/// What waits for the group's record to be in the log.
+/// The step that continues when the group's record is stored.
 #[derive(Debug)]
 pub(crate) enum Storing {
-    /// Nothing.
+    /// The group became empty. No step waits for this record.
     Emptiness,
     /// A generation becomes stable with these assignments.
     Assignment {
         generation: i32,
         assignments: BTreeMap<MemberId, Bytes>,
     },
-    /// A static member has come back and needs no rebalance.
+    /// A static member has rejoined and needs no rebalance.
     StaticMember(Box<join::StaticReturn>),
 }
 
-/// From when on the age of a committed offset counts.
+/// The time from which the age of a committed offset is measured.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum OffsetsAge {
     /// From when the group became empty, in milliseconds since 1970.
@@ -161,26 +161,26 @@ pub(crate) struct Group {
     id: Arc<str>,
     settings: Arc<Settings>,
     state: GroupState,
-    /// Since when it is in that state, in milliseconds since 1970; not known from old records.
+    /// When the group entered this state, in milliseconds since 1970. Old records do not have it.
     since_ms: Option<i64>,
     /// Goes up by one with each rebalance. 0 before the first.
     generation: i32,
-    /// What the first member said; members of another type are not let in.
+    /// The protocol type of the first member. Members of another type are refused.
     protocol_type: Option<String>,
-    /// What the members of this generation are assigned by.
+    /// The assignment protocol of this generation.
     protocol: Option<String>,
     leader: Option<MemberId>,
     roster: Roster,
-    /// Ids that were given out and not come back with yet (KIP-394).
+    /// Pending member ids: given to clients that have not rejoined with them yet (KIP-394).
     invited: BTreeMap<MemberId, Alarm>,
-    /// When joining, or syncing, has taken too long.
+    /// The timeout of the join phase or the sync phase.
     phase_alarm: Alarm,
-    /// While the first members of an empty group gather.
+    /// Set during the initial rebalance delay of a group that was empty.
     gathering: Option<rebalance::Gathering>,
     subscriptions: Subscriptions,
-    /// Who came and went since the last generation.
+    /// The membership changes since the last generation.
     changes: Changes,
-    /// The rebalance under way.
+    /// The rebalance in progress.
     rebalancing: Option<rebalance::Rebalancing>,
 }
 
@@ -206,17 +206,18 @@ impl Group {
         }
     }
 
-    /// Its name.
+    /// The group id.
     pub(crate) fn id(&self) -> &Arc<str> {
         &self.id
     }
 
-    /// Where it is in its life.
+    /// The group's current state.
     pub(crate) fn state(&self) -> GroupState {
         self.state
     }
 
-    /// `consumer`, `connect` or whatever its members said; `None` if it never had any.
+    /// The members' protocol type, such as `consumer` or `connect`. `None` if the group never had
+    /// members.
     pub(crate) fn protocol_type(&self) -> Option<&str> {
         self.protocol_type.as_deref()
     }
@@ -226,7 +227,8 @@ impl Group {
         self.protocol_type() == Some(CONSUMER)
     }
 
-    /// Whether nothing would be lost with it: no members, nobody invited, nothing in the log.
+    /// Whether the group can be dropped without loss: it has no members, no pending member ids, and
+    /// no record in the log.
     pub(crate) fn is_blank(&self) -> bool {
         self.state == GroupState::Empty
             && self.generation == 0
@@ -234,7 +236,7 @@ impl Group {
             && self.invited.is_empty()
     }
 
-    /// Whether nobody is in it, nor about to come.
+    /// Whether the group has no members and no pending member ids.
     pub(crate) fn is_deserted(&self) -> bool {
         self.state == GroupState::Empty && self.invited.is_empty()
     }
@@ -244,7 +246,7 @@ impl Group {
         self.is_of_consumers() && self.subscriptions.may_contain(topic)
     }
 
-    /// From when on the age of its offsets counts.
+    /// The time from which the age of the group's offsets is measured.
     pub(crate) fn offsets_age(&self) -> OffsetsAge {
         match (&self.protocol_type, self.state) {
             (None, _) => OffsetsAge::SinceCommit,
@@ -260,8 +262,7 @@ impl Group {
         }
     }
 
-    /// A ring that was ordered by [`Effect::Ring`]. One that comes too late or too often does no
-    /// harm.
+    /// Handles a timer that was set by [`Effect::Ring`]. A late or repeated call does no harm.
     pub(crate) fn on_ring(&mut self, timer: &Timer, now: Now, effects: &mut Effects) {
         match timer {
             Timer::Member(id) => self.on_member_ring(id, now, effects),
@@ -269,7 +270,7 @@ impl Group {
         }
     }
 
-    /// Whether that is the leader.
+    /// Whether this member is the leader.
     fn is_leader(&self, member_id: &str) -> bool {
         self.leader.as_deref() == Some(member_id)
     }
@@ -281,7 +282,7 @@ impl Group {
 }
 
 impl GroupState {
-    /// Kafka's word for it.
+    /// Kafka's name for the state.
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Empty => "Empty",
@@ -292,7 +293,7 @@ impl GroupState {
     }
 }
 
-/// What a member did, for the record of the next rebalance.
+/// Describes a membership change for the record of the next rebalance.
 fn change(what: What, member: &Member, why: &str) -> Change {
     Change {
         what,
@@ -303,7 +304,7 @@ fn change(what: What, member: &Member, why: &str) -> Change {
     }
 }
 
-/// Orders a ring if the alarm needs one.
+/// Adds an [`Effect::Ring`] if the alarm needs one.
 fn ring(effects: &mut Effects, timer: Timer, at: Option<Instant>) {
     if let Some(at) = at {
         effects.push(Effect::Ring(timer, at));

@@ -1,4 +1,4 @@
-//! Who is there: heartbeats, commits, leaving, dying.
+//! Member liveness: heartbeats, commits, LeaveGroup and session timeouts.
 
 use std::{sync::Arc, time::Duration};
 
@@ -7,34 +7,34 @@ use super::{
     alarm::Ring, change, members_in_words, ring,
 };
 
-/// Who somebody claims to be.
+/// The member identity and generation that a request claims.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Claim<'a> {
     pub(crate) member_id: &'a str,
     pub(crate) instance_id: Option<&'a str>,
-    /// Negative from whoever commits without being a member.
+    /// Negative if the client commits without being a member.
     pub(crate) generation: i32,
 }
 
 impl Claim<'_> {
-    /// Whether nothing is claimed at all.
+    /// Whether the request has no member id, no instance id and no generation.
     pub(crate) fn is_nobody(&self) -> bool {
         self.generation < 0 && self.member_id.is_empty() && self.instance_id.is_none()
     }
 }
 
-/// Who is to leave, by its own wish or an operator's.
+/// A member that leaves, or that an operator removes.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Leaver<'a> {
-    /// Empty to go by the instance id.
+    /// Empty if only the instance id identifies the member.
     pub(crate) member_id: &'a str,
     pub(crate) instance_id: Option<&'a str>,
-    /// Why (KIP-800).
+    /// The reason for leaving (KIP-800).
     pub(crate) reason: Option<&'a str>,
 }
 
 impl Group {
-    /// Whether such a member is in the group.
+    /// Checks that the member is in the group, and that no other member has taken its instance id.
     pub(super) fn check_member(
         &self,
         member_id: &str,
@@ -53,7 +53,7 @@ impl Group {
         }
     }
 
-    /// A member is alive, and learns when it must join again.
+    /// Handles a heartbeat. An error tells the member to rejoin.
     pub(crate) fn heartbeat(
         &mut self,
         claim: Claim<'_>,
@@ -71,7 +71,7 @@ impl Group {
         }
     }
 
-    /// Whether offsets may be committed by whoever that is. A member that commits is alive.
+    /// Checks that this client may commit offsets. A member's commit also counts as a heartbeat.
     pub(crate) fn validate_commit(
         &mut self,
         claim: Claim<'_>,
@@ -84,7 +84,8 @@ impl Group {
             generation,
         } = claim;
         let is_empty = self.state == GroupState::Empty;
-        // From an operator, or a consumer that assigns itself: nobody else may be using the group.
+        // An operator, or a consumer with manual assignment, may commit only while the group is
+        // empty.
         if generation < 0 && is_empty {
             return Ok(());
         }
@@ -95,7 +96,7 @@ impl Group {
         if generation != self.generation {
             return Err(GroupError::IllegalGeneration);
         }
-        // It has joined, so it has no partitions of this generation yet, and none of the last.
+        // The member has rejoined, so it has given up its old partitions and has no new ones yet.
         if self.state == GroupState::CompletingRebalance {
             return Err(GroupError::RebalanceInProgress);
         }
@@ -103,7 +104,7 @@ impl Group {
         Ok(())
     }
 
-    /// Members leave. One answer for each.
+    /// Removes members. Returns one result for each.
     pub(crate) fn leave(
         &mut self,
         leavers: &[Leaver<'_>],
@@ -130,7 +131,7 @@ impl Group {
         if self.invited.remove(member_id).is_some() {
             return Ok(());
         }
-        // An operator removes a static member by its lasting name alone.
+        // An operator removes a static member by its instance id alone.
         let id = if member_id.is_empty() {
             let known = instance_id.and_then(|id| self.roster.by_instance(id));
             known.cloned().ok_or(GroupError::UnknownMember)?
@@ -143,7 +144,7 @@ impl Group {
         Ok(())
     }
 
-    /// Takes a member out. What waits in its name is answered. False if there is no such member.
+    /// Removes a member, and fails its waiting requests. Returns false if there is no such member.
     pub(super) fn remove(
         &mut self,
         id: &str,
@@ -172,7 +173,7 @@ impl Group {
         true
     }
 
-    /// Somebody has gone: the others share the partitions anew.
+    /// Starts or continues a rebalance after members have gone.
     fn after_departure(&mut self, reason: String, now: Now, effects: &mut Effects) {
         match self.state {
             GroupState::Stable | GroupState::CompletingRebalance => {
@@ -183,7 +184,7 @@ impl Group {
         }
     }
 
-    /// The member was heard of: its session begins anew.
+    /// Restarts the member's session timeout.
     pub(super) fn expect(&mut self, id: &str, now: Now, effects: &mut Effects) {
         if let Some(member) = self.roster.get(id) {
             self.expect_within(member.session_timeout, id, now, effects);
@@ -224,7 +225,7 @@ impl Group {
         let Some(member) = self.roster.get(id) else {
             return;
         };
-        // Its session goes on when its request is answered.
+        // Its session timeout restarts when its request gets a response.
         if member.is_kept_waiting() {
             return;
         }

@@ -1,8 +1,9 @@
-//! From one generation to the next, and the time limits of that.
+//! Rebalances: the change to the next generation, and its timeouts.
 //!
-//! Preparing ends when everybody has joined, or when the longest rebalance timeout of any member is
-//! over: who has not come by then is out. In a group that was empty it lasts
-//! `group.initial.rebalance.delay.ms`, and longer while members keep coming.
+//! `PreparingRebalance` ends when all members have joined, or when the longest rebalance timeout of
+//! any member expires. Dynamic members that have not joined by then are removed. In a group that
+//! was empty it lasts `group.initial.rebalance.delay.ms`, and longer while new members keep
+//! joining.
 
 use std::{sync::Arc, time::Duration};
 
@@ -14,28 +15,28 @@ use super::{
 };
 use crate::coordinator::history::{Outcome, Rebalance};
 
-/// The first members of an empty group gather, so that they need not rebalance once for each.
+/// The initial rebalance delay. It lets the first members of an empty group join in one rebalance.
 #[derive(Debug)]
 pub(super) struct Gathering {
-    /// What the delay may still be extended by.
+    /// How much longer the delay may be extended.
     remaining: Duration,
-    /// The delay under way.
+    /// The current delay.
     delay: Duration,
-    /// Somebody has come since it began.
+    /// Whether a member has joined since the current delay began.
     pub(super) member_added: bool,
 }
 
-/// The rebalance under way, for its record.
+/// Data about the rebalance in progress, for its history record.
 #[derive(Debug)]
 pub(super) struct Rebalancing {
     reason: String,
     began: Now,
-    /// When everybody had joined.
+    /// When the join phase ended.
     joined: Option<Instant>,
 }
 
 impl Group {
-    /// Begins a rebalance where none is under way, or looks whether the one under way can go on.
+    /// Begins a rebalance. If one is in progress, checks whether its join phase can end.
     pub(super) fn rebalance_or_go_on(&mut self, reason: String, now: Now, effects: &mut Effects) {
         if self.state == GroupState::PreparingRebalance {
             self.complete_join_if_all_are_here(now, effects);
@@ -44,7 +45,7 @@ impl Group {
         }
     }
 
-    /// Begins a rebalance. Members learn of it from the answers to their heartbeats.
+    /// Begins a rebalance. Members learn about it from their heartbeat responses.
     pub(super) fn prepare_rebalance(&mut self, reason: String, now: Now, effects: &mut Effects) {
         debug_assert!(self.state != GroupState::PreparingRebalance);
         if self.state == GroupState::CompletingRebalance {
@@ -74,12 +75,13 @@ impl Group {
         }
     }
 
-    /// Whether all members have joined, and nobody is about to come who was given an id.
+    /// Whether all members have joined, and no member id is pending.
     fn all_are_here(&self) -> bool {
         self.roster.joining() == self.roster.len() && self.invited.is_empty()
     }
 
-    /// Goes on when there is nobody left to wait for. Members that gather wait for their time.
+    /// Ends the join phase if all members have joined. The initial rebalance delay is never cut
+    /// short.
     pub(super) fn complete_join_if_all_are_here(&mut self, now: Now, effects: &mut Effects) {
         if self.state == GroupState::PreparingRebalance
             && self.gathering.is_none()
@@ -126,13 +128,13 @@ impl Group {
         self.complete_join(now, effects);
     }
 
-    /// Nobody is waited for any more: the next generation begins.
+    /// Ends the join phase, and begins the next generation.
     fn complete_join(&mut self, now: Now, effects: &mut Effects) {
         self.phase_alarm.clear();
         self.remove_absent(effects);
         if !self.roster.is_empty() && !self.has_leader_here() {
-            // Only static members, none of which has come yet. They keep their places until their
-            // sessions end.
+            // Only static members are left, and none has joined yet. They stay in the group until
+            // their sessions time out.
             self.ring_phase_in(self.roster.rebalance_timeout(), now, effects);
             return;
         }
@@ -148,7 +150,8 @@ impl Group {
         }
     }
 
-    /// Dynamic members that have not joined in time are out. Static ones may: that is their point.
+    /// Removes dynamic members that have not joined in time. Static members stay: that is the
+    /// purpose of static membership.
     fn remove_absent(&mut self, effects: &mut Effects) {
         let absent = self
             .roster
@@ -159,7 +162,8 @@ impl Group {
         }
     }
 
-    /// Makes somebody leader who has joined, if that is nobody. False if nobody has joined.
+    /// Makes sure that the leader is a member that has joined. Returns false if no member has
+    /// joined.
     fn has_leader_here(&mut self) -> bool {
         let leader = self.leader.as_deref().and_then(|id| self.roster.get(id));
         if leader.is_some_and(|leader| leader.waiting_join.is_some()) {
@@ -200,7 +204,7 @@ impl Group {
         self.ring_phase_in(self.roster.rebalance_timeout(), now, effects);
     }
 
-    /// What the members subscribe to, if they are consumers.
+    /// The members' subscriptions, if they are consumers.
     pub(super) fn find_subscriptions(&self) -> Subscriptions {
         match &self.protocol {
             _ if self.protocol_type() != Some(super::CONSUMER) => Subscriptions::Unknown,
@@ -212,7 +216,7 @@ impl Group {
         }
     }
 
-    /// Members that were told of the generation and never asked for their assignment are out.
+    /// Removes members that got their JoinGroup response but never sent SyncGroup.
     fn sync_time_is_over(&mut self, now: Now, effects: &mut Effects) {
         let silent = self.roster.ids_where(|member| member.must_sync);
         if silent.is_empty() {
@@ -226,7 +230,7 @@ impl Group {
         self.prepare_rebalance(reason, now, effects);
     }
 
-    /// Once everybody has asked for its assignment there is no time limit any more.
+    /// Notes a member's SyncGroup. The sync timeout ends when all members have sent one.
     pub(super) fn has_synced(&mut self, id: &MemberId) {
         self.roster.set_must_sync(id, false);
         let waits_for_syncs = matches!(
@@ -238,7 +242,7 @@ impl Group {
         }
     }
 
-    /// Completes the record of the rebalance under way.
+    /// Completes the history record of the current rebalance.
     pub(super) fn finish_record(&mut self, outcome: Outcome, now: Now, effects: &mut Effects) {
         let Some(rebalancing) = self.rebalancing.take() else {
             return;

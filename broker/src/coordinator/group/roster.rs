@@ -1,8 +1,8 @@
-//! The members of a group, and what is counted about them.
+//! The members of a group, with counters about them.
 //!
-//! **Invariants:** every count is what counting the members would give; an instance id names one
-//! member at most. Counts are kept because a group of ten thousand members asks for them on each
-//! request.
+//! **Invariants:** every counter matches the members, and an instance id belongs to at most one
+//! member. The counters exist because each request needs them, and a group may have ten thousand
+//! members.
 
 use std::{
     collections::{BTreeMap, btree_map},
@@ -19,11 +19,11 @@ use super::{MemberId, Protocol, RequestId, member::Member};
 pub(super) struct Roster {
     members: BTreeMap<MemberId, Member>,
     by_instance: HashMap<Arc<str>, MemberId>,
-    /// How many members know each protocol; no zeros.
+    /// How many members support each protocol. No count is zero.
     support: BTreeMap<String, usize>,
-    /// Members whose JoinGroup waits.
+    /// The number of members with a waiting JoinGroup.
     joining: usize,
-    /// Members that have not asked for their assignment yet.
+    /// The number of members that still have to send SyncGroup.
     unsynced: usize,
 }
 
@@ -45,22 +45,22 @@ impl Roster {
         self.members.get(id)
     }
 
-    /// The member, except for what is counted: that has methods of its own.
+    /// Mutable access to a member. Change counted fields only through the roster's own methods.
     pub(super) fn get_mut(&mut self, id: &str) -> Option<&mut Member> {
         self.members.get_mut(id)
     }
 
-    /// Who has that instance id.
+    /// The id of the member with this instance id.
     pub(super) fn by_instance(&self, instance_id: &str) -> Option<&MemberId> {
         self.by_instance.get(instance_id)
     }
 
-    /// How many JoinGroups wait.
+    /// The number of waiting JoinGroup requests.
     pub(super) fn joining(&self) -> usize {
         self.joining
     }
 
-    /// Whether everybody who was told of the generation has asked for its assignment.
+    /// Whether all members of the generation have sent SyncGroup.
     pub(super) fn all_synced(&self) -> bool {
         self.unsynced == 0
     }
@@ -71,13 +71,13 @@ impl Roster {
         timeouts.max().unwrap_or_default()
     }
 
-    /// The ids of the members of which that is true.
+    /// The ids of the members that match the predicate.
     pub(super) fn ids_where(&self, is_true: impl Fn(&Member) -> bool) -> Vec<MemberId> {
         let found = self.members.values().filter(|member| is_true(member));
         found.map(|member| Arc::clone(&member.id)).collect()
     }
 
-    /// Adds a member that waits for nothing yet.
+    /// Adds a member that has no waiting request.
     pub(super) fn insert(&mut self, member: Member) {
         debug_assert!(member.waiting_join.is_none() && !member.must_sync);
         for protocol in &member.protocols {
@@ -92,7 +92,7 @@ impl Roster {
         debug_assert!(former.is_none(), "member ids are not given out twice");
     }
 
-    /// Takes a member out. What it waits for is in what is returned, to be answered.
+    /// Removes and returns a member. The caller must respond to its waiting requests.
     pub(super) fn remove(&mut self, id: &str) -> Option<Member> {
         let mut member = self.members.remove(id)?;
         self.uncount_protocols(&member.protocols);
@@ -104,7 +104,7 @@ impl Roster {
         Some(member)
     }
 
-    /// Gives a member other protocols.
+    /// Replaces a member's protocols.
     pub(super) fn set_protocols(&mut self, id: &str, protocols: Vec<Protocol>) {
         let Some(member) = self.members.get_mut(id) else {
             return;
@@ -127,7 +127,7 @@ impl Roster {
         }
     }
 
-    /// The member's JoinGroup waits from now on. Returns the one that waited before.
+    /// Stores the member's waiting JoinGroup. Returns the request that it replaces.
     pub(super) fn wait_join(&mut self, id: &str, request: RequestId) -> Option<RequestId> {
         let member = self.members.get_mut(id)?;
         let former = member.waiting_join.replace(request);
@@ -135,14 +135,14 @@ impl Roster {
         former
     }
 
-    /// The member's JoinGroup is about to be answered.
+    /// Removes and returns the member's waiting JoinGroup, so that the caller can respond.
     pub(super) fn take_join(&mut self, id: &str) -> Option<RequestId> {
         let request = self.members.get_mut(id)?.waiting_join.take();
         self.joining -= usize::from(request.is_some());
         request
     }
 
-    /// Whether the member has yet to ask for its assignment.
+    /// Sets whether the member still has to send SyncGroup.
     pub(super) fn set_must_sync(&mut self, id: &str, must_sync: bool) {
         if let Some(member) = self.members.get_mut(id) {
             self.unsynced -= usize::from(member.must_sync);
@@ -151,7 +151,7 @@ impl Roster {
         }
     }
 
-    /// Whether all members know one of these protocols.
+    /// Whether all members support the same one of these protocols.
     pub(super) fn all_know_one_of(&self, protocols: &[Protocol]) -> bool {
         let mut names = protocols.iter().map(|protocol| &*protocol.name);
         names.any(|name| self.all_know(name))
@@ -161,8 +161,8 @@ impl Roster {
         self.support.get(protocol).copied().unwrap_or(0) == self.members.len()
     }
 
-    /// The protocol that most members prefer among those that all know; of equals the first by
-    /// name. `None` if there is no such protocol.
+    /// Among the protocols that all members support, returns the one that most members prefer. A
+    /// tie goes to the first name in sort order. `None` if no protocol is common to all.
     pub(super) fn elect_protocol(&self) -> Option<String> {
         let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
         for member in self.members.values() {
@@ -171,12 +171,12 @@ impl Roster {
                 *votes.entry(preferred).or_default() += 1;
             }
         }
-        // The last of equals is taken, so the names go backwards.
+        // `max_by_key` returns the last of equal items, so iterate in reverse.
         let elected = votes.into_iter().rev().max_by_key(|(_, votes)| *votes);
         elected.map(|(name, _)| name.to_owned())
     }
 
-    /// Counts everything again, for tests.
+    /// Checks the counters by counting again. For tests.
     #[cfg(test)]
     pub(super) fn assert_counts(&self) {
         let count = |is_true: fn(&Member) -> bool| {

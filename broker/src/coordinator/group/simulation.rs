@@ -1,18 +1,17 @@
-//! A group and its clients for some simulated minutes, with everything that can go wrong, from one
-//! seed.
+//! Simulates a group and its clients for some minutes, with random faults from one seed.
 //!
-//! Clients behave as real ones do: they join, sync, send heartbeats, and do what the answer's error
-//! says. They also die, come back, leave, change their minds, forget to sync, and lose answers. The
-//! log is slow or refuses, and the broker dies and comes back with what the log has.
+//! Clients behave like real ones: they join, sync, send heartbeats, and react to error codes. They
+//! also crash, restart, leave, change their protocols, forget to sync, and lose responses. The log
+//! is slow or refuses appends. The broker crashes and restarts from the log.
 //!
-//! What is checked on the way:
-//! - no request is answered twice (in [`World`]); counts agree with the members (there as well)
-//! - a generation has one leader, and one assignment, which is what its members get
-//! - nobody is told of a generation that it is not in
+//! Checks during the run:
+//! - no request is answered twice, and the counters match the members (both in [`World`])
+//! - a generation has one leader and one assignment, and its members get that assignment
+//! - no client is told about a generation that it is not in
 //!
-//! and at the end, when nothing goes wrong any more:
+//! Checks at the end, after the faults have stopped:
 //! - every request was answered, and no member is stuck
-//! - whoever lives is in one stable generation, and nobody else is
+//! - the group has one stable generation, with exactly the live clients as members
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -44,13 +43,13 @@ impl Random {
         self.next() % bound
     }
 
-    /// True once in so many times.
+    /// True with a probability of 1 in `times`.
     fn once_in(&mut self, times: u64) -> bool {
         self.below(times) == 0
     }
 }
 
-/// What a client is doing.
+/// The state of a client.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Doing {
     /// About to join.
@@ -61,9 +60,9 @@ enum Doing {
     Syncing(RequestId),
     /// Consuming.
     Consuming,
-    /// Does not exist for now.
+    /// Not running at the moment.
     Dead,
-    /// Another one has its place.
+    /// Another client has taken its instance id.
     Fenced,
 }
 
@@ -75,7 +74,7 @@ struct Client {
     doing: Doing,
     member_id: String,
     generation: i32,
-    /// Whom it assigns to, if it leads.
+    /// The members to assign to, if this client is the leader.
     leads: Option<Vec<Arc<str>>>,
     sends_heartbeats: bool,
 }
@@ -84,11 +83,11 @@ struct Simulation {
     world: World,
     random: Random,
     clients: Vec<Client>,
-    /// The leader of each generation, since the broker began.
+    /// The leader of each generation since the broker's last start.
     leaders: BTreeMap<i32, Arc<str>>,
-    /// What the leader of each generation assigned it as.
+    /// The label that the leader of each generation used as the assignment.
     labels: BTreeMap<i32, String>,
-    /// Things go wrong.
+    /// Whether faults are injected.
     trouble: bool,
 }
 
@@ -100,7 +99,7 @@ impl Simulation {
         let count = 1 + random.below(7);
         let clients = (0..count).map(|number| Client {
             name: format!("client-{number}"),
-            // Two may believe to be the same one.
+            // Two clients may have the same instance id.
             instance_id: random
                 .once_in(3)
                 .then(|| format!("static-{}", random.below(4)).into()),
@@ -137,7 +136,7 @@ impl Simulation {
         for client in &mut self.clients {
             client.sends_heartbeats = true;
         }
-        // Longer than all time limits after each other.
+        // Longer than all timeouts together.
         for _ in 0..300 {
             self.step();
         }
@@ -151,7 +150,8 @@ impl Simulation {
             self.make_trouble();
         }
         for index in 0..self.clients.len() {
-            // Whoever is slow dies of it, so at the end nobody is.
+            // A slow client's session times out, so no client is slow after the faults have
+            // stopped.
             if !self.trouble || self.random.once_in(2) {
                 self.act(index);
             }
@@ -178,7 +178,7 @@ impl Simulation {
         }
     }
 
-    /// Whoever waits loses its connection, and asks again.
+    /// Restarts the broker. Waiting clients lose their connections and retry.
     fn restart_broker(&mut self) {
         self.world.restart();
         (self.leaders, self.labels) = (BTreeMap::new(), BTreeMap::new());
@@ -206,13 +206,13 @@ impl Simulation {
             }
             (5, _) => client.protocols = WISHES[self.random.below(3) as usize],
             (6, _) => client.sends_heartbeats = !client.sends_heartbeats,
-            // The answer is lost, or it forgets to wait for it.
+            // The response is lost, or the client stops waiting for it.
             (7, Doing::Joining(_) | Doing::Syncing(_)) => client.doing = Doing::Nothing,
             _ => {}
         }
     }
 
-    /// A client goes on.
+    /// Runs a client's next step.
     fn act(&mut self, index: usize) {
         let client = &mut self.clients[index];
         match client.doing {
@@ -283,7 +283,7 @@ impl Simulation {
 
     fn sync(&mut self, index: usize) {
         let client = &mut self.clients[index];
-        // A label that nobody else uses: who gets it got it from this leader.
+        // The label is unique, so it shows which leader made the assignment.
         let label = format!("{} by {}", client.generation, client.member_id);
         let mut assignments = Vec::new();
         if let Some(ids) = &client.leads {
@@ -303,7 +303,7 @@ impl Simulation {
                 client.doing = Doing::Consuming;
                 let label = String::from_utf8(synced.assignment.to_vec()).unwrap();
                 let expected = self.labels.get(&client.generation);
-                // After a restart of the broker it is not known here what was assigned before.
+                // After a broker restart, the simulation does not know the earlier assignments.
                 assert!(
                     expected.is_none_or(|expected| *expected == label),
                     "{} got {label:?} and not {expected:?}",
@@ -332,7 +332,7 @@ impl Simulation {
         match error {
             GroupError::UnknownMember | GroupError::IllegalGeneration => client.member_id.clear(),
             GroupError::FencedInstance => client.doing = Doing::Fenced,
-            // An error of the application; it may try again one day.
+            // This error reaches the application, which may start the client again later.
             GroupError::Full => {
                 client.doing = Doing::Dead;
                 client.member_id.clear();
@@ -365,8 +365,8 @@ impl Simulation {
             GroupState::Stable
         };
         assert_eq!(group.state, expected);
-        // If the log refused the news that nobody is left, it still has the last members: they die
-        // again after a restart.
+        // If the log refused the record of the empty group, it still has the last members. Their
+        // sessions time out again after a restart.
         if let Some(stored) = self.world.stored.last()
             && !living.is_empty()
         {
@@ -405,6 +405,6 @@ fn whatever_goes_wrong_everybody_is_answered_and_the_living_agree() {
         };
         rebalances += simulation.world.rebalances.len();
     }
-    // Trouble was made.
+    // Check that the faults really caused rebalances.
     assert!(SEEDS as usize * 5 < rebalances, "{rebalances}");
 }

@@ -1,4 +1,4 @@
-//! The group as its record in `__consumer_offsets`.
+//! Converts between a group and its record in `__consumer_offsets`.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -10,7 +10,8 @@ use super::{
     join::JoinRequest, member::Member,
 };
 
-/// The record that says what the group is now; with these assignments, or the members' own.
+/// The record of the group's current state. It has `assignments` if given, or else the members'
+/// current assignments.
 pub(super) fn record_of(
     group: &Group,
     assignments: Option<&BTreeMap<MemberId, Bytes>>,
@@ -51,7 +52,7 @@ fn duration(milliseconds: i32) -> Duration {
 }
 
 impl Group {
-    /// The group that a record tells of. Nobody is expected before [`Self::resume`].
+    /// Restores a group from its record. Session timeouts do not run until [`Self::resume`].
     pub(crate) fn restore(
         id: Arc<str>,
         value: GroupValue,
@@ -68,7 +69,8 @@ impl Group {
             let protocol = group.protocol.clone().unwrap_or_default();
             let member = restore_member(member, protocol);
             let instance = member.instance_id.as_deref();
-            // A record that contradicts itself is not ours; the first of equals stays.
+            // This broker never writes duplicate members. If a record has some, the first one
+            // stays.
             let known = group.roster.get(&member.id).is_some()
                 || instance.is_some_and(|id| group.roster.by_instance(id).is_some());
             if !known {
@@ -83,7 +85,7 @@ impl Group {
         group
     }
 
-    /// The log was replayed: members must show themselves from now on.
+    /// Starts the members' session timeouts after the log was replayed.
     pub(crate) fn resume(&mut self, now: Now, effects: &mut Effects) {
         for id in self.roster.ids_where(|_| true) {
             self.expect(&id, now, effects);
@@ -94,7 +96,7 @@ impl Group {
         }
     }
 
-    /// What was to be stored is in the log, or could not be.
+    /// Continues after the group's record was stored, or failed to be stored.
     pub(crate) fn on_stored(
         &mut self,
         storing: Storing,
@@ -103,8 +105,8 @@ impl Group {
         effects: &mut Effects,
     ) {
         match storing {
-            // If it is not in the log, the generation before is back after a restart, and its
-            // members die as they did before.
+            // If the record is not stored, a restart restores the previous generation, and its
+            // members time out again.
             Storing::Emptiness => {}
             Storing::Assignment {
                 generation,
@@ -119,8 +121,8 @@ impl Group {
 
 fn restore_member(value: MemberValue, protocol: String) -> Member {
     let id: MemberId = value.member_id.into();
-    // Copies: the value is a slice of a whole block of the log.
-    // Before version 1 there was no rebalance timeout.
+    // The bytes are copied below, because `value` holds slices of a whole block of the log. Records
+    // before version 1 have no rebalance timeout.
     let rebalance_timeout_ms = match value.rebalance_timeout_ms {
         ..=0 => value.session_timeout_ms,
         timeout_ms => timeout_ms,

@@ -1,7 +1,7 @@
-//! What topics the members of a consumer group subscribe to, as far as their metadata tells.
+//! The topics that the members of a consumer group subscribe to, read from their metadata.
 //!
-//! The metadata is otherwise opaque to the broker. It is looked into for one purpose: offsets of
-//! topics that somebody is subscribed to are neither expired nor deleted.
+//! The metadata is otherwise opaque to the broker. It is read for one purpose: the offsets of
+//! subscribed topics must not expire or be deleted.
 
 use std::collections::BTreeSet;
 
@@ -16,17 +16,17 @@ pub(crate) const CONSUMER: &str = "consumer";
 pub(super) enum Subscriptions {
     /// Any topic may be subscribed to.
     Unknown,
-    /// These.
+    /// Exactly these topics are subscribed to.
     Topics(BTreeSet<String>),
 }
 
 impl Subscriptions {
-    /// Nothing.
+    /// No subscriptions.
     pub(super) fn none() -> Self {
         Self::Topics(BTreeSet::new())
     }
 
-    /// What the members' metadata says. If one cannot be read, nothing is known.
+    /// Reads the topics from the members' metadata. `Unknown` if any metadata cannot be decoded.
     pub(super) fn of(metadata: impl Iterator<Item = Bytes>) -> Self {
         let mut all = BTreeSet::new();
         for metadata in metadata {
@@ -38,7 +38,7 @@ impl Subscriptions {
         Self::Topics(all)
     }
 
-    /// Whether somebody may be subscribed to the topic.
+    /// Whether a member may be subscribed to the topic.
     pub(super) fn may_contain(&self, topic: &str) -> bool {
         match self {
             Self::Unknown => true,
@@ -47,7 +47,8 @@ impl Subscriptions {
     }
 }
 
-/// A subscription begins with its version and the topics; what newer versions append is not needed.
+/// A subscription begins with its version and the topics. The fields that newer versions append are
+/// not needed.
 fn topics(metadata: &Bytes) -> Result<Vec<String>, DecodeError> {
     let format = Format {
         version: 0,

@@ -17,14 +17,14 @@ pub(crate) struct SyncRequest {
     pub(crate) member_id: String,
     pub(crate) instance_id: Option<String>,
     pub(crate) generation: i32,
-    /// What the member takes the group for, if it says so (KIP-559).
+    /// The protocol type that the member expects, if it sends one (KIP-559).
     pub(crate) protocol_type: Option<String>,
     pub(crate) protocol: Option<String>,
-    /// From the leader: who gets what.
+    /// The assignment of each member. Only the leader sends them.
     pub(crate) assignments: Vec<(String, Bytes)>,
 }
 
-/// The answer to a SyncGroup.
+/// The response to a SyncGroup.
 pub(crate) type SyncAnswer = Result<Synced, GroupError>;
 
 /// A member's assignment.
@@ -32,12 +32,12 @@ pub(crate) type SyncAnswer = Result<Synced, GroupError>;
 pub(crate) struct Synced {
     pub(crate) protocol_type: String,
     pub(crate) protocol: String,
-    /// As the leader wrote it; empty if it forgot the member.
+    /// The bytes that the leader sent. Empty if the leader omitted this member.
     pub(crate) assignment: Bytes,
 }
 
 impl Group {
-    /// A member asks for its assignment; the leader brings everybody's.
+    /// Handles a member's request for its assignment. The leader's request carries all assignments.
     pub(crate) fn sync(&mut self, request: SyncRequest, now: Now, effects: &mut Effects) {
         if let Err(error) = self.check_sync(&request) {
             effects.push(Effect::Sync(request.id, Err(error)));
@@ -53,7 +53,8 @@ impl Group {
         if let Some(member) = self.roster.get_mut(&id)
             && let Some(former) = member.waiting_sync.replace(request.id)
         {
-            // Its client has forgotten it, or it would not have sent another.
+            // The client must have abandoned the earlier request, or it would not have sent
+            // another.
             effects.push(Effect::Sync(former, Err(GroupError::RebalanceInProgress)));
         }
         if self.is_leader(&id) {
@@ -82,7 +83,7 @@ impl Group {
     }
 
     fn store_assignments(&mut self, assignments: Vec<(String, Bytes)>, effects: &mut Effects) {
-        // Of strangers nothing is kept.
+        // Assignments for unknown member ids are dropped.
         let assignments: BTreeMap<MemberId, Bytes> = assignments
             .into_iter()
             .filter_map(|(id, assignment)| {
@@ -98,7 +99,7 @@ impl Group {
         effects.push(Effect::Store(record, storing));
     }
 
-    /// The assignments of a generation are in the log, or could not be.
+    /// Continues after the assignments of a generation were stored, or failed to be stored.
     pub(super) fn on_assignment_stored(
         &mut self,
         generation: i32,
@@ -107,7 +108,7 @@ impl Group {
         now: Now,
         effects: &mut Effects,
     ) {
-        // Something else may have happened meanwhile, and whoever waited was told so.
+        // The group may have moved on meanwhile. The waiting members then already got a response.
         if self.state != GroupState::CompletingRebalance || self.generation != generation {
             return;
         }

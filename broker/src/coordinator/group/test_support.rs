@@ -1,5 +1,5 @@
-//! A group under test, with a clock of its own, a log that takes what it is given when told, and
-//! everybody's answers.
+//! A group under test, with a fake clock, a fake log that stores records on command, and the
+//! responses of all members.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -26,11 +26,11 @@ pub(super) struct World {
     pub(super) group: Group,
     began: Instant,
     pub(super) now: Now,
-    /// In the order of their times, then of their coming.
+    /// The pending timers, ordered by their time and then by when they were set.
     rings: BTreeMap<(Instant, u64), Timer>,
-    /// Records on their way to the log.
+    /// Records that are not stored yet.
     pub(super) storing: VecDeque<(GroupValue, Storing)>,
-    /// What the log has.
+    /// The records in the log.
     pub(super) stored: Vec<GroupValue>,
     /// Whether records are stored at once.
     pub(super) log_is_fast: bool,
@@ -48,7 +48,7 @@ pub(super) fn settings() -> Settings {
     }
 }
 
-/// A dynamic consumer's first JoinGroup as version 9 has it.
+/// A dynamic consumer's first JoinGroup, in version 9.
 pub(super) fn request() -> JoinRequest {
     JoinRequest {
         id: RequestId(0),
@@ -113,7 +113,7 @@ impl World {
         self.next
     }
 
-    /// Lets something happen, and carries out what follows.
+    /// Runs an event on the group, and performs its effects.
     fn let_happen<T>(&mut self, event: impl FnOnce(&mut Group, Now, &mut Effects) -> T) -> T {
         let mut effects = Effects::new();
         let outcome = event(&mut self.group, self.now, &mut effects);
@@ -135,7 +135,7 @@ impl World {
                 Effect::Rebalanced(rebalance) => self.rebalances.push(*rebalance),
             }
         }
-        // It looks at every member.
+        // The check visits every member, so large groups skip it.
         if self.group.roster.len() < 100 {
             self.group.roster.assert_counts();
         }
@@ -145,7 +145,7 @@ impl World {
         outcome
     }
 
-    /// The oldest record on its way to the log arrives there, or does not. False if there is none.
+    /// Ends the oldest pending append with `outcome`. Returns false if there is none.
     pub(super) fn store_next(&mut self, outcome: Result<(), GroupError>) -> bool {
         let Some((value, storing)) = self.storing.pop_front() else {
             return false;
@@ -241,7 +241,7 @@ impl World {
         left.iter().all(Result::is_ok)
     }
 
-    /// Time passes, and what is due rings.
+    /// Advances the clock, and rings the timers that are due.
     pub(super) fn pass(&mut self, time: Duration) {
         let until = self.now.instant + time;
         while let Some((&key, _)) = self.rings.first_key_value()
@@ -259,12 +259,12 @@ impl World {
         self.now.wall_ms = 1_000_000 + (instant - self.began).as_millis() as i64;
     }
 
-    /// How many rings are under way.
+    /// The number of pending timers.
     pub(super) fn rings(&self) -> usize {
         self.rings.len()
     }
 
-    /// The broker dies and comes back: what the log has last is what there is.
+    /// Simulates a broker crash and restart. The group is restored from its last record in the log.
     pub(super) fn restart(&mut self) {
         let settings = Arc::clone(&self.group.settings);
         let id = Arc::clone(&self.group.id);
@@ -277,7 +277,7 @@ impl World {
         self.let_happen(Group::resume);
     }
 
-    // In words.
+    // Helpers for common test steps.
 
     /// The id that a new dynamic member is given.
     pub(super) fn invite(&mut self) -> String {
@@ -287,7 +287,7 @@ impl World {
         refusal.member_id.to_string()
     }
 
-    /// Joins with an id that was given out, or again.
+    /// Joins with a pending member id, or rejoins as an existing member.
     pub(super) fn join_as(&mut self, member_id: &str) -> RequestId {
         self.join(JoinRequest {
             member_id: member_id.to_owned(),
@@ -295,7 +295,8 @@ impl World {
         })
     }
 
-    /// The members, all new, of a group that is stable with them. The first is the leader.
+    /// Makes the group stable with `count` new members, and returns their ids. The first is the
+    /// leader.
     pub(super) fn stable(&mut self, count: usize) -> Vec<String> {
         let members: Vec<_> = (0..count).map(|_| self.invite()).collect();
         for member in &members {
@@ -306,14 +307,14 @@ impl World {
         members
     }
 
-    /// The initial delay of a new group passes, however often it is extended.
+    /// Lets the initial rebalance delay pass, including all extensions.
     pub(super) fn gather(&mut self) {
         while self.group.gathering.is_some() {
             self.pass(DELAY);
         }
     }
 
-    /// Everybody syncs; the leader gives each its own name as assignment.
+    /// All members sync. The leader gives each member its own id as the assignment.
     pub(super) fn settle(&mut self) {
         let leader = self.group.leader.clone().unwrap();
         let ids = self.group.roster.ids_where(|_| true);

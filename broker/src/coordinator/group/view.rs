@@ -10,7 +10,7 @@ use super::{Group, GroupState, MemberId};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct GroupView {
     pub(crate) state: GroupState,
-    /// Since when, in milliseconds since 1970; not known from old records.
+    /// When the group entered this state, in milliseconds since 1970. Old records do not have it.
     pub(crate) since_ms: Option<i64>,
     pub(crate) generation: i32,
     /// Empty if it never had members.
@@ -37,7 +37,7 @@ pub(crate) struct MemberView {
 }
 
 impl Group {
-    /// The group now.
+    /// A snapshot of the group.
     pub(crate) fn view(&self) -> GroupView {
         let stable = self.state == GroupState::Stable;
         let protocol = self.protocol.clone().filter(|_| stable).unwrap_or_default();

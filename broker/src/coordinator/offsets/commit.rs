@@ -1,8 +1,8 @@
-//! Committing positions: from a request to the log, and from there into memory.
+//! Commits offsets: from a request to the log, and from the log into memory.
 //!
-//! Everything is decided under the shard's lock, in one step with the enqueueing of the records:
-//! the group cannot change between the check and the append, nor the topics. The positions become
-//! visible when the log has them, whether or not the client still waits.
+//! The checks and the enqueueing of the records are one step under the shard's lock. So neither the
+//! group nor the topics can change between the check and the append. The offsets become visible
+//! when the log has them, even if the client no longer waits.
 
 use std::sync::Arc;
 
@@ -21,35 +21,35 @@ use crate::{
     metadata::MetadataHandle,
 };
 
-/// What a client wants to be remembered.
+/// A client's request to commit offsets.
 #[derive(Debug)]
 pub(crate) struct Commit {
     pub(crate) group: String,
     pub(crate) member_id: String,
     pub(crate) instance_id: Option<String>,
-    /// Negative from whoever is no member.
+    /// Negative if the client is not a member.
     pub(crate) generation: i32,
-    /// How long to keep the positions, in ms, from clients that decide that themselves.
+    /// How long to keep the offsets, in ms, if the client sets its own retention.
     pub(crate) retention_ms: Option<i64>,
     pub(crate) positions: Vec<NewPosition>,
-    /// The transaction with which the positions count, if they do not count at once (KIP-98).
+    /// Set if the offsets take effect only when this transaction commits (KIP-98).
     pub(crate) transaction: Option<InTransaction>,
 }
 
-/// A position as a client sends it.
+/// The offset to commit for one partition, as the client sends it.
 #[derive(Debug)]
 pub(crate) struct NewPosition {
     pub(crate) topic: String,
-    /// If the client names the id, a newer topic of the same name does not get the position.
+    /// If the client sends the id, the offset is not stored for a newer topic of the same name.
     pub(crate) topic_id: Option<Uuid>,
     pub(crate) partition: i32,
     pub(crate) offset: i64,
-    /// The leader epoch of the last record read, if the client tells it.
+    /// The leader epoch of the last record read, if the client sends it.
     pub(crate) leader_epoch: Option<LeaderEpoch>,
     pub(crate) metadata: Option<String>,
 }
 
-/// Why a position was not stored.
+/// Why an offset was not committed.
 #[derive(Debug, Clone, thiserror::Error)]
 pub(crate) enum PositionError {
     /// There is no such topic, or it has no such partition.
@@ -58,16 +58,16 @@ pub(crate) enum PositionError {
     /// Longer than `offset.metadata.max.bytes`.
     #[error("the metadata is too long")]
     MetadataTooLarge,
-    /// The group refuses the whole commit, or the log does. An error of the log can also mean that
-    /// the position is stored later.
+    /// The group or the log refused the whole commit. After an error of the log, the offset may
+    /// still be stored later.
     #[error(transparent)]
     Group(#[from] GroupError),
 }
 
-/// What became of each position of a commit, in their order.
+/// The result for each offset of a commit, in order.
 pub(crate) type Outcomes = Vec<Result<(), PositionError>>;
 
-/// A position on its way to the log.
+/// An offset that is being appended to the log.
 struct Pending {
     topic: Arc<str>,
     partition: i32,
@@ -75,7 +75,7 @@ struct Pending {
 }
 
 impl Coordinator {
-    /// Stores positions and resolves when the log has them.
+    /// Commits offsets, and resolves when the log has them.
     pub(crate) async fn commit_offsets(&self, commit: Commit) -> Outcomes {
         let mut outcomes = Vec::with_capacity(commit.positions.len());
         let stored = match self.enqueue(commit, &mut outcomes) {
@@ -84,7 +84,7 @@ impl Coordinator {
             Err(error) => Err(error),
         };
         if let Err(error) = stored {
-            // As in Kafka, whose group knows nothing of positions in topics that do not exist.
+            // As in Kafka, unknown topics keep their own error instead of the group's error.
             let others = outcomes
                 .iter_mut()
                 .filter(|outcome| !matches!(outcome, Err(PositionError::UnknownTopicOrPartition)));
@@ -93,8 +93,9 @@ impl Coordinator {
         outcomes
     }
 
-    /// The transaction of `producer` has ended, and this partition of `__consumer_offsets` may have
-    /// positions of it. They count, or not, when the log has the marker.
+    /// Writes the marker that ends the transaction of `producer` to this partition of
+    /// `__consumer_offsets`. The transaction's offsets take effect, or are dropped, when the log
+    /// has the marker.
     pub(crate) fn end_transaction(
         &self,
         partition: i32,
@@ -104,7 +105,7 @@ impl Coordinator {
     ) -> Result<Appending, GroupError> {
         let shard = self.shards.of_partition(partition);
         let shard = shard.ok_or(GroupError::NotCoordinator)?;
-        // Under the lock: whatever is committed later is behind the marker.
+        // Hold the lock, so that every later commit comes after the marker in the log.
         let _state = shard.active()?;
         let ended = Arc::clone(&shard);
         Ok(shard.log().mark_then(marker, move |appended| {
@@ -114,7 +115,7 @@ impl Coordinator {
         }))
     }
 
-    /// Puts what may be stored into the log's queue. `None` if that is nothing.
+    /// Puts the valid offsets into the log's queue. `None` if there are none.
     fn enqueue(
         &self,
         commit: Commit,
@@ -123,7 +124,8 @@ impl Coordinator {
         let shard = self.shard_of(&commit.group);
         let state = shard.as_ref().map_err(Clone::clone);
         let state = state.and_then(|shard| shard.active());
-        // Under the lock: whoever forgets the positions of a deleted topic comes after us.
+        // Check under the lock, so that the cleanup of a deleted topic's offsets runs after this
+        // commit.
         let pending = self.check(&commit, outcomes);
         let is_unknown = |outcome| matches!(outcome, &Err(PositionError::UnknownTopicOrPartition));
         if outcomes.iter().all(is_unknown) {
@@ -158,7 +160,7 @@ impl Coordinator {
         Ok(Some(stored))
     }
 
-    /// Judges each position by itself.
+    /// Validates each offset independently.
     fn check(&self, commit: &Commit, outcomes: &mut Outcomes) -> Vec<Pending> {
         let image = self.metadata.image();
         let now_ms = self.clock.now_ms();
@@ -170,7 +172,7 @@ impl Coordinator {
                 .filter(|topic| topic.partition(position.partition).is_some())
                 .ok_or(PositionError::UnknownTopicOrPartition)?;
             let metadata = position.metadata.as_deref().unwrap_or_default();
-            // Kafka counts what Java calls characters.
+            // Kafka counts Java characters, which are UTF-16 units.
             if self.config.offsets.metadata_len_max < metadata.encode_utf16().count() {
                 return Err(PositionError::MetadataTooLarge);
             }
@@ -195,8 +197,8 @@ impl Coordinator {
     }
 }
 
-/// Puts positions of a transaction into the log's queue. Whoever reads them with `require_stable`
-/// knows from now on that they may change. Called under the lock.
+/// Puts a transaction's offsets into the log's queue. From now on, a reader with `require_stable`
+/// sees them as unstable. Called under the lock.
 fn stage(
     shard: &Arc<Shard>,
     state: &mut ShardState,
@@ -232,8 +234,8 @@ fn stage(
         })
 }
 
-/// Whether the group lets the client commit. A group that does not exist lets those who are not
-/// members of any.
+/// Checks that the group lets the client commit. If the group does not exist, only a client that is
+/// not a member may commit.
 fn validate(shard: &Arc<Shard>, state: &mut ShardState, commit: &Commit) -> Result<(), GroupError> {
     let claim = Claim {
         member_id: &commit.member_id,
@@ -257,7 +259,8 @@ fn validate(shard: &Arc<Shard>, state: &mut ShardState, commit: &Commit) -> Resu
         }
     });
     match valid {
-        // The transaction is of the new generation, and its client takes this error for fatal.
+        // Accept the commit: the transaction belongs to the new generation, and its client would
+        // treat this error as fatal.
         Err(GroupError::RebalanceInProgress) if commit.transaction.is_some() => Ok(()),
         valid => valid,
     }
@@ -274,7 +277,7 @@ fn records(group: &str, pending: &[Pending]) -> Result<Vec<StateRecord>, EncodeE
     records.collect()
 }
 
-/// The log has the positions, or refused them.
+/// Completes a commit after the log has stored or refused its offsets.
 fn end(
     shard: &Shard,
     metadata: &MetadataHandle,
@@ -295,17 +298,18 @@ fn end(
             partition,
             committed,
         } = position;
-        // The topic may have been deleted while the commit was on its way.
+        // The topic may have been deleted while the commit was in flight.
         let is_orphan = is_stored && image.topic_by_id(committed.topic_id).is_none();
         let committed = (is_stored && !is_orphan).then_some(committed);
         offsets.end_commit(&topic, partition, committed);
-        // A later commit, to a new topic of the name, replaces it.
+        // No tombstone is needed if a later commit, for a new topic of the same name, replaces the
+        // offset.
         if is_orphan && !offsets.is_in_flight(&topic, partition) {
             orphans.extend(tombstone(group, &topic, partition));
         }
     }
     if !orphans.is_empty() {
-        // If it fails, the next start forgets them.
+        // If the append fails, the next start deletes these offsets.
         drop(shard.log().append(orphans));
     }
 }

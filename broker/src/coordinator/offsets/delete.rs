@@ -1,8 +1,8 @@
-//! Forgetting positions: because somebody asks for it, or because their topic is gone.
+//! Deletes committed offsets: on request, or because their topic was deleted.
 //!
-//! A topic's positions go with the topic: were it created again, its readers would start somewhere
-//! in the middle. The broker may die in between, so positions of topics that do not exist are
-//! looked for after each start as well.
+//! A topic's offsets are deleted with the topic. Otherwise the consumers of a recreated topic would
+//! start somewhere in the middle. The broker may crash between the two deletions, so it also looks
+//! for the offsets of missing topics after each start.
 
 use std::sync::Arc;
 
@@ -20,13 +20,14 @@ use crate::{
     metadata::MetadataHandle,
 };
 
-/// Tombstones in one batch: with keys of a usual length they fill a part of what a batch may hold.
+/// The maximum number of tombstones in one batch. With keys of a usual length, they stay well below
+/// the batch size limit.
 pub(crate) const TOMBSTONES_MAX: usize = 1000;
 
-/// Groups looked at under one lock.
+/// The number of groups that are checked while the lock is held once.
 pub(crate) const GROUPS_AT_ONCE: usize = 256;
 
-/// Why a single position was not deleted.
+/// Why a single offset was not deleted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum DeletionError {
     /// There is no such topic, or it has no such partition.
@@ -38,8 +39,8 @@ pub(crate) enum DeletionError {
 }
 
 impl Coordinator {
-    /// Deletes positions and resolves when the log knows it. One that does not exist is deleted
-    /// already.
+    /// Deletes committed offsets, and resolves when the log has the tombstones. An offset that does
+    /// not exist counts as deleted.
     pub(crate) async fn delete_offsets(
         &self,
         group: &str,
@@ -54,7 +55,7 @@ impl Coordinator {
             let Some(entry) = state.groups.get(group) else {
                 return Err(GroupError::NotFound);
             };
-            // Of other groups nobody here can tell what their members read.
+            // The broker can read the subscriptions of consumer groups only.
             if entry.group.state() != GroupState::Empty
                 && entry.group.protocol_type() != Some(CONSUMER)
             {
@@ -85,7 +86,7 @@ impl Coordinator {
         Ok(outcomes)
     }
 
-    /// Forgets the positions in topics that do not exist any more, in all shards that are loaded.
+    /// Deletes the offsets of topics that no longer exist, in all loaded shards.
     pub(crate) async fn forget_deleted_topics(&self) {
         for shard in self.shards() {
             forget_orphans(&shard, &self.metadata);
@@ -95,30 +96,30 @@ impl Coordinator {
     }
 }
 
-/// Forgets the positions of one shard in topics that do not exist any more. A topic that was
-/// created again under its name is another one.
+/// Deletes one shard's offsets of topics that no longer exist. A recreated topic with the same name
+/// counts as a different topic.
 pub(crate) fn forget_orphans(shard: &Arc<Shard>, metadata: &MetadataHandle) {
     let groups: Vec<_> = match shard.active() {
         Ok(state) => state.groups.keys().cloned().collect(),
-        // Loading looks for them when it is done.
+        // A shard that is loading runs this check when it has loaded.
         Err(_) => return,
     };
     for groups in groups.chunks(GROUPS_AT_ONCE) {
         let Ok(state) = shard.active() else {
             return;
         };
-        // Under the lock, so it knows the topic of every position.
+        // Take the image under the lock, so that it is at least as new as every committed offset.
         let image = metadata.image();
         for group in groups {
             let orphans = select(&state, group, |topic, committed| {
                 is_orphan(&image, topic, committed)
             });
             for orphans in orphans.chunks(TOMBSTONES_MAX) {
-                // What cannot be encoded was never written.
+                // A key that cannot be encoded was never written.
                 let Ok(tombstones) = tombstones(group, orphans) else {
                     continue;
                 };
-                // If the log does not take it, the next start tries again.
+                // If the append fails, the next start tries again.
                 drop(append(shard, group, orphans.to_vec(), tombstones));
             }
         }
@@ -126,13 +127,13 @@ pub(crate) fn forget_orphans(shard: &Arc<Shard>, metadata: &MetadataHandle) {
 }
 
 fn is_orphan(image: &MetadataImage, topic: &str, committed: &CommittedOffset) -> bool {
-    // Kafka did not always write down the topic's id.
+    // Older Kafka versions did not store the topic id.
     let is_of = |id| committed.topic_id.is_nil() || committed.topic_id == id;
     image.topic(topic).is_none_or(|topic| !is_of(topic.id))
 }
 
-/// The committed positions of a group for which `condition` holds. One that is being replaced is
-/// left alone.
+/// The partitions of a group's committed offsets that match `condition`. Offsets with a commit in
+/// flight are skipped.
 pub(crate) fn select(
     state: &ShardState,
     group: &str,
@@ -152,7 +153,7 @@ pub(crate) fn select(
         .collect()
 }
 
-/// The records that delete these positions.
+/// The records that delete these committed offsets.
 pub(crate) fn tombstones(
     group: &str,
     positions: &[TopicPartition],
@@ -163,7 +164,8 @@ pub(crate) fn tombstones(
         .collect()
 }
 
-/// Appends tombstones, and forgets the positions once the log has them. Called under the lock.
+/// Appends tombstones, and removes the offsets from memory when the log has them. Called under the
+/// lock.
 fn append(
     shard: &Arc<Shard>,
     group: &str,

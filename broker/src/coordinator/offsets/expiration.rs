@@ -1,9 +1,9 @@
-//! Forgetting positions that nobody has used for long, and then their groups (KIP-211).
+//! Expires committed offsets that were not used for a long time, and then their groups (KIP-211).
 //!
-//! A group's positions age from when it lost its last member; those of a consumer that assigns
-//! partitions to itself from when they were committed; in a group with members only those in
-//! topics to which no member is subscribed. A client from before KIP-211 may have set a time of its
-//! own. An empty group without positions goes as well.
+//! The offsets of an empty group age from when it lost its last member. The offsets of a consumer
+//! with manual assignment age from when they were committed. In a group with members, only the
+//! offsets of topics without a subscriber age. A client from before KIP-211 may have set its own
+//! expiry time. An empty group without offsets is deleted too.
 
 use std::{sync::Arc, time::Duration};
 
@@ -21,7 +21,7 @@ use crate::coordinator::{
     state_log::StateRecord,
 };
 
-/// What is old, at one moment.
+/// The current time and the retention, which together decide which offsets have expired.
 #[derive(Debug, Clone, Copy)]
 struct Expiry {
     now_ms: i64,
@@ -29,7 +29,7 @@ struct Expiry {
 }
 
 impl Coordinator {
-    /// Looks for expired positions every `offsets.retention.check.interval.ms` until `stop` is
+    /// Looks for expired offsets every `offsets.retention.check.interval.ms` until `stop` is
     /// cancelled.
     pub(crate) async fn expire_offsets(&self, stop: &CancellationToken) {
         let config = &self.config.offsets;
@@ -57,7 +57,7 @@ impl Expiry {
         }
     }
 
-    /// Whether a position in that topic has expired in the group.
+    /// Whether the group's committed offset in this topic has expired.
     fn has_expired(self, group: &Group, topic: &str, committed: &CommittedOffset) -> bool {
         let since_ms = match group.offsets_age() {
             OffsetsAge::Never => return false,
@@ -72,8 +72,8 @@ impl Expiry {
     }
 }
 
-/// Begins to forget what has expired in a shard. What the log does not take now is found again the
-/// next time.
+/// Starts to delete a shard's expired offsets and groups. If an append fails, the next check finds
+/// them again.
 fn expire(shard: &Arc<Shard>, expiry: Expiry) {
     let groups: Vec<_> = match shard.active() {
         Ok(state) => state.groups.keys().cloned().collect(),
@@ -90,17 +90,17 @@ fn expire(shard: &Arc<Shard>, expiry: Expiry) {
                 append(shard, std::mem::take(&mut forgotten));
             }
         }
-        // Still under the lock, which is given up between these groups and the next.
+        // Append while the lock is still held. It is released before the next chunk of groups.
         append(shard, std::mem::take(&mut forgotten));
     }
 }
 
-/// What a group loses.
+/// The expired offsets of one group.
 #[derive(Debug)]
 struct Forgotten {
     group: Arc<str>,
     positions: Vec<TopicPartition>,
-    /// Nothing is left of it then.
+    /// Whether the group itself is deleted too.
     whole: bool,
 }
 
@@ -124,7 +124,7 @@ impl Forgotten {
     }
 
     fn records(&self) -> Option<Vec<StateRecord>> {
-        // What cannot be encoded was never written.
+        // A key that cannot be encoded was never written.
         let mut records = tombstones(&self.group, &self.positions).ok()?;
         if self.whole {
             let key = StateKey::group(&self.group).encode().ok()?;
@@ -133,7 +133,8 @@ impl Forgotten {
         Some(records)
     }
 
-    /// The log knows that it is gone. Somebody may have come back meanwhile.
+    /// Removes the expired state from memory after the log has the tombstones. A client may have
+    /// used the group again meanwhile.
     fn forget(&self, shard: &Shard) {
         if self.whole {
             return shard.forget(&self.group, &self.positions);
@@ -180,7 +181,7 @@ fn append(shard: &Arc<Shard>, forgotten: Vec<Forgotten>) {
             Err(error) => tracing::warn!(partition, %error, "offsets could not expire"),
         }
     });
-    // Nobody waits for it.
+    // No caller waits for the append.
     drop(appended);
 }
 

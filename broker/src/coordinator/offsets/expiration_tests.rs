@@ -81,7 +81,7 @@ fn positions_of_an_empty_group_age_from_when_it_lost_its_last_member() {
     let oldest = NOW_MS - RETENTION_MS;
     assert!(has_expired(&group(empty_since(oldest)), &old));
     assert!(!has_expired(&group(empty_since(oldest + 1)), &old));
-    // Groups from before Kafka wrote that time down.
+    // Old Kafka records do not say when the group became empty.
     assert!(has_expired(&group(empty_since(-1)), &committed_at(oldest)));
     assert!(!has_expired(
         &group(empty_since(-1)),
@@ -106,7 +106,7 @@ fn while_a_group_has_members_only_what_nobody_is_subscribed_to_ages() {
     let old = committed_at(0);
     assert!(!has_expired(&group(subscribed_to(&["s", "t"])), &old));
     assert!(has_expired(&group(subscribed_to(&["s"])), &old));
-    // Of other protocols, and of subscriptions that cannot be read, nobody knows.
+    // The subscribed topics are unknown for other protocol types and for unreadable subscriptions.
     let connect = GroupValue {
         protocol_type: "connect".to_owned(),
         ..subscribed_to(&["s"])

@@ -1,17 +1,17 @@
-//! The positions of one group: what is committed, and what is on its way to the log.
+//! The offsets of one group: the committed ones, and the commits in flight to the log.
 //!
-//! Pure: no clock, no log. A commit is begun when its record is enqueued and ended when the log has
-//! it or refused it; in between a reader sees what was committed before, and whoever deletes the
-//! group's positions deletes the coming one as well.
+//! This code is pure: it uses no clock and no log. A commit begins when its record is enqueued, and
+//! ends when the log has stored or refused it. In between, a reader sees the previous committed
+//! offset, and a deletion of the group's offsets also deletes the pending one.
 //!
-//! In the order a position lives:
+//! The modules, in the order of an offset's life:
 //! - [`commit`]: from a request to the log and into memory
-//! - [`staged`]: those that wait for the end of a transaction
-//! - [`delete`]: because somebody asks, or because the topic is gone
-//! - [`expiration`]: because nobody has used it for long
+//! - [`staged`]: offsets that wait for the end of a transaction
+//! - [`delete`]: deletion on request, or because the topic was deleted
+//! - [`expiration`]: deletion after a long time without use
 //!
-//! Sorted vectors rather than maps: most groups have a few positions, there may be 100 000 groups,
-//! and a commit replaces what is there.
+//! The offsets are in sorted vectors, not maps: most groups have few offsets, there may be 100 000
+//! groups, and a commit replaces an existing entry.
 
 pub(crate) mod commit;
 pub(crate) mod delete;
@@ -29,30 +29,30 @@ use uuid::Uuid;
 use self::staged::StagedOffset;
 use super::state_log::StateRecord;
 
-/// A committed position.
+/// A committed offset.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct CommittedOffset {
     /// The offset of the next record to read.
     pub(crate) offset: i64,
-    /// The leader epoch of the last record read, if the client told it (KIP-320).
+    /// The leader epoch of the last record read, if the client sent it (KIP-320).
     pub(crate) leader_epoch: Option<LeaderEpoch>,
-    /// What the client keeps with the position; empty if it keeps nothing.
+    /// The client's metadata for the offset. May be empty.
     pub(crate) metadata: Box<str>,
     /// When it was committed, in ms since the Unix epoch.
     pub(crate) commit_timestamp_ms: i64,
-    /// When it expires whatever its group does, if a client from before KIP-211 said so.
+    /// A fixed expiry time, if a client from before KIP-211 set one. It replaces the group's
+    /// retention.
     pub(crate) expire_timestamp_ms: Option<i64>,
-    /// The id of its topic, or zero if whoever wrote it did not know.
+    /// The topic's id, or zero if the writer of the record did not know it.
     pub(crate) topic_id: Uuid,
 }
 
-/// The positions of one group. See the module's documentation.
+/// The offsets of one group. See the module's documentation.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct GroupOffsets {
     /// Sorted by name.
     topics: Vec<TopicOffsets>,
-    /// Those that count once a transaction is committed, in the order of the log. Each counts as
-    /// one on its way.
+    /// The offsets of open transactions, in log order. Each also counts as a commit in flight.
     staged: Vec<StagedOffset>,
 }
 
@@ -63,22 +63,22 @@ struct TopicOffsets {
     partitions: Vec<PartitionOffset>,
 }
 
-/// **Invariant:** something is committed or in flight.
+/// **Invariant:** the entry has a committed offset or a commit in flight.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct PartitionOffset {
     partition: i32,
-    /// Commits on their way to the log.
+    /// The number of commits in flight to the log.
     in_flight: u32,
     committed: Option<CommittedOffset>,
 }
 
 impl GroupOffsets {
-    /// The committed position in a partition.
+    /// The committed offset of a partition.
     pub(crate) fn get(&self, topic: &str, partition: i32) -> Option<&CommittedOffset> {
         self.lookup(topic, partition)?.committed.as_ref()
     }
 
-    /// Every committed position, by topic and partition in their order.
+    /// Every committed offset, sorted by topic and partition.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&Arc<str>, i32, &CommittedOffset)> {
         self.topics.iter().flat_map(|topic| {
             topic.partitions.iter().filter_map(|entry| {
@@ -88,33 +88,33 @@ impl GroupOffsets {
         })
     }
 
-    /// How many partitions have a position, or get one.
+    /// The number of partitions with a committed offset or a commit in flight.
     pub(crate) fn entries(&self) -> usize {
         self.topics.iter().map(|topic| topic.partitions.len()).sum()
     }
 
-    /// Whether there is no position, nor one on its way.
+    /// Whether there is no committed offset and no commit in flight.
     pub(crate) fn is_empty(&self) -> bool {
         self.topics.is_empty()
     }
 
-    /// Whether a commit in this partition is on its way to the log.
+    /// Whether this partition has a commit in flight.
     pub(crate) fn is_in_flight(&self, topic: &str, partition: i32) -> bool {
         self.lookup(topic, partition)
             .is_some_and(|entry| 0 < entry.in_flight)
     }
 
-    /// Whether there is a position in this partition, or one on its way.
+    /// Whether this partition has a committed offset or a commit in flight.
     pub(crate) fn is_known(&self, topic: &str, partition: i32) -> bool {
         self.lookup(topic, partition).is_some()
     }
 
-    /// A commit is on its way to the log. [`end_commit`](Self::end_commit) has to follow.
+    /// Notes a commit in flight. [`end_commit`](Self::end_commit) has to follow.
     pub(crate) fn begin_commit(&mut self, topic: &Arc<str>, partition: i32) {
         self.entry(topic, partition).in_flight += 1;
     }
 
-    /// A commit reached the log, or did not (`None`).
+    /// Ends a commit. `committed` is `None` if the log did not store it.
     pub(crate) fn end_commit(
         &mut self,
         topic: &Arc<str>,
@@ -136,13 +136,13 @@ impl GroupOffsets {
         self.tidy(topic, partition);
     }
 
-    /// A position that the log has: while it is replayed, there is nothing in flight.
+    /// Sets an offset during a replay of the log, when no commit is in flight.
     pub(crate) fn set(&mut self, topic: &Arc<str>, partition: i32, committed: CommittedOffset) {
         self.replace_staged(topic, partition);
         self.entry(topic, partition).committed = Some(committed);
     }
 
-    /// Forgets a committed position, and says whether there was one.
+    /// Removes a committed offset. Returns whether there was one.
     pub(crate) fn remove(&mut self, topic: &str, partition: i32) -> bool {
         self.replace_staged(topic, partition);
         let Ok(at) = self.find(topic) else {
@@ -162,7 +162,7 @@ impl GroupOffsets {
         removed.is_some()
     }
 
-    /// The tombstones that delete every position, those in flight included.
+    /// The tombstones that delete all offsets, including those in flight.
     pub(crate) fn tombstones(&self, group: &str) -> Result<Vec<StateRecord>, EncodeError> {
         let keys = self.topics.iter().flat_map(|topic| {
             let partitions = topic.partitions.iter();
@@ -182,7 +182,7 @@ impl GroupOffsets {
             .binary_search_by(|other| (*other.topic).cmp(topic))
     }
 
-    /// The entry of a partition, made if there is none.
+    /// The entry of a partition. Creates it if it is missing.
     fn entry(&mut self, topic: &Arc<str>, partition: i32) -> &mut PartitionOffset {
         let at = self.find(topic).unwrap_or_else(|at| {
             if self.topics.is_empty() {
@@ -246,7 +246,7 @@ impl PartitionOffset {
 }
 
 impl CommittedOffset {
-    /// As it is written.
+    /// Converts the offset to its record value.
     pub(crate) fn to_value(&self) -> OffsetValue {
         OffsetValue {
             offset: self.offset,
@@ -273,7 +273,7 @@ impl From<OffsetValue> for CommittedOffset {
     }
 }
 
-/// The record by which the log forgets a position.
+/// The record that deletes a committed offset from the log.
 pub(crate) fn tombstone(
     group: &str,
     topic: &str,

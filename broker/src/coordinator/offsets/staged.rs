@@ -1,8 +1,8 @@
-//! Positions that were committed inside a transaction: they count once the transaction is
-//! committed, and never if it is aborted (KIP-98).
+//! Offsets that were committed inside a transaction. They take effect when the transaction commits,
+//! and are dropped if it aborts (KIP-98).
 //!
-//! **Invariant:** of two commits of one position the one with the later record counts, in a
-//! transaction or not. Compaction keeps that record, so a replay comes to the same result.
+//! **Invariant:** if a partition has two commits, the later record in the log wins, transactional
+//! or not. Compaction keeps that record, so a replay gives the same result.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ pub(super) struct StagedOffset {
     topic: Arc<str>,
     partition: i32,
     committed: CommittedOffset,
-    /// Whether the log has this position. The log reports its appends in their order.
+    /// Whether the log has this offset. The log reports its appends in order.
     is_in_log: bool,
 }
 
@@ -28,7 +28,7 @@ impl StagedOffset {
 }
 
 impl GroupOffsets {
-    /// A position is on its way to the log as a part of the transaction of `producer`.
+    /// Notes an offset in flight to the log, as a part of the transaction of `producer`.
     /// [`end_transaction`](Self::end_transaction) has to follow.
     pub(crate) fn stage(
         &mut self,
@@ -47,7 +47,7 @@ impl GroupOffsets {
         });
     }
 
-    /// The log has the first `count` positions of `producer` that were on their way.
+    /// Notes that the log has stored the first `count` in-flight offsets of `producer`.
     pub(crate) fn staged_in_log(&mut self, producer: i64, count: usize) {
         let on_their_way = self
             .staged
@@ -58,7 +58,7 @@ impl GroupOffsets {
             .for_each(|staged| staged.is_in_log = true);
     }
 
-    /// The log refused the first `count` positions of `producer` that were on their way.
+    /// Drops the first `count` in-flight offsets of `producer`, because the log refused them.
     pub(crate) fn staged_refused(&mut self, producer: i64, count: usize) {
         let on_their_way = self.staged.extract_if(.., |it| it.is_on_its_way(producer));
         let refused: Vec<_> = on_their_way.take(count).collect();
@@ -67,8 +67,8 @@ impl GroupOffsets {
         }
     }
 
-    /// The log has a marker of `producer`. Positions that are still on their way to the log are
-    /// behind the marker, so the marker does not apply to them.
+    /// Applies a marker of `producer` that the log has stored. Offsets that are still in flight
+    /// come after the marker, so it does not apply to them.
     pub(crate) fn end_transaction(&mut self, producer: i64, outcome: Outcome) {
         for staged in std::mem::take(&mut self.staged) {
             if staged.producer != producer || !staged.is_in_log {
@@ -82,7 +82,7 @@ impl GroupOffsets {
                 ..
             } = staged;
             if outcome == Outcome::Commit {
-                // What was staged before this one.
+                // This offset replaces all earlier staged offsets of the partition.
                 self.drop_staged(|it| it.partition == partition && it.topic == topic);
             }
             let committed = (outcome == Outcome::Commit).then_some(committed);
@@ -90,13 +90,14 @@ impl GroupOffsets {
         }
     }
 
-    /// Whether a transaction will decide about the position in this partition (KIP-447).
+    /// Whether an open transaction has a pending offset for this partition (KIP-447).
     pub(crate) fn is_staged(&self, topic: &str, partition: i32) -> bool {
         let mut staged = self.staged.iter();
         staged.any(|staged| staged.partition == partition && *staged.topic == *topic)
     }
 
-    /// The log has a later record of this position.
+    /// Drops the partition's staged offsets that are in the log, because a later record replaces
+    /// them.
     pub(super) fn replace_staged(&mut self, topic: &str, partition: i32) {
         self.drop_staged(|it| it.is_in_log && it.partition == partition && *it.topic == *topic);
     }

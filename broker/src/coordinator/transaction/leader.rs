@@ -1,8 +1,8 @@
-//! What the leader of a partition does when a transaction has ended: it notes the end behind the
-//! transaction's records, for everybody who reads them.
+//! The partition leader's part in ending a transaction: it appends a marker after the transaction's
+//! records, so that readers see the outcome.
 //!
-//! In a partition of `__consumer_offsets` the positions that belong to the transaction count from
-//! then on, or never.
+//! In a partition of `__consumer_offsets`, the marker also applies or drops the transaction's
+//! pending offsets.
 
 use std::{sync::Arc, time::Duration};
 
@@ -32,11 +32,11 @@ use crate::{
     replica::{AppendError, AppendReply, Partition, PartitionError, Replicas, RequiredAcks},
 };
 
-/// How long a marker may take to reach every in-sync replica before its coordinator hears that it
-/// should send it again. The marker may be there all the same: a second one does no harm.
+/// How long a marker may take to reach every in-sync replica. Then the coordinator is told to
+/// retry. The first marker may still be written; a duplicate does no harm.
 const COMMIT_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// The end of a transaction, as its coordinator tells it.
+/// The end of a transaction, as sent by its coordinator.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct EndOfTransaction {
     pub(crate) producer: ProducerIdentity,
@@ -49,25 +49,25 @@ pub(crate) struct EndOfTransaction {
 /// Why a marker was not written, or not on every in-sync replica.
 #[derive(Debug, Clone, thiserror::Error)]
 pub(crate) enum MarkerError {
-    /// The partition is not led from here.
+    /// This broker does not lead the partition.
     #[error(transparent)]
     Partition(#[from] PartitionError),
-    /// The log refused it.
+    /// The log refused the marker.
     #[error(transparent)]
     Append(#[from] AppendError),
-    /// The positions in this partition are not known here, or not yet.
+    /// The group coordinator does not have this partition's offsets, or is still loading them.
     #[error(transparent)]
     Group(#[from] GroupError),
-    /// The state log of groups refused it.
+    /// The groups' state log refused the marker.
     #[error(transparent)]
     StateLog(#[from] StateLogError),
-    /// Too few replicas have it in time.
+    /// The marker did not reach enough replicas in time.
     #[error("the marker was not committed in time")]
     TimedOut,
 }
 
 impl MarkerError {
-    /// What the log says about the transaction, if it refused the marker for that.
+    /// The log's transaction error, if that is why it refused the marker.
     pub(crate) fn refusal(&self) -> Option<&LogTransactionError> {
         match self {
             Self::Append(AppendError::Log(LogAppendError::Transaction(refusal)))
@@ -79,7 +79,7 @@ impl MarkerError {
     }
 }
 
-/// Writes markers into the partitions led here.
+/// Writes markers into the partitions that this broker leads.
 #[derive(Debug, Clone)]
 pub(crate) struct MarkerWriter {
     pub(crate) replicas: Arc<Replicas>,
@@ -88,8 +88,8 @@ pub(crate) struct MarkerWriter {
 }
 
 impl MarkerWriter {
-    /// Puts a marker into the partition's queue before this returns, and resolves when every
-    /// in-sync replica has it. Dropping the future changes nothing about that.
+    /// Enqueues a marker before it returns, and resolves when every in-sync replica has it.
+    /// Dropping the future does not cancel the write.
     pub(crate) fn write(
         &self,
         partition: &TopicPartition,
@@ -140,7 +140,7 @@ impl MarkerWriter {
     }
 }
 
-/// A marker on its way.
+/// A marker that is being written.
 enum Enqueued {
     OfClients(Result<(Arc<Partition>, AppendReply), PartitionError>),
     OfGroups(Result<Appending, GroupError>),

@@ -1,14 +1,13 @@
-//! Carrying out decisions: every partition of a transaction is told how it ended, until every one
-//! knows.
+//! Sends the commit or abort marker of a decided transaction to all its partitions.
 //!
-//! A task for each decided transaction sends markers to the leaders of its partitions, again and
-//! again where one has changed, is away or lacks replicas, and then completes the transaction. A
-//! new coordinator first stores the decision again, and then begins anew: a partition that has the
-//! marker already takes another.
+//! One task for each decided transaction sends markers to the partitions' leaders. It retries if a
+//! leader has changed, is unreachable or lacks replicas. Then it completes the transaction. A new
+//! coordinator first stores the decision again, and then resends all markers: partitions accept a
+//! duplicate marker.
 //!
 //! **Invariants:**
 //! - A transaction is complete only when every partition that still exists has its marker.
-//! - A task ends with its shard: another coordinator goes on.
+//! - A task ends with its shard. The next coordinator continues the work.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -39,15 +38,15 @@ use crate::{
     peer::brokers::{BrokerConnections, Unreachable},
 };
 
-/// The pause before a marker is sent again, which grows from the first to the second.
+/// The initial and the maximum backoff before a marker is sent again.
 const PAUSES: [Duration; 2] = [Duration::from_millis(10), Duration::from_secs(1)];
 
 /// How long another broker may take to write markers.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
 
-/// What coordinators and partitions' leaders ask each other goes over different connections, one
-/// for each partition of `__transaction_state`: if one of them cannot be written for a while,
-/// nobody else waits for that.
+/// Selects the connection between a coordinator and a partition leader. Each partition of
+/// `__transaction_state` has its own connections, so a partition that cannot be written does not
+/// delay the others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Lane {
     /// From a coordinator: write a marker.
@@ -122,7 +121,8 @@ impl Executor for Markers {
 }
 
 impl Markers {
-    /// Has a leader write markers into its partitions. Returns those that need no other.
+    /// Asks a leader to write markers into its partitions. Returns the partitions that need no
+    /// retry.
     async fn mark_at(
         self: Arc<Self>,
         leader: BrokerId,
@@ -212,8 +212,8 @@ impl Decided {
     async fn mark_once(&self, mut left: BTreeSet<TopicPartition>) -> BTreeSet<TopicPartition> {
         let lane = Lane::Markers(self.shard.partition());
         let image = self.markers.metadata.image();
-        // The image is at least as new as the one that had the partition when it was added:
-        // what it lacks was deleted since.
+        // This image is at least as new as the image in which the partition was added to the
+        // transaction. So a missing partition was deleted since then.
         let leader_of =
             |it: &TopicPartition| Some(image.topic(&it.topic)?.partition(it.partition)?.leader);
         let mut by_leader: BTreeMap<BrokerId, Vec<TopicPartition>> = BTreeMap::new();
@@ -239,7 +239,7 @@ impl Decided {
         left
     }
 
-    /// Writes down that every partition has its marker.
+    /// Stores that the transaction is complete: every partition has its marker.
     async fn complete(&self, marked: &Transaction) {
         let [mut pause, pause_max] = PAUSES;
         loop {
@@ -254,7 +254,7 @@ impl Decided {
                 Err(error) => Err(error),
             };
             match outcome {
-                // Nothing is left to complete if an earlier attempt came through after all.
+                // `InvalidState`: an earlier attempt has succeeded after all.
                 Ok(()) | Err(TransactionError::Refused(Refusal::InvalidState)) => return,
                 Err(error) => {
                     let (id, error) = (&*self.id, ErrorChain(&error));
@@ -300,8 +300,8 @@ async fn repeat_until_marked<F: Future<Output = BTreeSet<TopicPartition>>>(
     }
 }
 
-/// Whether a partition needs no marker any more: it knows a newer epoch of the producer, which
-/// there is only after this transaction.
+/// Whether the partition no longer needs the marker. It knows a newer producer epoch, which exists
+/// only after this transaction has ended.
 fn is_outdated(refusal: &LogTransactionError) -> bool {
     matches!(refusal, LogTransactionError::InvalidProducerEpoch { .. })
 }

@@ -1,15 +1,16 @@
-//! Transactions: which are open, what they write to, and how they end (KIP-98, KIP-890).
+//! The transaction coordinator: tracks open transactions and their partitions, and ends them
+//! (KIP-98, KIP-890).
 //!
-//! In the order a request passes:
+//! A request passes through, in this order:
 //! - [`Transactions`], in this file: all transactional ids of this broker.
-//! - [`shard`]: those of one partition of `__transaction_state`, behind one lock.
-//! - [`state`]: one of them: a pure state machine for both protocols.
-//! - [`markers`]: carries decisions out, at the leaders of all partitions.
-//! - [`leader`]: what such a leader does.
+//! - [`shard`]: the transactional ids of one partition of `__transaction_state`, behind one lock.
+//! - [`state`]: one transactional id, as a pure state machine for both protocols.
+//! - [`markers`]: sends commit and abort markers to the partitions' leaders.
+//! - [`leader`]: writes those markers on a leader.
 //!
-//! and beside it:
-//! - [`restore`]: from the log's records to transactional ids, at the start.
-//! - [`upkeep`]: transactions that are open for too long, ids that nobody uses.
+//! Other modules:
+//! - [`restore`]: loads the transactional ids from the log, at the start.
+//! - [`upkeep`]: aborts timed-out transactions and expires unused ids.
 
 pub(crate) mod leader;
 pub(crate) mod markers;
@@ -49,18 +50,18 @@ use markers::{Lane, Markers};
 use shard::{TransactionError, TransactionShard};
 use state::{Decision, ProducerIdentity, Refusal, Transaction, TransactionVersion};
 
-/// How long a client's request waits for the last decision to be carried out, which takes some
-/// milliseconds. Then the client asks again.
+/// How long a client's request waits for the previous commit or abort to finish, which takes some
+/// milliseconds. After that the client must retry.
 const PATIENCE: Duration = Duration::from_millis(500);
 
-/// The same for a request of a partition's leader. It is shorter, because the request delays the
-/// requests of other transactions on its connection.
+/// Like `PATIENCE`, for a request from a partition leader. It is shorter, because the request
+/// delays the requests of other transactions on its connection.
 const LEADER_PATIENCE: Duration = Duration::from_millis(50);
 
-/// How long a change may take to be on every in-sync replica.
+/// How long a change may take to reach every in-sync replica.
 const APPEND_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// How long another broker may take for an answer.
+/// How long another broker may take to respond.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// All transactional ids of this broker. See the module's documentation.
@@ -78,7 +79,7 @@ pub(crate) struct Transactions {
 }
 
 impl Transactions {
-    /// A coordinator of nothing yet; see [`Self::follow`].
+    /// Creates a coordinator without shards; see [`Self::follow`].
     pub(crate) fn new(
         config: &Arc<Config>,
         metadata: &MetadataHandle,
@@ -146,15 +147,15 @@ impl Transactions {
         }
     }
 
-    /// Ends: whoever waits is told to look elsewhere, and what is under way is waited for.
+    /// Tells waiting requests to find the new coordinator, and waits for the running tasks.
     pub(crate) async fn stop(&self) {
         self.shards.give_up();
         self.tasks.close();
         self.tasks.wait().await;
     }
 
-    /// Makes the shards those that this broker leads, whose logs must be open, and loads new ones
-    /// in the background.
+    /// Keeps one shard for each partition that this broker leads, and loads new shards in the
+    /// background. The logs must be open.
     pub(crate) fn follow(&self, image: &Arc<MetadataImage>) {
         let new = self
             .shards
@@ -179,30 +180,29 @@ impl Transactions {
         StateLog::new(replicas, clock, topic, partition, epoch)
     }
 
-    /// Makes sure that transactions have a place: creates `__transaction_state` if it does not
-    /// exist, and waits until its shards are there.
+    /// Creates `__transaction_state` if it does not exist, and waits until its shards exist.
     pub(crate) async fn ensure_topic(&self) -> Result<(), ChangeError> {
         let config = &self.config.transactions;
         internal_topic::ensure_transactions_topic(&self.metadata, config).await?;
         let image = self.metadata.image();
-        // It may be there because somebody else is just creating it.
+        // Another request may have just created the topic, so its logs may not be open yet.
         self.metadata.acted().reached(image.applied_index).await;
         self.follow(&image);
         Ok(())
     }
 
-    /// The broker that coordinates that transactional id, as far as the image tells.
+    /// The broker that coordinates that transactional id, according to the image.
     pub(crate) fn broker_of(image: &MetadataImage, transactional_id: &str) -> Option<BrokerId> {
         shards::broker_of(image, TRANSACTIONS_TOPIC, transactional_id)
     }
 
-    /// The lane for questions to the coordinator of that transactional id.
+    /// The lane for requests to the coordinator of that transactional id.
     pub(crate) fn lane_to(image: &MetadataImage, transactional_id: &str) -> Option<Lane> {
         let place = shards::place_of(image, TRANSACTIONS_TOPIC, transactional_id)?;
         Some(Lane::Partitions(place.partition))
     }
 
-    /// Writes markers into the partitions led here.
+    /// Writes markers into the partitions that this broker leads.
     pub(crate) fn marker_writer(&self) -> &MarkerWriter {
         &self.markers.writer
     }
@@ -217,9 +217,8 @@ impl Transactions {
         &self.markers.peers
     }
 
-    /// A producer begins, or begins anew, and fences whoever used the transactional id before. An
-    /// open transaction is aborted first. `expected` is what the producer knows of itself
-    /// (KIP-360).
+    /// Initializes a producer, and fences the previous producer with this transactional id. An open
+    /// transaction is aborted first. `expected` is the producer's current id and epoch (KIP-360).
     pub(crate) async fn renew_producer(
         &self,
         transactional_id: &str,
@@ -245,14 +244,14 @@ impl Transactions {
                 };
                 known.renew(expected, timeout_ms, fresh_id, now_ms)
             });
-            // Without an answer a transaction is being aborted; `change` waits for that.
+            // `None` means that a transaction is being aborted. The next `change` waits for that.
             if let Some(producer) = renewed.await? {
                 return Ok(producer);
             }
         }
     }
 
-    /// A transaction writes to these partitions.
+    /// Adds these partitions to the producer's transaction.
     pub(crate) async fn add_partitions(
         &self,
         transactional_id: &str,
@@ -288,8 +287,8 @@ impl Transactions {
         Ok(found??)
     }
 
-    /// Commits or aborts. When this resolves it is decided, and the markers follow. Returns who may
-    /// begin the next transaction.
+    /// Commits or aborts. Resolves when the decision is stored; the markers follow later. Returns
+    /// the producer id and epoch for the next transaction.
     pub(crate) async fn end(
         &self,
         transactional_id: &str,
@@ -305,7 +304,8 @@ impl Transactions {
         ended.await
     }
 
-    /// Every transactional id that this broker coordinates, with what `look` makes of it.
+    /// Calls `look` for every transactional id that this broker coordinates, and collects the
+    /// results.
     pub(crate) fn list<T>(
         &self,
         look: impl Fn(&Arc<str>, &Transaction) -> Option<T>,
@@ -314,7 +314,7 @@ impl Transactions {
         for shard in self.shards.all() {
             match shard.select(&look) {
                 Ok(selected) => listed.extend(selected),
-                // What is not here is in somebody else's list.
+                // Another broker lists this shard.
                 Err(TransactionError::NotCoordinator) => {}
                 Err(error) => return Err(error),
             }
@@ -322,7 +322,7 @@ impl Transactions {
         Ok(listed)
     }
 
-    /// What is known of a transactional id; `None` if that is nothing.
+    /// The state of a transactional id. `None` if the id is unknown.
     pub(crate) fn describe(
         &self,
         transactional_id: &str,
@@ -339,9 +339,9 @@ impl Transactions {
         shard.ok_or(TransactionError::NotCoordinator)
     }
 
-    /// Lets something happen to a transactional id, and waits until the log has what follows. While
-    /// another change is under way it waits for that, until `deadline`. `event` gets what is known,
-    /// a new producer id if it has asked for one, and the time.
+    /// Applies an event to a transactional id, and waits until the change is in the log. If another
+    /// change is in progress, it waits for that until `deadline`. `event` gets the current state, a
+    /// new producer id if it has asked for one, and the time.
     async fn change<T>(
         &self,
         transactional_id: &str,

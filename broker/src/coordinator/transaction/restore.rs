@@ -1,7 +1,7 @@
-//! From the records of `__transaction_state` to transactional ids in memory.
+//! Loads the transactional ids from the records of `__transaction_state`.
 //!
 //! **Invariants:**
-//! - The last record of an id counts, whatever compaction left of the earlier ones.
+//! - The last record of an id wins, no matter which earlier records compaction has kept.
 //! - A shard is loaded only when its whole log is committed.
 
 use std::{sync::Arc, time::Duration};
@@ -92,7 +92,7 @@ impl Replay for Loading {
                         return false;
                     }
                 }
-                // A kind of record that is not known here: it stays in the log.
+                // An unknown record type. It stays in the log.
                 Some((None, _)) => {}
                 None => self.broken_records += 1,
             }

@@ -29,7 +29,7 @@ impl Executor for Counted {
     fn take_over(self: Arc<Self>, _: &Arc<TransactionShard>, _: &Arc<str>) {}
 }
 
-/// A shard in the present leader epoch, whose appends wait for `limit`.
+/// A shard in the current leader epoch, whose appends time out after `limit`.
 fn shard(broker: &TestBroker, limit: Duration, executor: Arc<Counted>) -> Arc<TransactionShard> {
     let topic = StateTopic {
         name: TRANSACTIONS_TOPIC,
@@ -74,7 +74,7 @@ async fn a_new_coordinator_does_not_act_on_records_that_its_followers_lack() {
 async fn an_inherited_decision_is_carried_out_once_and_only_after_a_commit_in_this_epoch() {
     let mut broker = TestBroker::new().await;
     broker.create(TRANSACTIONS_TOPIC, 1, &[]).await;
-    // Broker 2 never fetches, as if it led already.
+    // Broker 2 never fetches, as if it were already the leader.
     broker.elect(TRANSACTIONS_TOPIC, 0, 1, &[1, 2]);
     let counted = Arc::new(Counted::default());
     let carried_out = || counted.0.load(Ordering::Relaxed);

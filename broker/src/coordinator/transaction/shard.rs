@@ -1,13 +1,13 @@
 //! The transactional ids of one partition of `__transaction_state`, behind one lock.
 //!
-//! An event is judged by the pure [`Transaction`]; what it decides is written, and holds when every
-//! in-sync replica of the log has it.
+//! The pure [`Transaction`] decides on each event. The shard writes the decision, which takes
+//! effect when every in-sync replica of the log has it.
 //!
 //! **Invariants:**
 //! - One change of a transactional id is written at a time; meanwhile others are refused with
 //!   [`Refusal::Concurrent`].
 //! - The lock is never held across an `.await`.
-//! - A decision that the log has is carried out, see [`Executor`].
+//! - Every decision in the log is carried out, see [`Executor`].
 
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
@@ -28,22 +28,22 @@ use crate::{
 /// Why a request about a transactional id was refused.
 #[derive(Debug, Clone, thiserror::Error)]
 pub(crate) enum TransactionError {
-    /// Another broker coordinates it.
+    /// Another broker coordinates the transactional id.
     #[error("this broker does not coordinate the transactional id")]
     NotCoordinator,
-    /// What is known of it is still being read.
+    /// The shard is still loading.
     #[error("transactions are still being loaded")]
     Loading,
-    /// Its state does not allow that.
+    /// The transaction's state does not allow the request.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// The log did not take the change, or not in time.
+    /// The append to the log failed or timed out.
     #[error("store the transaction")]
     NotStored(#[from] StateLogError),
     /// The transactional id is empty.
     #[error("the transactional id is empty")]
     EmptyId,
-    /// The time-out is not positive, or above `transaction.max.timeout.ms`.
+    /// The timeout is not positive, or above `transaction.max.timeout.ms`.
     #[error("the transaction time-out is out of range")]
     InvalidTimeout,
     /// No producer id can be given out at the moment.
@@ -51,10 +51,10 @@ pub(crate) enum TransactionError {
     NoProducerId,
 }
 
-/// Carries decisions out.
+/// Carries out commit and abort decisions.
 pub(super) trait Executor: fmt::Debug + Send + Sync {
-    /// The log of `shard` has a decision about a transactional id, as `transaction` says. Must not
-    /// block, nor look at the shard.
+    /// Called when the log of `shard` has stored the decision in `transaction`. Must not block or
+    /// read the shard's state.
     fn carry_out(
         self: Arc<Self>,
         shard: &Arc<TransactionShard>,
@@ -62,9 +62,9 @@ pub(super) trait Executor: fmt::Debug + Send + Sync {
         transaction: &Transaction,
     );
 
-    /// An earlier coordinator has made this decision. Calls
-    /// [`TransactionShard::store_inherited`] until that works; the shard then calls
-    /// [`carry_out`](Self::carry_out). Must not block, nor look at the shard.
+    /// Takes over a decision of an earlier coordinator. Calls [`TransactionShard::store_inherited`]
+    /// until that succeeds; the shard then calls [`carry_out`](Self::carry_out). Must not block or
+    /// read the shard's state.
     ///
     /// A successful commit proves that this broker is still the coordinator. A deposed
     /// coordinator's marker could end the producer's next transaction.
@@ -74,15 +74,15 @@ pub(super) trait Executor: fmt::Debug + Send + Sync {
 /// See the module's documentation.
 #[derive(Debug)]
 pub(crate) struct TransactionShard {
-    /// Its number in `__transaction_state`.
+    /// The partition index in `__transaction_state`.
     partition: i32,
     log: StateLog,
     clock: Clock,
     executor: Arc<dyn Executor>,
     state: Mutex<ShardState>,
-    /// A change was written, or refused by the log.
+    /// Notified when a change was written, or refused by the log.
     changed: Notify,
-    /// The shard is gone.
+    /// Cancelled when the shard is gone.
     ended: CancellationToken,
 }
 
@@ -105,13 +105,13 @@ enum Phase {
 struct Entry {
     /// `None` while its first record is being written.
     transaction: Option<Transaction>,
-    /// A change is on its way to the log.
+    /// Whether a change is being written to the log.
     is_changing: bool,
     /// An earlier coordinator has decided the transaction, and this one has not stored that yet.
     is_inherited: bool,
 }
 
-/// An answer, once the log has what it depends on.
+/// A response that must wait until its change is in the log.
 #[derive(Debug)]
 #[must_use]
 pub(crate) struct Decided<T> {
@@ -120,7 +120,7 @@ pub(crate) struct Decided<T> {
 }
 
 impl<T> Decided<T> {
-    /// Resolves when the decision holds. Dropped, it goes on all the same.
+    /// Resolves when the decision is stored. Dropping the future does not cancel the write.
     pub(crate) async fn done(self) -> Result<T, TransactionError> {
         if let Some(stored) = self.stored {
             stored.done().await?;
@@ -151,7 +151,7 @@ impl TransactionShard {
         })
     }
 
-    /// Its number in `__transaction_state`.
+    /// The partition index in `__transaction_state`.
     pub(super) fn partition(&self) -> i32 {
         self.partition
     }
@@ -161,13 +161,12 @@ impl TransactionShard {
         &self.ended
     }
 
-    /// The epoch by which partitions know their transactions' coordinator: that of the log's
-    /// leader.
+    /// The coordinator epoch that is sent to partitions: the leader epoch of the shard's log.
     pub(super) fn coordinator_epoch(&self) -> i32 {
         self.log.epoch().0
     }
 
-    /// Waits until some change was written or refused. To be created before the state is looked at.
+    /// Waits until a change was written or refused. Create the future before you read the state.
     pub(super) fn changed(&self) -> impl Future<Output = ()> + '_ {
         self.changed.notified()
     }
@@ -184,7 +183,7 @@ impl TransactionShard {
         }
     }
 
-    /// Looks at a transactional id. `None` if it is not known.
+    /// Calls `look` with the state of a transactional id, or with `None` if the id is unknown.
     pub(super) fn look<T>(
         &self,
         id: &str,
@@ -195,7 +194,7 @@ impl TransactionShard {
         Ok(look(known.and_then(|entry| entry.transaction.as_ref())))
     }
 
-    /// The transactional ids for which `condition` holds, with what `condition` makes of them.
+    /// Calls `condition` for every transactional id, and collects the results that are `Some`.
     pub(super) fn select<T>(
         &self,
         condition: impl Fn(&Arc<str>, &Transaction) -> Option<T>,
@@ -206,8 +205,8 @@ impl TransactionShard {
         Ok(selected.collect())
     }
 
-    /// Lets something happen to a transactional id, of which `event` gets what is known, and the
-    /// time. What it decides is on its way to the log when this returns.
+    /// Applies an event to a transactional id. `event` gets the current state and the time. Its
+    /// decision is enqueued for the log before this returns.
     pub(super) fn decide<T>(
         self: &Arc<Self>,
         id: &str,
@@ -264,7 +263,7 @@ impl TransactionShard {
             .and_then(|it| it.transaction.as_ref())
             .is_some_and(condition)
         {
-            // Whoever looks for expired ids comes again.
+            // No need to wait: if the write fails, the next expiration check retries it.
             drop(self.write(&mut state, id, None)?);
         }
         Ok(())
@@ -294,7 +293,7 @@ impl TransactionShard {
         }))
     }
 
-    /// The log has a change, or refused it.
+    /// Called when the log has stored or refused a change.
     fn written(self: &Arc<Self>, id: &Arc<str>, next: Option<Transaction>, is_stored: bool) {
         let mut state = self.state.lock();
         if let Some(entry) = state.ids.get_mut(id) {
@@ -321,7 +320,8 @@ impl TransactionShard {
         }
     }
 
-    /// A transactional id as its record says, or forgets. `false` if the shard is given up.
+    /// Restores a transactional id from its record; a tombstone removes it. Returns `false` if the
+    /// shard is gone.
     pub(super) fn restore(&self, id: &str, transaction: Option<Transaction>) -> bool {
         let mut state = self.state.lock();
         if state.phase != Phase::Loading {
@@ -343,8 +343,8 @@ impl TransactionShard {
         true
     }
 
-    /// The log was replayed: from now on requests are served, and decisions of the last coordinator
-    /// are taken over.
+    /// Ends the replay: the shard now serves requests, and takes over the decisions of the previous
+    /// coordinator.
     pub(super) fn loaded(self: &Arc<Self>) {
         let mut state = self.state.lock();
         if state.phase != Phase::Loading {
@@ -354,7 +354,7 @@ impl TransactionShard {
         let now_ms = self.clock.now_ms();
         for (id, entry) in &mut state.ids {
             if let Some(transaction) = &mut entry.transaction {
-                // The clock of the last coordinator may be ahead, which would delay the time-out.
+                // The previous coordinator's clock may be ahead, which would delay the timeout.
                 transaction.started_ms = transaction.started_ms.map(|it| it.min(now_ms));
             }
             if entry.is_inherited {
@@ -383,7 +383,7 @@ impl StateShard for TransactionShard {
     }
 }
 
-/// The record of a transactional id; a tombstone without a transaction.
+/// Builds the record of a transactional id, or a tombstone if `transaction` is `None`.
 fn record(id: &str, transaction: Option<&Transaction>) -> Result<StateRecord, EncodeError> {
     let value = transaction.map(|it| it.to_value().encode()).transpose()?;
     Ok(StateRecord {

@@ -1,9 +1,9 @@
-//! One transactional id: who its producer is, and what became of its transaction. Pure.
+//! The pure state machine of one transactional id: its producer and its transaction.
 //!
-//! Two protocols meet here. In the older one a client names each partition before it writes to it,
-//! and the epoch rises only when a producer begins anew. In the newer one the partitions' leaders
-//! name them, and the epoch rises with every transaction, so that nothing that comes late can reach
-//! the next one (KIP-890).
+//! There are two protocols. In the older one the client adds each partition before it writes to it,
+//! and the epoch rises only when a producer initializes again. In the newer one the partitions'
+//! leaders add them, and the epoch rises with every transaction. So a late request cannot affect
+//! the next transaction (KIP-890).
 //!
 //! ```text
 //! Empty, CompleteCommit, CompleteAbort --partitions--> Ongoing --decision--> PrepareCommit,
@@ -11,11 +11,11 @@
 //! ```
 //!
 //! **Invariants:**
-//! - A decision is carried out, whoever coordinates: nothing but its completion follows it.
-//! - Nothing changes here before the log has it, so a write that fails leaves no trace: an epoch
-//!   that could not be written is not used up.
-//! - Events are judged in this order: a decision that is being carried out, the producer's id, its
-//!   epoch, the state. In another order a producer whose epochs are used up would fence itself.
+//! - A commit or abort decision is final, also for a new coordinator. Only its completion follows.
+//! - The state changes only after the log has the change. So a failed write changes nothing, and
+//!   does not use up an epoch.
+//! - The checks run in this order: a decision in progress, the producer id, the epoch, the state.
+//!   In another order a producer whose epochs are exhausted would fence itself.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -26,39 +26,39 @@ use odradek_protocol::{
     transaction_records::{PartitionsSchema, TransactionStatus, TransactionValue},
 };
 
-/// The newest epoch that a producer may write with. The one above is left for a marker that fences
-/// it; then the producer gets another id.
+/// The highest epoch that a producer may write with. The epoch above is reserved for a marker that
+/// fences the producer, which then gets a new id.
 const EPOCH_MAX: i16 = i16::MAX - 1;
 
-/// A producer, as its batches name it.
+/// A producer id and epoch, as in a batch header.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct ProducerIdentity {
     pub(crate) id: i64,
     pub(crate) epoch: i16,
 }
 
-/// Which protocol a client speaks. Numbers as in `transaction.version`.
+/// The client's transaction protocol. The numbers are the values of `transaction.version`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum TransactionVersion {
-    /// The client names partitions.
+    /// The client adds partitions to the transaction.
     Older = 1,
-    /// The leaders name them, and each transaction has an epoch of its own.
+    /// The leaders add partitions, and each transaction has its own epoch.
     Newer = 2,
 }
 
-/// What follows from an event that was not refused.
+/// The result of an accepted event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Decision<T> {
-    /// This is the answer; nothing changes.
+    /// Respond with this value. The state does not change.
     Answer(T),
-    /// This is to be written, and then it holds, and this is the answer.
+    /// Write this new state, then apply it and respond with this value.
     Write(Transaction, T),
 }
 
 /// Why an event was refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Refusal {
-    /// Something about this transactional id is being written or carried out: ask again.
+    /// Another change of this transactional id is in progress. The client should retry.
     #[error("the last change of the transaction is still being carried out")]
     Concurrent,
     /// The transactional id is not known, or has another producer id.
@@ -67,10 +67,10 @@ pub(crate) enum Refusal {
     /// Another producer has taken over.
     #[error("a newer producer uses the transactional id")]
     Fenced,
-    /// The transaction is not in a state in which this can be done.
+    /// The transaction's state does not allow the operation.
     #[error("this cannot be done in the transaction's state")]
     InvalidState,
-    /// The decision needs a producer id that nobody has used. To be repeated with one.
+    /// The decision needs a new producer id. The caller repeats the event with one.
     #[error("a new producer id is needed")]
     ProducerIdNeeded,
 }
@@ -78,28 +78,28 @@ pub(crate) enum Refusal {
 /// See the module's documentation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Transaction {
-    /// The producer. While a decision is carried out, as the markers name it.
+    /// The producer id and epoch. While a decision is carried out, the markers use them.
     pub(crate) producer: ProducerIdentity,
     pub(crate) status: TransactionStatus,
     /// The partitions that the transaction writes to.
     pub(crate) partitions: BTreeSet<TopicPartition>,
-    /// How long it may stay open, in ms.
+    /// How long the transaction may stay open, in ms.
     pub(crate) timeout_ms: i32,
-    /// When it began, in ms since the Unix epoch.
+    /// When the transaction began, in ms since the Unix epoch.
     pub(crate) started_ms: Option<i64>,
     /// When this state was written, in ms since the Unix epoch.
     pub(crate) updated_ms: i64,
     pub(crate) version: TransactionVersion,
-    /// Who may begin the next transaction, if that is somebody else than `producer`.
+    /// The producer id and epoch for the next transaction, if they differ from `producer`.
     next: Option<ProducerIdentity>,
-    /// The producer id before the present one, whose epochs were used up.
+    /// The previous producer id, whose epochs were exhausted.
     previous_id: Option<i64>,
-    /// Who asked for the present epoch, and may not have got the answer. Not written down.
+    /// The producer that requested the current epoch, and may have missed the response. Not stored.
     renewed_for: Option<ProducerIdentity>,
 }
 
 impl Transaction {
-    /// A transactional id that nobody has used.
+    /// The state of a new transactional id.
     pub(crate) fn new(producer_id: i64, timeout_ms: i32, now_ms: i64) -> Self {
         Self {
             producer: ProducerIdentity {
@@ -118,9 +118,9 @@ impl Transaction {
         }
     }
 
-    /// A producer begins anew: it gets an epoch, and who had the last one is fenced. `expected` is
-    /// what it knows of itself, if it goes on after an error (KIP-360). An open transaction is
-    /// aborted first: then the answer is `None`, and the producer asks again.
+    /// Initializes a producer: it gets a new epoch, which fences the previous one. `expected` is
+    /// the producer's current id and epoch, if it recovers from an error (KIP-360). An open
+    /// transaction is aborted first: then the answer is `None`, and the producer retries.
     pub(crate) fn renew(
         &self,
         expected: Option<ProducerIdentity>,
@@ -134,7 +134,7 @@ impl Transaction {
         let is_current = expected.is_none_or(|expected| expected == self.producer);
         if self.status == TransactionStatus::Ongoing {
             return if is_current {
-                // The producer asks again with its old epoch, and must not fence itself.
+                // The producer retries with its old epoch, and must not fence itself.
                 let aborting = Self {
                     renewed_for: expected,
                     ..self.abandon(fresh_id, now_ms)?
@@ -169,7 +169,7 @@ impl Transaction {
         Ok(Decision::Write(renewed, Some(producer)))
     }
 
-    /// The transaction writes to these partitions; the first ones begin it.
+    /// Adds partitions to the transaction. The first ones begin it.
     pub(crate) fn add(
         &self,
         producer: ProducerIdentity,
@@ -201,7 +201,7 @@ impl Transaction {
         Ok(self.partitions.contains(partition))
     }
 
-    /// The client wants the transaction to end. The answer is who it is from then on.
+    /// Commits or aborts at the client's request. The answer is its next producer id and epoch.
     pub(crate) fn end(
         &self,
         producer: ProducerIdentity,
@@ -225,7 +225,8 @@ impl Transaction {
                     TransactionVersion::Newer => (self.raised(), self.successor(fresh_id)?),
                 };
                 let mut decided = self.decide(outcome, marked, next, now_ms);
-                // The markers follow the protocol of the end, whoever named the partitions.
+                // The markers use the protocol of the EndTxn request, whichever added the
+                // partitions.
                 decided.version = version;
                 Ok(Decision::Write(decided, next))
             }
@@ -237,9 +238,9 @@ impl Transaction {
         }
     }
 
-    /// The newer protocol without an open transaction (KIP-890): a client whose answer was lost
-    /// gets it again, and one that does not know whether it has written anything may abort, which
-    /// leaves what is still on its way behind.
+    /// Handles EndTxn in the newer protocol without an open transaction (KIP-890). A retry gets the
+    /// same response again. A client that does not know whether it has written anything may abort,
+    /// which fences its requests in flight.
     fn end_nothing(
         &self,
         outcome: Outcome,
@@ -265,7 +266,7 @@ impl Transaction {
         }
     }
 
-    /// Aborts the open transaction on the broker's own account, and fences its producer.
+    /// Aborts the open transaction without a client's request, and fences its producer.
     pub(crate) fn abandon(&self, fresh_id: Option<i64>, now_ms: i64) -> Result<Self, Refusal> {
         if self.status != TransactionStatus::Ongoing {
             return Err(Refusal::InvalidState);
@@ -274,9 +275,9 @@ impl Transaction {
         Ok(self.decide(Outcome::Abort, self.raised(), next, now_ms))
     }
 
-    /// Every partition has the marker for the decision in `marked`. Refused if the state is another
-    /// one by now: a write that timed out may have succeeded, and the next transaction may be
-    /// decided already.
+    /// Completes the decision in `marked`, after every partition has its marker. Refused if the
+    /// state has changed: a write that timed out may have succeeded, and the next transaction may
+    /// be decided already.
     pub(crate) fn markers_written(&self, marked: &Self, now_ms: i64) -> Result<Self, Refusal> {
         if self != marked {
             return Err(Refusal::InvalidState);
@@ -300,7 +301,7 @@ impl Transaction {
         })
     }
 
-    /// How the transaction is to end, if that is decided and not carried out.
+    /// Commit or abort, if the transaction is decided but not yet complete.
     pub(crate) fn decision(&self) -> Option<Outcome> {
         match self.status {
             TransactionStatus::PrepareCommit => Some(Outcome::Commit),
@@ -315,7 +316,7 @@ impl Transaction {
         self.status == TransactionStatus::Ongoing && self.started_ms.is_some_and(is_over)
     }
 
-    /// Whether nothing was heard of the transactional id for `expiration`.
+    /// Whether the transactional id has been idle for `expiration`.
     pub(crate) fn has_expired(&self, expiration: Duration, now_ms: i64) -> bool {
         let expiration_ms = i64::try_from(expiration.as_millis()).unwrap_or(i64::MAX);
         let is_idle = self.status != TransactionStatus::Ongoing && !self.is_decided();
@@ -346,7 +347,7 @@ impl Transaction {
         }
     }
 
-    /// Whether the present epoch is meant for `producer`, which does not know it yet. Either the
+    /// Whether the current epoch is meant for `producer`, which does not know it yet. Either the
     /// producer asked for it, or its transaction was aborted in the newer protocol.
     fn was_raised_for(&self, producer: ProducerIdentity) -> bool {
         let was_aborted =
@@ -354,7 +355,7 @@ impl Transaction {
         self.renewed_for == Some(producer) || was_aborted && self.follows(producer)
     }
 
-    /// Whether the present producer is the one that came after `producer`.
+    /// Whether the current producer id and epoch directly follow `producer`.
     fn follows(&self, producer: ProducerIdentity) -> bool {
         let ProducerIdentity { id, epoch } = self.producer;
         let is_next_epoch = producer.id == id && producer.epoch.checked_add(1) == Some(epoch);
@@ -363,7 +364,7 @@ impl Transaction {
         is_next_epoch || has_new_id
     }
 
-    /// The producer with the next epoch, which may be one that only markers have.
+    /// The producer with the next epoch. That may be the epoch reserved for markers.
     fn raised(&self) -> ProducerIdentity {
         ProducerIdentity {
             id: self.producer.id,
@@ -371,7 +372,7 @@ impl Transaction {
         }
     }
 
-    /// Who may begin the next transaction if each has an epoch of its own.
+    /// The producer id and epoch for the next transaction, if each transaction has its own epoch.
     fn successor(&self, fresh_id: Option<i64>) -> Result<ProducerIdentity, Refusal> {
         let raised = self.raised();
         if raised.epoch <= EPOCH_MAX {
@@ -414,7 +415,7 @@ impl Transaction {
         }
     }
 
-    /// As it is written.
+    /// Converts the state to its record value.
     pub(crate) fn to_value(&self) -> TransactionValue {
         let topics = by_topic(&self.partitions).into_iter();
         let topics = topics.map(|(topic, partition_ids)| PartitionsSchema {
@@ -438,7 +439,7 @@ impl Transaction {
         }
     }
 
-    /// As its record says; `None` if that is no state.
+    /// Restores the state from its record value. `None` if the status is unknown.
     pub(crate) fn from_value(value: TransactionValue) -> Option<Self> {
         let partitions = value.transaction_partitions.unwrap_or_default();
         let partitions = partitions.iter().flat_map(|topic| {

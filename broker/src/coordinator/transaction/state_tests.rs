@@ -15,7 +15,7 @@ fn partition(index: i32) -> TopicPartition {
     TopicPartition::new("t", index)
 }
 
-/// What is written, and the answer.
+/// Unwraps a `Decision::Write` into the new state and the answer.
 fn written<T>(decided: Result<Decision<T>, Refusal>) -> (Transaction, T) {
     match decided {
         Ok(Decision::Write(next, answer)) => (next, answer),
@@ -69,7 +69,7 @@ fn in_the_older_protocol_a_transaction_ends_in_its_own_epoch() {
         written(ongoing(5, Older).end(producer(7, 5), Outcome::Commit, Older, None, 20));
     assert_eq!((decided.producer, next), (producer(7, 5), producer(7, 5)));
     assert_eq!(decided.decision(), Some(Outcome::Commit));
-    // Nothing else happens before every partition knows.
+    // Other requests are refused until every partition has the marker.
     let refused = Err(Refusal::Concurrent);
     let again = decided.end(producer(7, 5), Outcome::Commit, Older, None, 21);
     assert_eq!(again, refused);
@@ -80,7 +80,7 @@ fn in_the_older_protocol_a_transaction_ends_in_its_own_epoch() {
     assert_eq!(decided.renew(None, 1, None, 21), Err(Refusal::Concurrent));
     let ended = decided.complete(22).unwrap();
     assert_eq!((ended.status, ended.partitions.len()), (CompleteCommit, 0));
-    // A lost answer is repeated; the opposite is refused.
+    // A retry gets the same response. The opposite outcome is refused.
     let end = |outcome| ended.end(producer(7, 5), outcome, Older, None, 23);
     assert_eq!(end(Outcome::Commit), Ok(Decision::Answer(producer(7, 5))));
     assert_eq!(end(Outcome::Abort), Err(Refusal::InvalidState));
@@ -92,7 +92,7 @@ fn in_the_newer_protocol_each_transaction_has_an_epoch_of_its_own() {
     let (decided, next) = written(open.end(producer(7, 5), Outcome::Abort, Newer, None, 20));
     assert_eq!((decided.producer, next), (producer(7, 6), producer(7, 6)));
     let ended = decided.complete(21).unwrap();
-    // What comes late, from whichever side, does not reach the next transaction.
+    // A late request, from a leader or the client, does not affect the next transaction.
     let late = ended.add(producer(7, 5), &[partition(0)], Newer, 22);
     assert_eq!(late, Err(Refusal::Fenced));
     let (begun, ()) = written(ended.add(next, &[partition(0)], Newer, 22));
@@ -155,7 +155,7 @@ fn a_producer_that_goes_on_is_let_in_once_and_its_retry_changes_nothing() {
     assert_eq!(answer, Some(producer(7, 6)));
     let retry = renewed.renew(Some(producer(7, 5)), 1000, None, 21);
     assert_eq!(retry, Ok(Decision::Answer(answer)));
-    // Somebody else has come: who had the last epoch is fenced.
+    // A new producer initializes, and fences the earlier epochs.
     let (taken, _) = written(renewed.renew(None, 1000, None, 22));
     for stale in [5, 6] {
         let refused = taken.renew(Some(producer(7, stale)), 1000, None, 23);
@@ -175,7 +175,7 @@ fn a_producer_whose_epochs_are_used_up_gets_another_id() {
     assert_eq!(answer, Some(producer(900, 0)));
     assert_eq!(renewed.previous_id, Some(7));
 
-    // A time-out, and then the abort of the client, which knows nothing of it.
+    // The transaction times out. Then the client aborts, unaware of the timeout.
     let open = ongoing(last, Newer);
     assert_eq!(open.abandon(None, 20), Err(Refusal::ProducerIdNeeded));
     let aborting = open.abandon(FRESH, 20).unwrap();

@@ -1,5 +1,4 @@
-//! What time does to transactions: those that are open for too long are aborted, and transactional
-//! ids that nobody has used for long are forgotten.
+//! Periodic tasks: abort timed-out transactions, and expire unused transactional ids.
 
 use std::sync::Arc;
 
@@ -31,8 +30,8 @@ impl Transactions {
                             "aborted a transaction that took too long"
                         );
                     }
-                    // It ended by itself, or somebody else coordinates it now. If the log did not
-                    // take it, the next look finds it again.
+                    // The transaction has ended, or has another coordinator now. If the write
+                    // failed, the next check retries it.
                     Err(error) => {
                         let (transactional_id, error) = (&*id, ErrorChain(&error));
                         tracing::debug!(transactional_id, %error, "did not abort a transaction");
@@ -69,9 +68,9 @@ impl Transactions {
                 let Ok(shard) = self.shard_of(&id) else {
                     continue;
                 };
-                // What the log does not take now is found again the next time.
+                // If the write fails, the next check retries it.
                 let _ = shard.forget(&id, |it| it.has_expired(config.expiration, now_ms));
-                // Other tasks of this thread get their turn.
+                // Let other tasks of this thread run.
                 tokio::task::yield_now().await;
             }
         }

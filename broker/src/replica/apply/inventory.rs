@@ -1,8 +1,8 @@
 //! Compares the log directory with the metadata when the broker starts.
 //!
 //! **Invariants:**
-//! - A directory that the metadata does not know (a stray) is renamed, not removed: a person
-//!   decides about it. The exception is a replica that has moved away: see [`is_spare`].
+//! - A directory that the metadata does not know (a stray) is renamed, not removed, so that an
+//!   operator can decide. The exception is a replica that has moved away: see [`is_spare`].
 //! - The metadata must contain the registration of this start of the broker. Older metadata may
 //!   lack topics that this broker has.
 //!
@@ -22,7 +22,7 @@ use uuid::Uuid;
 use super::local_log::{SetAsideError, delete_unopened, set_aside};
 use crate::replica::log_dirs::Logs;
 
-/// A start of this broker, as the metadata knows it.
+/// The incarnation of this broker, as registered in the metadata.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Incarnation {
     pub(crate) node_id: BrokerId,

@@ -50,7 +50,7 @@ pub(super) enum OpenLogError {
     /// The log directory has failed. No log is opened there any more.
     #[error("the log directory has failed")]
     DirectoryFailed,
-    /// Somebody has deleted the log.
+    /// The log's directory was deleted from outside.
     #[error("the folder of the partition is missing")]
     Missing,
     /// The log engine cannot open the log.

@@ -208,8 +208,8 @@ impl Applier {
     }
 
     /// Schedules the replacement of a damaged log that cannot be opened: the log is deleted, and
-    /// copied again. Another replica must lead. No committed record is lost, because this replica
-    /// is neither in sync nor eligible, and the leader knows no fetch of the damaged log.
+    /// copied again. Another replica must lead. No committed record is lost: this replica is
+    /// neither in sync nor eligible, and the leader has seen no fetch from the damaged log.
     fn replace_damaged(&self, state: &mut State, place: &Place) {
         let (topic, index) = (&place.topic, place.index);
         let slot = self.replicas.catalog.read().slot(&topic.name, index);
@@ -370,7 +370,7 @@ impl Applier {
         self.replicas.forget_deleted().await;
     }
 
-    /// The disk pool for `num.recovery.threads.per.data.dir` jobs at a time.
+    /// Limits the jobs on the disk pool to `num.recovery.threads.per.data.dir` at a time.
     fn turns(&self) -> Turns<'_> {
         let threads = self.replicas.live_config.now().storage.recovery_threads;
         Turns::new(&self.replicas.services.pool, threads)
@@ -510,7 +510,7 @@ fn live_epoch(image: &MetadataImage, id: BrokerId) -> Option<u64> {
     broker.is_active().then_some(broker.broker_epoch)
 }
 
-/// Blocks.
+/// Deletes the log of a partition, open or not. Blocks.
 fn delete_log(
     replicas: &Replicas,
     partition: &TopicPartition,
@@ -526,7 +526,7 @@ fn delete_log(
     Ok(local_log::delete_unopened(logs, partition, due_ms)?)
 }
 
-/// Blocks.
+/// Opens a log, and returns its catalog slot: online, or offline after an error. Blocks.
 fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recovery) {
     let may_create = !replicas.checkpoints.speaks_of_deleted();
     let opened = local_log::open(&replicas.logs, to_open, may_create, replicas.now_ms());

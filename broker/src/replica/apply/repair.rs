@@ -52,8 +52,8 @@ impl Applier {
     /// Opens the logs that failed for a reason that may be temporary, such as wrong permissions.
     pub(in crate::replica) fn retry_failed(&self) {
         if self.replicas.logs.dir.health().offline().is_none() {
-            // The disk may have been full without any append that noticed it. Then no event reports
-            // the new space, so logs that lacked space are tried here, too.
+            // The disk may have been full without any append noticing it. Then no event reports the
+            // new space, so logs that lacked space are retried here too.
             let is_low = self.replicas.space().is_low();
             self.retry(|offline| !(offline.is_damaged || offline.needs_space && is_low));
         }

@@ -10,7 +10,7 @@ use crate::replica::test_support::{ProbedDisk, TestBroker, enqueue, until};
 
 const BACKOFF_MS: i64 = 5;
 
-/// Every batch begins a segment.
+/// Topic settings with which every batch starts a new segment.
 const COMPACTED: [(&str, &str); 3] = [
     ("cleanup.policy", "compact"),
     ("segment.ms", "1"),
@@ -23,7 +23,7 @@ async fn broker() -> TestBroker {
     TestBroker::start(ProbedDisk::default(), empty.image, &config).await
 }
 
-/// A batch of one record with that key, whose time is that many seconds after the beginning.
+/// A batch of one record with that key. Its timestamp is `seconds` after a fixed start.
 fn keyed(key: &str, seconds: i64) -> Bytes {
     let timestamp = 1_000_000 + 1000 * seconds;
     let batch = BatchBuilder::new().record(timestamp, Some(key.as_bytes()), Some(&[7; 200]));

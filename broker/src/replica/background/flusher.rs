@@ -90,7 +90,7 @@ pub(in crate::replica) async fn flush(replicas: &Replicas, partition: Arc<Partit
     }
 }
 
-/// Resolves at `deadline`, or never.
+/// Resolves at `deadline`, or never if it is `None`.
 async fn at(deadline: Option<Instant>) {
     match deadline {
         Some(deadline) => sleep_until(deadline).await,

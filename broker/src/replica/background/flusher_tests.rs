@@ -60,7 +60,7 @@ async fn many_unflushed_bytes_do_not_wait_for_the_interval() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_is_appended_during_a_flush_has_its_own() {
-    // All duties are due at once, so that some of them come after the flush that is held up.
+    // All tasks are due at once, so that some of them run after the blocked flush.
     let config = "log.recovery.flush.interval.ms=20\n\
                   replica.high.watermark.checkpoint.interval.ms=20\n\
                   log.flush.start.offset.checkpoint.interval.ms=20";
@@ -83,8 +83,8 @@ async fn the_recovery_point_reaches_the_end_although_a_batch_came_just_as_a_sync
     let broker = started("").await;
     let partition = broker.partition("t", 0);
     append(&broker, 0).await;
-    // The flush has seen one batch and syncs the directory first. The next batch is in time for
-    // the sync of the segment: all bytes are synced then, and it was never counted.
+    // The flush has seen one batch, and syncs the directory first. The next batch arrives before
+    // the segment's sync. So all bytes get synced, but the flush has not counted that batch.
     broker.disk.hold_directories(true);
     let flushing = tokio::spawn({
         let (replicas, partition) = (Arc::clone(broker.replicas()), Arc::clone(&partition));
@@ -115,7 +115,7 @@ async fn while_the_disk_takes_its_time_unflushed_bytes_are_bounded_and_appends_w
     let mut waiting = None;
     for number in 0..100 {
         let mut reply = enqueue(&broker.partition("t", number % 2), records(&[&value]));
-        // One after the other, as long as they are answered: a group is a single batch.
+        // Append one at a time while appends are answered, so each group commit has a single batch.
         let mut answered = false;
         until(|| {
             answered = reply.try_recv().is_ok_and(|appended| appended.is_ok());

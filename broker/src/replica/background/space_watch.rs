@@ -1,5 +1,5 @@
-//! While the disk is nearly full, checks the free space, so that the broker accepts produce
-//! requests again without help.
+//! Checks the free space while the disk is nearly full, so that the broker resumes accepting
+//! produce requests automatically.
 
 use std::{sync::Arc, time::Duration};
 

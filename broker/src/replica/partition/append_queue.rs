@@ -19,8 +19,8 @@ use tokio::{sync::oneshot, time::Instant};
 
 use super::{leader::NotEnoughReplicas, space::DiskNearlyFull};
 
-/// A group takes no more appends when it has this many record bytes. After each group other
-/// partitions get their turn.
+/// A group takes no more appends when it has this many record bytes. Other partitions may run after
+/// each group.
 const GROUP_BYTES_MAX: usize = 8 << 20;
 
 /// Why records were not appended, or not acknowledged.

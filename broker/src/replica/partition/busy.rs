@@ -1,5 +1,5 @@
-//! The partitions that got records lately. Clients wait for these, so a failover handles them
-//! first (docs/adr/0017-busy-partitions-first.md).
+//! The partitions that recently received records. Clients wait for these, so a failover handles
+//! them first (docs/adr/0017-busy-partitions-first.md).
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ impl BusyPartitions {
         self.0.lock().insert(partition, now_ms);
     }
 
-    /// At most `count_max` busy partitions. Forgets those that have become idle.
+    /// At most `count_max` busy partitions. Also removes the partitions that have become idle.
     pub(in crate::replica) fn list(&self, now_ms: i64, count_max: usize) -> Vec<(Uuid, i32)> {
         let mut all = self.0.lock();
         all.retain(|_, appended_ms| now_ms < *appended_ms + BUSY_FOR_MS);

@@ -33,7 +33,7 @@ pub(crate) struct PartitionCleaning {
 pub(crate) struct CleaningFailure {
     /// The last attempt's error.
     pub(crate) reason: String,
-    /// How many attempts failed, one after the other.
+    /// The number of consecutive failed attempts.
     pub(crate) attempts: u32,
     /// The time of the next attempt, in ms since the Unix epoch.
     pub(crate) retry_at_ms: i64,

@@ -66,7 +66,7 @@ impl Damage {
         }
     }
 
-    /// The log has no records at or above `offset` any more.
+    /// Notes that the log was truncated at `offset`.
     pub(super) fn is_cut_at(&mut self, offset: i64) {
         self.changed_from.take_if(|from| offset <= *from);
         self.unsynced_from.take_if(|from| offset <= *from);
@@ -97,7 +97,8 @@ impl Partition {
         self.damage.lock().is_broken
     }
 
-    /// A sync has failed before this start, so records from `recovery_point` on may be damaged.
+    /// Marks the records from `recovery_point` on as possibly damaged, because a sync failed before
+    /// this start.
     pub(crate) fn doubt_from(&self, recovery_point: i64) {
         let offset = recovery_point.max(self.log_start());
         if offset < self.view.log_end_offset() {
@@ -113,7 +114,7 @@ impl Partition {
             .spawn(move || partition.look_for_damage(offset));
     }
 
-    /// Blocks.
+    /// Checks the batch with `offset`. If it is damaged, notes that and resigns. Blocks.
     fn look_for_damage(&self, offset: i64) {
         let partition = &self.identity;
         let damaged_from = match self.view.find_damage(offset) {

@@ -86,7 +86,7 @@ impl Follower {
         }
     }
 
-    /// The follower has fetched from the end of its log.
+    /// Notes a fetch. The fetch offset is the end of the follower's log.
     pub(super) fn fetched(
         &mut self,
         log: FollowerLog,
@@ -118,7 +118,7 @@ impl Follower {
         });
     }
 
-    /// The follower's log will change, so its last fetch proves nothing any more.
+    /// Forgets the last fetch, because the follower's log will change.
     pub(super) const fn forget_log(&mut self) {
         self.log = None;
         self.last_fetch = None;
@@ -132,8 +132,8 @@ impl Follower {
         self.repeats = self.repeats.saturating_sub(1);
     }
 
-    /// Whether the last fetch reached the limit of repeated fetches. True again each time their
-    /// number doubles.
+    /// Whether the last fetch reached the limit of repeated fetches. True again each time the
+    /// number of repetitions doubles.
     pub(super) const fn is_stuck(&self) -> bool {
         REPEATS_OF_STUCK <= self.repeats && self.repeats.is_power_of_two()
     }
@@ -295,7 +295,7 @@ mod tests {
         assert!((0..9).all(|_| !fetch(7, 7)), "there is nothing more");
         let stuck = (0..9).map(|_| fetch(7, 8));
         let stuck: Vec<_> = stuck.collect();
-        // The first fetch learns of the new record, and the next fetches get it.
+        // The first fetch only learns of the new record. The following fetches get it.
         let expected = [false, false, false, false, true, false, false, false, true];
         assert_eq!(stuck, expected);
         assert!(!fetch(8, 9));

@@ -1,8 +1,8 @@
 //! The leader's rules: which replicas are in sync, which appends may be acknowledged, and where the
 //! high watermark is.
 //!
-//! Pure: no I/O, no lock, no clock. So the rules that decide what is committed can be read and
-//! tested alone. `uncommitted` is always the range from the high watermark to the leader's log end.
+//! Pure: no I/O, no lock, no clock. So the commit rules can be read and tested alone. `uncommitted`
+//! is always the range from the high watermark to the leader's log end.
 //!
 //! The leader *proposes* an in-sync set (AlterPartition), and the controller decides. Until the
 //! controller answers, either set may be in force, so the high watermark waits for all replicas of
@@ -27,9 +27,9 @@ use super::follower::{Follower, FollowerIdentity, FollowerLog, OtherReplica};
 pub(crate) enum RequiredAcks {
     /// `acks=0`: never. The client expects no answer.
     None,
-    /// `acks=1`: when the leader has it.
+    /// `acks=1`: when the leader has the records.
     Leader,
-    /// `acks=all` (-1): when every in-sync replica has it.
+    /// `acks=all` (-1): when every in-sync replica has the records.
     All,
 }
 

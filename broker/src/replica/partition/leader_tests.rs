@@ -1,4 +1,4 @@
-//! The rules by which a leader commits, and says who is in sync.
+//! Tests the leader's rules for the high watermark and the in-sync set.
 #![allow(clippy::unwrap_used)]
 
 use super::*;
@@ -23,7 +23,7 @@ fn to(end: i64) -> FollowerLog {
 /// A leader whose log ends at 9.
 struct Case {
     leader: Leader,
-    /// Its high watermark: 3, unless the test says otherwise.
+    /// The leader's high watermark: 3, unless the test says otherwise.
     committed: i64,
     now: Instant,
 }
@@ -55,7 +55,7 @@ impl Case {
         self.leader.high_watermark(3..9)
     }
 
-    /// The brokers that should be in sync beside the leader, after so many seconds.
+    /// The followers that the leader proposes as in sync after `seconds`.
     fn proposes(&mut self, seconds: u64) -> Option<Vec<i32>> {
         let now = self.now + Duration::from_secs(seconds);
         let wanted = self.leader.propose(self.committed..9, now, LAG_MAX)?;
@@ -129,7 +129,7 @@ fn a_slow_follower_is_to_leave_and_counts_until_the_metadata_says_so() {
         "the metadata does not have it yet"
     );
     assert_eq!(case.proposes(31), None);
-    // Somebody raised `min.insync.replicas` just before: one of the two in sync is not enough.
+    // `min.insync.replicas` was raised just before: two in-sync replicas are not enough.
     let now = case.now;
     case.leader
         .update(&others(&[(2, true), (3, false)]), 3, now);
@@ -151,7 +151,7 @@ fn a_proposal_names_the_incarnation_that_had_caught_up_until_there_is_an_answer(
         broker_epoch: Some(1),
     };
     assert_eq!(proposed, Some(vec![caught_up]));
-    // Its disk lost the end of the log, and it has fetched nothing since.
+    // The follower's disk lost the end of the log, and the follower has not fetched since.
     let restarted = OtherReplica {
         live_epoch: Some(2),
         ..others(&[(2, false)])[0]
@@ -171,7 +171,7 @@ fn who_joins_counts_from_the_proposal_on_and_whatever_the_answer_leaves_open() {
     assert_eq!(case.proposes(0), Some(vec![2, 3]));
     assert!(!case.fetches(3, 5), "it is taken care of");
     assert_eq!(case.high_watermark(), 5);
-    // The answer to an earlier attempt may have been lost: perhaps 3 is in sync.
+    // The response to an earlier attempt may have been lost, so broker 3 may be in sync.
     case.leader.answered(IsrAnswer::Outdated);
     assert_eq!(case.high_watermark(), 5);
     assert_eq!(case.proposes(0), None);

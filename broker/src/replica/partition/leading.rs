@@ -75,7 +75,7 @@ impl Partition {
         }
     }
 
-    /// Counts bytes for the throttle. They were sent to a follower that lacks committed records.
+    /// Counts bytes that were sent to a lagging follower, for the throttle.
     pub(crate) fn sends(&self, bytes: u32) {
         if self.limited.lock().sent {
             let limit = &self.services.copy_limits.sent;

@@ -89,7 +89,7 @@ pub(super) struct Progress {
     pub(super) has_committed: bool,
     /// Whether the follower should be proposed for the in-sync set.
     pub(super) should_join: bool,
-    /// The follower asks for the same records again and again.
+    /// Whether the follower fetches the same records again and again.
     pub(super) is_stuck: bool,
     /// Whether commits wait for this follower.
     pub(super) is_awaited: bool,
@@ -221,7 +221,7 @@ impl Standing {
         (published & 1 == 1).then_some(LeaderEpoch((published >> 1) as i32))
     }
 
-    /// The leader epoch, whoever leads.
+    /// The leader epoch, also while this replica follows.
     pub(super) fn leader_epoch(&self) -> LeaderEpoch {
         LeaderEpoch((self.epoch_and_role.load(Ordering::Acquire) >> 1) as i32)
     }
@@ -475,7 +475,7 @@ impl Standing {
         self.commit(state);
     }
 
-    /// Stops the high watermark for ever, because the content of the log above it is unknown.
+    /// Freezes the high watermark permanently, because the content of the log above it is unknown.
     pub(super) fn freeze(&self) {
         self.state.lock().is_frozen = true;
     }

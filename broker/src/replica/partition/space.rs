@@ -131,8 +131,8 @@ impl DiskSpace {
         {
             let mut state = space.state.lock();
             space.look(&mut state, now);
-            // The last process may have refused produce requests. So a broker refuses them after
-            // its start until the free space is enough to end a refusal.
+            // The previous process may have been refusing produce requests. So after a start the
+            // broker needs as much free space as it needs to end a refusal.
             if state.low.is_none() && !space.has_room_again(&state) {
                 space.begin_refusing(&mut state, now, LOW_MIN);
             }
@@ -217,7 +217,7 @@ impl DiskSpace {
         match self.disk.space(&self.directory) {
             Ok(space) => state.free_bytes = space.free_bytes,
             Err(error) => {
-                // Nothing is refused because of a guess. If there is no space, the write will fail.
+                // Do not refuse on a guess. If there is no space, the write will fail.
                 tracing::debug!(%error, "the file system does not say how full it is");
                 state.credit_bytes = LOOK_BYTES_MAX;
                 return;

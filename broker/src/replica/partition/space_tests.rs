@@ -28,7 +28,7 @@ fn log_dir(disk: &ProbedDisk) -> LogDir {
     LogDir::open(Arc::new(disk.clone()), Path::new("/data"), &expected).unwrap()
 }
 
-/// The room on a disk with so many bytes free, of which 16 MiB are the reserve.
+/// A disk with `free_bytes` free, and a reserve of 16 MiB.
 fn with_free(disk: &ProbedDisk, free_bytes: u64) -> DiskSpace {
     let dir = log_dir(disk);
     set_free(disk, free_bytes);
@@ -141,7 +141,7 @@ fn without_configuration_the_reserve_is_a_tenth_of_a_small_disk() {
     assert_eq!(reserve_of(1 << 40), 256 * MIB);
 }
 
-/// A broker on a disk of so many bytes that keeps 1 MiB in reserve.
+/// A broker on a disk of `total_bytes`, with a reserve of 1 MiB.
 async fn on_small_disk(total_bytes: u64) -> TestBroker {
     let disk = ProbedDisk::default();
     disk.memory.set_total_bytes(total_bytes);
@@ -152,7 +152,7 @@ async fn on_small_disk(total_bytes: u64) -> TestBroker {
     broker
 }
 
-/// Appends until that is refused; returns the offsets and the refusal.
+/// Appends until an append is refused. Returns the number of appends and the error.
 async fn fill(broker: &TestBroker) -> (i64, AppendError) {
     let partition = broker.partition("t", 0);
     let value = "x".repeat(100_000);
@@ -200,14 +200,14 @@ async fn a_broker_whose_disk_fills_up_refuses_produces_and_goes_on_when_a_topic_
 async fn a_disk_without_a_byte_left_stops_nobody_from_starting_and_offers_what_was_acknowledged() {
     let broker = on_small_disk(8 << 20).await;
     let (count, _) = fill(&broker).await;
-    // Somebody else takes the rest.
+    // Another process fills the rest of the disk.
     set_free(&broker.disk, 0);
     let commit = enqueue(&broker.partition("t", 1), records(&["x"]));
     assert!(commit.await.unwrap().is_err());
     let mut broker = broker.crash().await;
     assert_eq!(broker.partition("t", 0).high_watermark(), count);
     assert!(broker.replicas().space().is_low());
-    // A topic made now cannot be served, until there is room for its files.
+    // A topic created now stays offline until there is room for its files.
     broker.create("late", 1, &[]).await;
     assert_eq!(broker.replicas().offline().len(), 1);
     let _running = broker.run();

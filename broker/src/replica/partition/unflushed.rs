@@ -54,7 +54,7 @@ struct Due<P> {
 }
 
 impl<P> Unflushed<P> {
-    /// Nothing is unflushed. `bytes_max` is `log.recovery.flush.bytes`.
+    /// Starts with no unflushed bytes. `bytes_max` is `log.recovery.flush.bytes`.
     pub(crate) fn new(bytes_max: u64) -> Self {
         Self {
             bytes: AtomicU64::new(0),
@@ -110,10 +110,10 @@ impl<P> Unflushed<P> {
         waits
     }
 
-    /// `partition` must be flushed within `flush_ms`.
+    /// Schedules a flush of `partition` within `flush_ms`.
     pub(super) fn flush_after(&self, partition: &Arc<P>, flush_ms: i64) {
         let wait = Duration::from_millis(flush_ms.unsigned_abs());
-        // A time that the clock cannot express means never.
+        // A deadline that overflows the clock means never.
         let Some(at) = Instant::now().checked_add(wait) else {
             return;
         };
@@ -145,7 +145,7 @@ impl<P> Unflushed<P> {
         self.bell.notified().await;
     }
 
-    /// The next append wakes the flusher again.
+    /// Makes the next append wake the flusher again.
     pub(crate) fn listen_again(&self) {
         self.is_noted.store(false, Ordering::Release);
     }
@@ -162,7 +162,7 @@ impl<P> Unflushed<P> {
         due.pop().map(|Reverse(due)| due.partition)
     }
 
-    /// How many partitions wait.
+    /// The number of parked partitions.
     #[cfg(test)]
     pub(crate) fn parked(&self) -> usize {
         self.parked.lock().len()

@@ -143,8 +143,8 @@ impl Partition {
         deletion
     }
 
-    /// Closes a log whose folder is missing. Somebody may bring the folder back, so
-    /// [`delete`](Self::delete) does not touch the folder from now on.
+    /// Closes a log whose folder is missing. An operator may restore the folder, so
+    /// [`delete`](Self::delete) does not touch it from now on.
     pub(crate) fn abandon(&self) {
         self.refuse_appends(&AppendError::NotLeader);
         let log = self.log.lock().take();

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use slab::Slab;
 use smallvec::SmallVec;
 
-/// Is called when a partition changes.
+/// A callback for changes of a partition.
 pub(crate) trait Watcher: fmt::Debug + Send + Sync {
     /// The log end, high watermark, log start, leader epoch or existence of a partition changed.
     ///
@@ -47,7 +47,7 @@ impl Watchers {
         }
     }
 
-    /// Tells every watcher.
+    /// Calls every watcher.
     pub(crate) fn notify(&self) {
         // The list is copied, so that its lock is free during the calls. A watcher takes its own
         // locks, and may call `register` while it holds them.

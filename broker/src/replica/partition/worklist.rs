@@ -1,4 +1,4 @@
-//! A list of partitions that a background loop must look at.
+//! A list of partitions that a background loop must process.
 //!
 //! **Bound:** a partition is in the list at most once, however often it was added.
 //!

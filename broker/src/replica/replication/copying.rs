@@ -1,4 +1,4 @@
-//! Changes the logs here as a leader's response demands: appends, truncates, or starts an empty log
+//! Applies a leader's fetch response to the local logs: appends, truncates, or starts an empty log
 //! at another offset.
 //!
 //! Appends of different partitions run in parallel on the disk pool. The recovery points are
@@ -34,7 +34,7 @@ use crate::{
 /// The result for one partition of a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Copied {
-    /// The log is as the leader demands. `has_changed`: it has another start or end than before.
+    /// The response was applied. `has_changed` is true if the log's start or end has moved.
     Done { has_changed: bool },
     /// The partition has another leader or epoch now, or is closed.
     Outdated,
@@ -42,7 +42,7 @@ pub(super) enum Copied {
     Failed,
 }
 
-/// What the leader's response demands for one partition.
+/// The action that the leader's response requires for one partition.
 enum Demand {
     Append(bytes::Bytes, LeaderOffsets),
     /// Remove all records from this offset on.
@@ -52,7 +52,7 @@ enum Demand {
     /// The leader's log starts inside its first batch. Start again at the base offset of that
     /// batch, and append at once: the leader would refuse a fetch from there.
     StartOverWith(i64, bytes::Bytes, LeaderOffsets),
-    /// Nothing: the leader returned an error.
+    /// No action: the leader returned an error.
     Nothing(ErrorCode),
 }
 
@@ -187,7 +187,7 @@ async fn outcome(followed: &Followed, done: Doing) -> Copied {
     }
 }
 
-/// Logs the error, unless only a role has changed.
+/// Logs the error, unless the partition's leader or epoch has changed.
 fn failed(followed: &Followed, reason: &dyn std::fmt::Display) -> Copied {
     if !followed.is_current() {
         return Copied::Outdated;

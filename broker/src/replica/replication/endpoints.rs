@@ -62,7 +62,7 @@ pub(crate) trait ControllerEndpoint: fmt::Debug + Send + Sync {
     ) -> Asking<'_, AlterPartitionResponse>;
 }
 
-/// The ways from replication to the leaders and to the controller.
+/// Replication's endpoints for the leaders and the controller.
 #[derive(Debug, Clone)]
 pub(crate) struct Endpoints {
     pub(crate) leaders: Arc<dyn LeaderEndpoint>,

@@ -46,8 +46,8 @@ pub(super) async fn run(
     }
 }
 
-/// May be dropped at any time. If a proposal has no answer then, the leader of the next epoch makes
-/// its own proposal.
+/// The loop that sends proposals. May be dropped at any time. If a proposal has no answer then, the
+/// leader of the next epoch makes its own proposal.
 async fn carry(replicas: &Arc<Replicas>, controller: &dyn ControllerEndpoint) {
     let isr_due = &replicas.services.isr_due;
     let lag_max = replicas.config.replication.lag_time_max;
@@ -194,7 +194,7 @@ fn settle(replicas: &Replicas, partition: &Partition, proposal: &IsrProposal, an
     tracing::info!(%partition, in_sync = ?members, "in-sync replicas changed");
 }
 
-/// Resolves at `deadline`, or never.
+/// Resolves at `deadline`, or never if it is `None`.
 async fn at(deadline: Option<Instant>) {
     match deadline {
         Some(deadline) => sleep_until(deadline).await,

@@ -108,7 +108,7 @@ impl LaneTask<'_> {
         }
     }
 
-    /// Waits until `until`, or until a partition comes.
+    /// Waits until `until`, or until a new partition arrives.
     async fn rest(&self, until: Instant) {
         tokio::select! {
             () = sleep_until(until) => {}
@@ -152,8 +152,8 @@ impl LaneTask<'_> {
         }
     }
 
-    /// Sends a request and waits for the response. When a new partition comes, the wait is cut
-    /// short.
+    /// Sends a request and waits for the response. A new partition ends the wait at the leader
+    /// early.
     async fn ask(&self, request: FetchRequest) -> Result<FetchResponse, Unreachable> {
         let mut answer = pin!(self.leaders.fetch(self.leader, self.lane, request));
         if self.lane == Lane::Steady {

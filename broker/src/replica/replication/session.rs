@@ -118,7 +118,8 @@ impl FetchSession {
             .filter(|retry_at| is_paused && now < *retry_at)
     }
 
-    /// The response was applied. `has_changed`: the log has another start or end.
+    /// Notes that the response was applied. `has_changed` is true if the log's start or end has
+    /// moved.
     pub(super) fn succeeded(&mut self, key: Key, has_changed: bool) {
         if let Some(followed) = self.followed.get_mut(&key) {
             followed.failures = 0;
@@ -164,7 +165,7 @@ impl FetchSession {
         }
     }
 
-    /// The session is lost. The next request begins a new one and names all partitions.
+    /// Notes that the session is lost. The next request begins a new one and names all partitions.
     pub(super) fn restart(&mut self) {
         self.epoch = 0;
         self.forgotten.clear();
@@ -173,7 +174,7 @@ impl FetchSession {
         self.changed = active.copied().collect();
     }
 
-    /// The leader has answered in the session with this id; 0 if it keeps no session.
+    /// Notes a response with this session id. The id is 0 if the leader keeps no session.
     pub(super) fn answered(&mut self, id: i32) {
         self.id = id;
         if id == 0 {

@@ -224,7 +224,7 @@ fn is_confirmed(question: &str) -> bool {
     output::line(question);
     output::flush();
     let mut answer = String::new();
-    // No answer is a no.
+    // A missing answer means no.
     let read = io::stdin().read_line(&mut answer);
     read.is_ok() && answer.trim().eq_ignore_ascii_case("y")
 }

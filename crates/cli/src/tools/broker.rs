@@ -82,7 +82,7 @@ struct Place {
     token_file: Option<PathBuf>,
 }
 
-/// `/v1/brokers/{id}`, so far as it is shown.
+/// The fields of `/v1/brokers/{id}` that this tool uses.
 #[derive(Debug, Clone, Default, Deserialize)]
 struct Broker {
     id: i32,
@@ -103,7 +103,7 @@ struct Left {
     passes: bool,
 }
 
-/// What a broker is asked for.
+/// The requested change of a broker's duty.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Verb {
     Cordon,
@@ -113,7 +113,7 @@ enum Verb {
 }
 
 impl Verb {
-    /// The end of its path.
+    /// The last segment of the request path.
     const fn name(self) -> &'static str {
         match self {
             Self::Cordon => "cordon",
@@ -123,7 +123,7 @@ impl Verb {
         }
     }
 
-    /// The partitions that still keep the broker from being done.
+    /// The number of partitions that still have to move.
     fn left(self, broker: &Broker) -> u64 {
         let left = match self {
             Self::Remove => broker.replicas,
@@ -133,11 +133,11 @@ impl Verb {
     }
 }
 
-/// What to do after a look at a broker.
+/// The next step after reading the state of a broker.
 #[derive(Debug, PartialEq, Eq)]
 enum Next {
     Wait,
-    /// What was asked for has come true.
+    /// The change is complete.
     Done,
     /// Waiting does not help.
     Stuck,
@@ -207,7 +207,7 @@ async fn status(place: &Place, id: Option<i32>) -> Result<Outcome, Problem> {
     let cluster: Option<Cluster> = ports.get("/v1/cluster").await?;
     let mut brokers = Vec::new();
     for Summary { id } in cluster.into_iter().flat_map(|cluster| cluster.brokers) {
-        // One that has left meanwhile is no longer listed.
+        // Skip a broker that has left the cluster in the meantime.
         brokers.extend(ports.get::<Broker>(&format!("/v1/brokers/{id}")).await?);
     }
     output::table(&overview(&brokers));
@@ -269,7 +269,7 @@ async fn check_replicas(ports: &mut AdminPorts, id: i32) -> Result<(), Problem> 
     )))
 }
 
-/// Asks for a change and waits until it has come true.
+/// Requests a change and waits until it is complete.
 async fn change(place: &Place, id: i32, verb: Verb) -> Result<Outcome, Problem> {
     let mut ports = place.ports().await?;
     if verb == (Verb::Drain { force: false }) {

@@ -15,8 +15,7 @@ pub(crate) struct Options {
     connection: ConnectionOptions,
 }
 
-/// The APIs that brokers serve clients, by number. Those that a broker does not serve are printed,
-/// too.
+/// The client APIs, by API key. The tool also prints the ones that a broker does not serve.
 const APIS: &[(i16, &str)] = &[
     (0, "Produce"),
     (1, "Fetch"),

@@ -1,5 +1,4 @@
-//! `kafka-cluster`: the cluster's id, the addresses of its brokers, and the end of those that are
-//! gone.
+//! `kafka-cluster`: prints the cluster id and the broker addresses, and unregisters brokers.
 
 use odradek_client::{Admin, Error, admin::cluster::BrokerDescription};
 
@@ -10,7 +9,7 @@ use crate::{
     table::{Column, Table},
 };
 
-/// The width of the RACK column where no broker has one.
+/// The width of the RACK column if no broker has a rack.
 const RACK_WIDTH: usize = 10;
 
 /// Prints the cluster's id or where its brokers listen, or forgets a broker.

@@ -1,5 +1,5 @@
-//! `odradek completions SHELL`: what makes a shell complete tools and options when Tab is pressed,
-//! under `odradek` and under the names of Kafka's scripts.
+//! `odradek completions SHELL`: prints shell completions of tools and options, for `odradek` and
+//! for the names of Kafka's scripts.
 
 use clap::Command;
 use clap_complete::Shell;

@@ -102,7 +102,7 @@ struct Entities {
     ip_defaults: bool,
 }
 
-/// What Kafka's tool calls a failure.
+/// The errors of the tool, with the messages of Kafka's tool.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
     #[error("{0}")]

@@ -1,11 +1,11 @@
 //! `kafka-console-consumer`: prints the records of topics.
 //!
-//! - [`reading`]: from the first contact with the cluster to the last record
-//! - [`formatter`]: how a record becomes a line
-//! - [`deserializer`]: how bytes become text
+//! - [`reading`]: subscribes and runs the poll loop
+//! - [`formatter`]: formats a record as a line
+//! - [`deserializer`]: converts bytes to text
 //!
-//! **Invariant:** standard output holds records and nothing else; however it ends, it leaves its
-//! group.
+//! **Invariant:** standard output contains only records. The tool always leaves its group when it
+//! ends.
 
 mod deserializer;
 mod formatter;
@@ -33,7 +33,7 @@ use crate::{
     signals::EndSignals,
 };
 
-/// Groups that nobody named have a number below this.
+/// A generated group id ends in a random number below this.
 const NAMELESS_GROUPS: u32 = 100_000;
 
 /// Prints the records of topics.
@@ -129,7 +129,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
     let result = reading.run(&admin, &mut consumer, &mut signals).await;
     let closed = tokio::select! {
         closed = consumer.close() => closed,
-        // Twice is an order.
+        // Another signal exits without waiting.
         _ = signals.next() => Ok(()),
     };
     if let Err(error) = closed {
@@ -137,7 +137,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
     }
     let outcome = match result {
         Ok(outcome) => outcome,
-        // Nobody reads any more: nobody is to be told.
+        // The reader has closed the pipe: exit silently.
         Err(Failure::Output(error)) if error.kind() == ErrorKind::BrokenPipe => {
             return Outcome::Done;
         }
@@ -230,7 +230,7 @@ fn reading(options: Options) -> Result<Reading, String> {
         (Some(topic), ..) => Source::Topic(topic),
         (None, include, _) => Source::Pattern(include.unwrap_or_default()),
     };
-    // Kafka's tools take what is negative for no limit.
+    // As in Kafka's tools, a negative value means no limit.
     let unless_negative = |limit: Option<i64>| limit.and_then(|limit| u64::try_from(limit).ok());
     Ok(Reading {
         source,

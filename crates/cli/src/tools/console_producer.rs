@@ -1,8 +1,8 @@
 //! `kafka-console-producer`: each line of standard input becomes a record.
 //!
-//! - `line`: how a line becomes a record
+//! - `line`: parses a line into a record
 //!
-//! **Invariant:** whatever ends it, a line that was read before is sent, or its failure is told.
+//! **Invariant:** each line that was read is sent or reported as failed, however the tool ends.
 
 mod line;
 
@@ -33,19 +33,19 @@ use crate::{
     signals::EndSignals,
 };
 
-/// Lines under way at once; the next waits for the first of them.
+/// The most records in flight. The next line waits for the oldest one.
 const UNDER_WAY_MAX: usize = 100_000;
 
 /// How much of the input is read at once.
 const INPUT_BYTES: usize = 64 * 1024;
 
-/// How long what is under way may take after Ctrl-C.
+/// How long the tool waits for records in flight after Ctrl-C.
 const FAREWELL: Duration = Duration::from_secs(5);
 
-/// How long the first record may wait for a broker: who typed a wrong address learns it soon.
+/// The default `max.block.ms`. It is short, so that a wrong address fails soon.
 const MAX_BLOCK_MS: &str = "15000";
 
-/// The only reader of lines that there is.
+/// The only supported line reader class.
 const LINE_READER: &str = "org.apache.kafka.tools.LineMessageReader";
 
 /// Sends lines of standard input as records.
@@ -125,7 +125,7 @@ struct Tuning {
     socket_buffer_size: Option<u32>,
 }
 
-/// Why it ended before its input did.
+/// Why the tool stopped before the end of its input.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
     #[error("{0}")]
@@ -136,17 +136,17 @@ enum Failure {
     Input(#[from] io::Error),
 }
 
-/// Bytes of a record's key and value, for messages; none where it is null.
+/// The sizes of a record's key and value in bytes, for messages; `None` for null.
 #[derive(Debug, Clone, Copy)]
 struct Sizes {
     key: Option<usize>,
     value: Option<usize>,
 }
 
-/// A record that was taken, or refused at once.
+/// A record that the producer accepted, or refused at once.
 type Sent = (Result<Delivery, Error>, Sizes);
 
-/// The tool at work.
+/// The state of the running tool.
 #[derive(Debug)]
 struct Sending {
     topic: Arc<str>,
@@ -190,7 +190,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
 }
 
 impl Sending {
-    /// Sends until the input ends or `stop` says so, and waits for what is under way.
+    /// Sends until the input ends or `stop` is notified, then waits for the records in flight.
     async fn work(&self, stop: &Notify) -> Outcome {
         let (sent, under_way) = mpsc::channel(UNDER_WAY_MAX);
         let (read, all_delivered) = tokio::join!(
@@ -212,7 +212,7 @@ impl Sending {
             read = self.read_lines(&sent) => read,
             () = stop.notified() => Ok(()),
         };
-        // However the reading ended.
+        // Flush also after an error or a stop.
         self.producer.flush().await;
         read
     }
@@ -222,7 +222,7 @@ impl Sending {
         let mut input = BufReader::with_capacity(INPUT_BYTES, tokio::io::stdin());
         for number in 1.. {
             if has_prompt {
-                // Only a decoration.
+                // The prompt is optional, so errors are ignored.
                 let _ = write!(io::stderr(), ">");
             }
             let mut line = Vec::new();
@@ -245,15 +245,15 @@ impl Sending {
                 Err(error @ Error::RecordTooLarge { .. }) if !self.sync => Err(error),
                 Err(error) => return Err(error.into()),
             };
-            // Whoever listens goes on for as long as this does.
+            // The receiver lives as long as this loop.
             let _ = sent.send((outcome, sizes)).await;
         }
         Ok(())
     }
 }
 
-/// Waits for the outcome of every record; whether all of them were good. A record that failed is
-/// told, and the others go on: so does Kafka's tool.
+/// Waits for the result of every record. Returns true if all were delivered. As in Kafka's tool, a
+/// failed record is reported and the others continue.
 async fn tell_failures(topic: &str, mut sent: mpsc::Receiver<Sent>) -> bool {
     let mut all_delivered = true;
     while let Some((taken, sizes)) = sent.recv().await {
@@ -319,7 +319,7 @@ fn warn_of_old_names(options: &Options) {
     }
 }
 
-/// Kafka's order: a file, then properties, then options that stand for one.
+/// Applies the file, then the properties, then the dedicated options. Later ones win, as in Kafka.
 fn config(options: &Options) -> Result<ProducerConfig, String> {
     let mut properties = options.connection.properties("console-producer");
     if !properties.has("max.block.ms") {

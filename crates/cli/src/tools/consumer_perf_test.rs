@@ -1,7 +1,7 @@
-//! `kafka-consumer-perf-test`: reads records in a group, and tells how fast.
+//! `kafka-consumer-perf-test`: consumes records in a group, and reports the throughput.
 //!
-//! - `statistics`: the columns about it
-//! - `date`: the columns before them
+//! - `statistics`: the throughput columns
+//! - `date`: the date columns
 
 mod date;
 mod statistics;
@@ -33,7 +33,7 @@ use crate::{
 /// How long one poll waits.
 const POLL: Duration = Duration::from_millis(100);
 
-/// Groups that nobody named have a number below this.
+/// A generated group id ends in a random number below this.
 const NAMELESS_GROUPS: u32 = 100_000;
 
 /// Measures how fast records are read.
@@ -120,7 +120,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
     };
     let closed = tokio::select! {
         closed = consumer.close() => closed,
-        // Twice is an order.
+        // Another signal exits without waiting.
         _ = signals.next() => Ok(()),
     };
     match result.and_then(|outcome| closed.map(|()| outcome)) {
@@ -214,7 +214,7 @@ async fn measure(options: &Options, admin: &Admin, consumer: &mut Consumer) -> R
 
 async fn subscribe(options: &Options, admin: &Admin, consumer: &Consumer) -> Result<(), Error> {
     if let Some(pattern) = &options.include {
-        // Nothing else would tell that no broker is there.
+        // Without this request, an unreachable cluster would cause no error.
         admin.list_topics().await?;
         return consumer.subscribe_pattern(pattern);
     }
@@ -239,10 +239,10 @@ fn now_ms() -> i64 {
     since_epoch.map_or(0, |it| it.as_millis() as i64)
 }
 
-/// The time without partitions.
+/// The time that the consumer has spent without assigned partitions.
 #[derive(Debug)]
 struct Joining {
-    /// While there are none.
+    /// The start of the current period without partitions.
     since: Option<Instant>,
     before: Duration,
 }
@@ -260,12 +260,12 @@ impl Joining {
     }
 }
 
-/// Tells when partitions come and go.
+/// Records when partitions are assigned and revoked.
 #[derive(Debug)]
 struct Watch(Arc<Mutex<Joining>>);
 
 fn locked(joining: &Mutex<Joining>) -> MutexGuard<'_, Joining> {
-    // What a panic left are times.
+    // The data is only times, which are still usable after a panic.
     joining.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::reason;
 use crate::{Outcome, connection::ConnectionOptions, output};
 
-/// In the file: everything that consumers can read.
+/// This offset in the file deletes all records below the high watermark.
 const TO_HIGH_WATERMARK: i64 = -1;
 
 /// The only version of the file's format.
@@ -29,7 +29,7 @@ pub(crate) struct Options {
     offset_json_file: String,
 }
 
-/// What is wrong with the file. The sentences are those of Kafka's tool.
+/// Why the file is invalid. The messages match those of Kafka's tool.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 enum FileError {
     #[error("Unable to read file {path}: {reason}")]
@@ -83,8 +83,8 @@ pub(crate) async fn run(options: Options) -> Outcome {
     outcome
 }
 
-/// Partitions that are not there are told at once: to delete records of a topic that is only just
-/// being created is nothing to wait for.
+/// Deletes the records. Missing partitions fail at once: the tool does not wait for a topic that
+/// may still be being created.
 async fn delete(
     admin: &Admin,
     wanted: ByPartition<DeleteBefore>,

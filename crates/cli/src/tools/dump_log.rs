@@ -2,16 +2,16 @@
 //!
 //! - `segment`: `.log` files, batch by batch and record by record
 //! - `indexes`: `.index`, `.timeindex` and `.txnindex`, compared with the segment they point into
-//! - `producers`: `.snapshot`, what a log remembers of its producers
+//! - `producers`: `.snapshot`, the producer state of a log
 //! - `decoder`: keys and values of records as text
-//! - `group_records`: those of `__consumer_offsets`
+//! - `group_records`: the records of `__consumer_offsets`
 //!
-//! It reads files and asks no broker. What is damaged is told where it stands, and what can be read
-//! is printed all the same. As with Kafka's tool, a torn end, a wrong checksum and entries that do
-//! not match are findings, and no failures of the tool: the exit code tells only whether the files
+//! The tool reads files and contacts no broker. It reports damage where it finds it, and still
+//! prints everything that it can read. As in Kafka's tool, a torn tail, a wrong checksum and
+//! mismatched index entries are findings, not failures. The exit code says only whether the files
 //! could be read to their end.
 //!
-//! Not here: the transaction log and the metadata log of Apache Kafka.
+//! Not supported: the transaction log and the metadata log of Apache Kafka.
 
 mod decoder;
 mod group_records;
@@ -171,20 +171,20 @@ fn how(options: &Options) -> segment::How {
 /// The base offset in the name of a segment's file.
 fn base_offset(path: &Path) -> Result<i64, DumpError> {
     let stem = path.file_stem().and_then(|stem| stem.to_str());
-    // Files on their way out have more behind the offset.
+    // Files that are being deleted have more suffixes after the offset.
     let digits = stem.and_then(|stem| stem.split('.').next());
     digits
         .and_then(|digits| digits.parse().ok())
         .ok_or_else(|| DumpError::NoBaseOffset(path.to_owned()))
 }
 
-/// The path as findings tell it: they may be read elsewhere than they were made.
+/// The absolute path, for findings: they may be read outside the current directory.
 fn absolute(path: &Path) -> String {
     let absolute = std::path::absolute(path);
     absolute.as_deref().unwrap_or(path).display().to_string()
 }
 
-/// As Java prints an optional number.
+/// Formats an optional number as Java does.
 fn optional(number: Option<i64>) -> String {
     match number {
         Some(number) => format!("OptionalLong[{number}]"),

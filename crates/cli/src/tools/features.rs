@@ -17,8 +17,8 @@ use crate::{Outcome, connection::ConnectionOptions, output};
 /// The feature whose levels have names.
 const METADATA_VERSION: &str = "metadata.version";
 
-/// The names of the levels of metadata.version: of each release its first level and how many there
-/// are, oldest first.
+/// The names of the metadata.version levels: for each release, its first level and its number of
+/// levels. Oldest first.
 const METADATA_VERSIONS: &[(&str, i16, i16)] = &[
     ("3.3", 4, 4),
     ("3.4", 8, 1),
@@ -87,7 +87,7 @@ struct Levels {
     dry_run: bool,
 }
 
-/// What is done to levels, in the words that Kafka's tool has for it.
+/// The kind of change, named as in Kafka's tool.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Deed {
     Upgrade,
@@ -213,7 +213,8 @@ async fn update(
     })
 }
 
-/// The level of metadata.version that a release brought last, or that has this name.
+/// The metadata.version level for a name such as `4.0-IV3`. `4.0` means the last level of that
+/// release.
 fn level_of(version: &str) -> Option<i16> {
     let (release, step) = match version.split_once("-IV") {
         Some((release, step)) => (release, Some(step.parse().ok()?)),

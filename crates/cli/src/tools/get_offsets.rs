@@ -1,6 +1,6 @@
-//! `kafka-get-offsets`: where partitions begin and end, or what lies at a time.
+//! `kafka-get-offsets`: the start or end offset of partitions, or the offset at a time.
 //!
-//! - `selection`: which partitions are meant
+//! - `selection`: selects the partitions
 
 mod selection;
 
@@ -68,7 +68,7 @@ async fn print(options: &Options) -> Result<(), String> {
     for (at, found) in admin.list_offsets(&wanted).await {
         match found.map(|found| found.offset) {
             Ok(Some(offset)) => output::line(&format!("{}:{}:{offset}", at.topic, at.partition)),
-            // No record is that late: Kafka's tool says nothing.
+            // No record is at or after that time. Kafka's tool prints nothing.
             Ok(None) => {}
             Err(error) => output::error(&format!(
                 "Skip getting offsets for topic-partition {at} due to error: {}",

@@ -17,7 +17,7 @@ use crate::{
     usage,
 };
 
-/// The least width of the columns, which are all as wide as the longest group.
+/// The minimum column width. All columns are as wide as the longest group id.
 const WIDTH_MIN: usize = 20;
 
 /// Lists groups with their types and protocols.
@@ -83,7 +83,7 @@ async fn list(options: &Options) -> Result<Vec<GroupListing>, Error> {
     let admin = Admin::new(options.connection.config("kafka-groups"));
     let groups = admin.list_groups(&filter).await?;
     let is_meant = |group: &GroupListing| {
-        // Where nobody ever joined, somebody committed: a consumer outside of every group.
+        // An empty protocol type means that a consumer committed offsets without joining.
         let is_of_consumers = matches!(group.protocol_type.as_str(), "" | "consumer");
         let protocol = options.protocol.as_ref();
         (is_of_consumers || !options.consumer)

@@ -1,5 +1,4 @@
-//! `kafka-leader-election`: lets partitions be led by their first replica again, or by any that is
-//! left.
+//! `kafka-leader-election`: starts a preferred or an unclean leader election.
 
 use std::collections::BTreeSet;
 
@@ -46,7 +45,7 @@ enum Kind {
     Unclean,
 }
 
-/// Which partitions are meant.
+/// The selected partitions.
 #[derive(Debug, PartialEq, Eq)]
 enum Scope {
     All,
@@ -82,7 +81,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
     }
 }
 
-/// Exactly one way to say which partitions are meant.
+/// Checks that the options select the partitions in exactly one way.
 fn check(options: &Options) -> Result<(), &'static str> {
     let ways = [
         options.topic.is_some(),
@@ -144,7 +143,7 @@ fn parse(text: &str) -> Result<BTreeSet<TopicPartition>, Failure> {
     }
 }
 
-/// Tells who got a leader, who had it, and who did not get it.
+/// Prints the partitions that got a new leader, that needed no election, and that failed.
 fn report(election: &str, results: ByPartition<Result<(), Error>>) -> Result<(), Failure> {
     let (mut elected, mut unchanged, mut failed) = (Vec::new(), Vec::new(), Vec::new());
     for (partition, result) in results {
@@ -153,7 +152,7 @@ fn report(election: &str, results: ByPartition<Result<(), Error>>) -> Result<(),
             Err(error) if error.code() == Some(ErrorCode::ElectionNotNeeded) => {
                 unchanged.push(partition);
             }
-            // Whatever befell the whole request befell every partition of it.
+            // An error without an error code means that the whole request failed.
             Err(error) if error.code().is_none() => return Err(error.into()),
             Err(error) => failed.push((partition, error)),
         }

@@ -1,4 +1,4 @@
-//! `kafka-log-dirs`: the brokers' log directories and what lies in them, as one line of JSON.
+//! `kafka-log-dirs`: the brokers' log directories and their replicas, as one line of JSON.
 
 use std::collections::BTreeSet;
 
@@ -29,11 +29,11 @@ pub(crate) struct Options {
     broker_list: Brokers,
 }
 
-/// Ids of brokers; none stands for all.
+/// Broker ids. An empty set means all brokers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Brokers(BTreeSet<i32>);
 
-/// What Kafka's tool calls a failure.
+/// The errors of the tool, with the messages of Kafka's tool.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
     #[error("{0}")]
@@ -127,7 +127,7 @@ async fn describe(options: &Options) -> Result<(), Failure> {
     Ok(())
 }
 
-/// What is said of a directory: of the topics that are wanted, or of all if none are named.
+/// The report for one directory, limited to `topics` unless that set is empty.
 fn log_dir(log_dir: LogDir, topics: &BTreeSet<&str>) -> LogDirReport {
     let replicas = log_dir
         .replicas

@@ -1,8 +1,8 @@
-//! `kafka-metadata-quorum`: who keeps the cluster's metadata, and how far each of them has come.
+//! `kafka-metadata-quorum`: the members of the metadata quorum, and their replication progress.
 //!
-//! - [`controllers`]: one more of them, or one less.
+//! - [`controllers`]: adds or removes a controller.
 //!
-//! To ask a controller instead of a broker is not possible.
+//! The tool can connect only to brokers, not to controllers.
 
 mod controllers;
 
@@ -16,10 +16,10 @@ use odradek_client::{
 
 use crate::{Outcome, connection::ClientOptions, output};
 
-/// What the tool calls itself.
+/// The tool's client id.
 const TOOL: &str = "kafka-metadata-quorum";
 
-/// What the tool prints for what nobody knows.
+/// Printed for an unknown value.
 const UNKNOWN: i64 = -1;
 
 /// Describes the quorum that keeps the cluster's metadata.
@@ -162,7 +162,7 @@ fn status(cluster_id: &str, quorum: &QuorumDescription) -> [String; 8] {
     .map(|(name, value)| format!("{name:<24}{value}"))
 }
 
-/// How many entries, and how long, the voter that has the fewest is behind the leader.
+/// The lag of the slowest voter behind the leader, in entries and in milliseconds.
 fn follower_lag(quorum: &QuorumDescription) -> (i64, i64) {
     let leader = leader(quorum);
     let last = quorum.voters.iter().min_by_key(|voter| log_end(voter));
@@ -206,7 +206,7 @@ fn bracketed(members: impl Iterator<Item = String>) -> String {
     format!("[{}]", members.collect::<Vec<_>>().join(", "))
 }
 
-/// A table with tabs between its padded columns; times as they are, or as how long before now.
+/// A table with tabs between padded columns. With `now_ms`, times are printed as ages.
 fn replication(quorum: &QuorumDescription, now_ms: Option<i64>) -> Vec<String> {
     let leader_end = leader(quorum).map_or(UNKNOWN, log_end);
     let followers = quorum.voters.iter();
@@ -246,7 +246,7 @@ fn replication(quorum: &QuorumDescription, now_ms: Option<i64>) -> Vec<String> {
         let cells = rows.iter().filter_map(|row| row.get(column));
         cells.map(String::len).max().unwrap_or(0)
     });
-    // Behind the last column there is a tab too.
+    // The last column also ends with a tab.
     let line = |row: [String; 7]| {
         let cells = row.into_iter().zip(widths);
         let cells = cells.map(|(cell, width)| format!("{cell:<width$}\t"));

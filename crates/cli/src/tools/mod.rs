@@ -1,5 +1,5 @@
 //! The tools, one file each, under the names of Kafka's scripts without `kafka-` and `.sh`.
-//! `throttle` is what those share that move partitions.
+//! `throttle` is shared by the tools that move partitions.
 
 mod acls;
 mod broker;
@@ -117,7 +117,7 @@ impl Tool {
     }
 }
 
-/// Why something failed: a broker's own sentence where it has one.
+/// The reason for a failure: the broker's error message, if there is one.
 pub(crate) fn reason(error: &Error) -> String {
     match error {
         Error::Refused {

@@ -1,8 +1,8 @@
-//! `kafka-producer-perf-test`: sends records as fast as they go, or at a rate, and tells how fast
-//! they were acknowledged.
+//! `kafka-producer-perf-test`: sends records at full speed or at a given rate, and reports the
+//! throughput and the latency.
 //!
-//! - `payload`: what the records hold
-//! - `statistics`: the lines about them
+//! - `payload`: the values of the records
+//! - `statistics`: the output lines
 
 mod payload;
 mod statistics;
@@ -35,7 +35,7 @@ use crate::{
 /// How long the first record may wait for a broker.
 const MAX_BLOCK_MS: &str = "15000";
 
-/// After so many records the others of this thread have their turn.
+/// The sender yields to the other tasks of this thread after this many records.
 const TURN: u64 = 64;
 
 /// Measures how fast records are acknowledged.
@@ -111,10 +111,10 @@ fn throughput(text: &str) -> Result<Throughput, String> {
 }
 
 impl Throughput {
-    /// When that record may go, counted from the first.
+    /// The time when record `number` may be sent, counted from the first record.
     fn due(self, number: u64) -> Option<Duration> {
         let seconds = number as f64 / self.0?;
-        // A rate that slow never sends it.
+        // If the time overflows, the record is never sent.
         Some(Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX))
     }
 }
@@ -133,7 +133,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
     }
 }
 
-/// How many records failed.
+/// Runs the test. Returns the number of failed records.
 async fn measure(options: &Options) -> Result<u64, String> {
     check(options)?;
     let config = config(options)?;
@@ -156,7 +156,7 @@ async fn measure(options: &Options) -> Result<u64, String> {
     Ok(results.print_summary())
 }
 
-/// What the options do not check by themselves.
+/// Checks the option combinations that clap does not check.
 fn check(options: &Options) -> Result<(), String> {
     if options.transactional_id.is_some() || options.transaction_duration_ms.is_some() {
         return Err("--transactional-id: this tool does not measure transactions".to_owned());
@@ -248,7 +248,7 @@ async fn send(
     Ok(())
 }
 
-/// A record on its way.
+/// A record in flight.
 #[derive(Debug)]
 struct Sent {
     delivery: Delivery,
@@ -257,10 +257,10 @@ struct Sent {
     is_warmup: bool,
 }
 
-/// Waits for the records of each partition by itself: they are acknowledged in order, those of
-/// another partition are not waited for.
+/// Waits for acknowledgements, separately for each partition. The records of one partition are
+/// acknowledged in order, and do not wait for other partitions.
 ///
-/// What waits here is bounded by the producer's `buffer.memory`.
+/// The producer's `buffer.memory` limits the number of waiting records.
 #[derive(Debug)]
 struct Arrivals {
     results: Arc<Results>,
@@ -288,7 +288,7 @@ impl Arrivals {
             self.tasks.spawn(tell(Arc::clone(&self.results), waiting));
             queue
         });
-        // It is there for as long as the sender is.
+        // The receiver lives as long as the sender.
         let _ = queue.send(sent);
     }
 
@@ -309,7 +309,7 @@ async fn tell(results: Arc<Results>, mut waiting: mpsc::UnboundedReceiver<Sent>)
     }
 }
 
-/// What all partitions add to.
+/// The results of all partitions.
 #[derive(Debug)]
 struct Results {
     begun: Instant,
@@ -321,7 +321,7 @@ struct Results {
 #[derive(Debug)]
 struct Counted {
     all: Statistics,
-    /// Without the warmup; from its end on.
+    /// The statistics without the warmup records. They start when the warmup ends.
     steady: Option<Statistics>,
     failed: u64,
 }
@@ -342,7 +342,7 @@ impl Results {
     }
 
     fn counted(&self) -> MutexGuard<'_, Counted> {
-        // What a panic left are numbers.
+        // The data is only counters, which are still usable after a panic.
         self.counted.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -378,7 +378,7 @@ impl Results {
         }
     }
 
-    /// How many records failed.
+    /// Prints the summary. Returns the number of failed records.
     fn print_summary(&self) -> u64 {
         let now = self.begun.elapsed();
         let mut counted = self.counted();

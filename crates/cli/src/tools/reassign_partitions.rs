@@ -1,11 +1,11 @@
-//! `kafka-reassign-partitions`: moves partitions to other brokers, as a file of JSON says.
+//! `kafka-reassign-partitions`: moves partitions to other brokers, according to a JSON file.
 //!
-//! - `plan`: the file: which partition shall live where
+//! - `plan`: the file with the target replicas of each partition
 //! - `placement`: a plan that spreads partitions evenly
-//! - `progress`: how far a plan has come
+//! - `progress`: the progress of a plan
 //!
-//! Not here: moves between the log directories of one broker. A plan may name directories, as one
-//! does that was printed for going back; it is refused where following it would need such a move.
+//! Moves between the log directories of one broker are not supported. A plan may name directories,
+//! as the printed rollback plan does. The tool refuses a plan that needs such a move.
 
 mod placement;
 mod plan;
@@ -85,7 +85,7 @@ pub(crate) struct Options {
     timeout: Option<i64>,
 }
 
-/// What the tool is to do.
+/// The action that the options select.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Action {
     Generate,
@@ -95,7 +95,7 @@ enum Action {
     List,
 }
 
-/// Why it was not done.
+/// Why the action failed.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
     #[error("{}", reason(.0))]
@@ -138,7 +138,7 @@ enum Failure {
 }
 
 impl Failure {
-    /// Kafka's tool puts "Error: " before what it did not foresee.
+    /// Kafka's tool prints "Error: " only before unexpected failures.
     const fn is_foreseen(&self) -> bool {
         matches!(self, Self::Existing | Self::Refused { .. })
     }
@@ -159,7 +159,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
     }
 }
 
-/// The one action that was asked for, with the options that it needs and no other.
+/// Checks that exactly one action is given, with its required options and no others.
 fn action(options: &Options) -> Result<Action, String> {
     let asked = [
         (options.generate, Action::Generate),
@@ -404,13 +404,13 @@ async fn replicas_of(admin: &Admin, plan: &Plan) -> Result<ByPartition<Vec<i32>>
     each.collect()
 }
 
-/// The same with the directory of each replica, where its broker tells.
+/// Adds the log directory of each replica, if its broker reports it.
 async fn with_directories(admin: &Admin, replicas: ByPartition<Vec<i32>>) -> Result<Plan, Failure> {
     let brokers: BTreeSet<_> = replicas.values().flatten().copied().collect();
     let brokers: Vec<_> = brokers.into_iter().collect();
     let mut directories = BTreeMap::new();
     for (broker, described) in admin.describe_log_dirs(&brokers).await {
-        // A broker that is down tells nothing; its replicas may be anywhere.
+        // A broker that is down reports nothing, so its replicas get the directory "any".
         for directory in described.into_iter().flatten() {
             for (partition, replica) in directory.replicas {
                 if !replica.is_future {
@@ -432,7 +432,7 @@ async fn with_directories(admin: &Admin, replicas: ByPartition<Vec<i32>>) -> Res
     })
 }
 
-/// A directory may be named where the replica is already, or cannot but get.
+/// A plan may name only the replica's current directory, or the only directory of its broker.
 async fn check_directories(admin: &Admin, plan: &Plan, before: &Plan) -> Result<(), Failure> {
     if plan
         .partitions

@@ -1,9 +1,9 @@
 //! `odradek rebalance`: spreads partitions evenly over the brokers, with as few moves as possible,
-//! and changes how many replicas topics have.
+//! and changes the replication factor of topics.
 //!
-//! - `observation`: the cluster as a plan begins with it
-//! - `report`: what a plan means, for people
-//! - `execution`: carries it out
+//! - `observation`: reads the current state of the cluster
+//! - `report`: describes a plan for people
+//! - `execution`: executes a plan
 //!
 //! The plan itself is made by `odradek-placement`.
 
@@ -59,7 +59,7 @@ pub(crate) struct Options {
     concurrent_moves: u16,
 }
 
-/// Why it was not done.
+/// Why the command failed.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
     #[error("{}", reason(.0))]
@@ -72,7 +72,7 @@ enum Failure {
     NoRoom(#[from] NoRoom),
 }
 
-/// What is to become even, or to have so many replicas.
+/// The topics to balance, and their new replication factor if one is given.
 struct Wish {
     topics: Option<TopicFilter>,
     replication_factor: Option<usize>,
@@ -91,7 +91,8 @@ impl Wish {
         self.topics.as_ref().is_none_or(|it| it.matches(topic))
     }
 
-    /// How many replicas a partition that has `present` shall have; `None` if it is not concerned.
+    /// The target replica count of a partition with `present` replicas; `None` if its topic is not
+    /// selected.
     fn replicas(&self, topic: &str, present: usize) -> Option<usize> {
         let wanted = self.replication_factor.unwrap_or(present);
         self.concerns(topic).then_some(wanted)
@@ -104,7 +105,7 @@ impl Wish {
         }
     }
 
-    /// The moves that fulfil it.
+    /// The moves that reach the goal.
     fn plan<'a>(&self, observed: &'a Observation) -> Result<Vec<Move<'a>>, NoRoom> {
         let partitions = observed.to_plan(|topic, present| self.replicas(topic, present));
         plan(&observed.hosts, &partitions, self.goal())
@@ -193,7 +194,7 @@ async fn carry_out(
     if matches!(outcome, Outcome::Failed) {
         return Ok(outcome);
     }
-    // Others may have changed something meanwhile, or called moves off.
+    // Check again: others may have changed the cluster or cancelled moves in the meantime.
     let left = Wish::new(options)?.plan(&observe(admin).await?)?.len();
     if 0 < left {
         output::error(&format!(
@@ -205,7 +206,7 @@ async fn carry_out(
     Ok(outcome)
 }
 
-/// Calls off all moves.
+/// Cancels all reassignments.
 async fn cancel(admin: &Admin) -> Result<Outcome, Failure> {
     let under_way = admin.list_reassignments(None).await?;
     if under_way.is_empty() {

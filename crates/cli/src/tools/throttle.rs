@@ -1,5 +1,5 @@
-//! How fast data may be copied between brokers while partitions move: a rate for each broker, and
-//! for each topic the replicas it holds for (KIP-73).
+//! Replication throttles for reassignments: a rate for each broker, and a list of throttled
+//! replicas for each topic (KIP-73).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +19,7 @@ const BROKER_KEYS: [&str; 3] = [
     FOLLOWER_RATE,
     "replica.alter.log.dirs.io.max.bytes.per.second",
 ];
-/// What Kafka's documentation calls the least that makes sense, in bytes per second.
+/// The lowest useful rate according to Kafka's documentation, in bytes per second.
 const LOWEST_USEFUL_RATE: u64 = 1000;
 
 const TOPIC_KEYS: [&str; 2] = [LEADER_REPLICAS, FOLLOWER_REPLICAS];
@@ -31,7 +31,7 @@ const FOLLOWER_REPLICAS: &str = "follower.replication.throttled.replicas";
 
 type Changes = ByResource<BTreeMap<String, ConfigChange>>;
 
-/// Throttles what is copied while partitions move from `current` to `wanted`.
+/// Throttles the replication that moves partitions from `current` to `wanted`.
 pub(super) async fn set(
     admin: &Admin,
     wanted: &ByPartition<Vec<i32>>,
@@ -54,7 +54,7 @@ pub(super) async fn set(
     change(admin, rates.collect()).await
 }
 
-/// Removes the throttles of all brokers and of these topics, and says so.
+/// Removes the throttles of all brokers and of these topics, and prints that.
 pub(super) async fn clear(admin: &Admin, topics: &BTreeSet<String>) -> Result<(), Error> {
     let brokers = admin.describe_cluster().await?.brokers;
     let brokers: BTreeSet<i32> = brokers.into_keys().collect();
@@ -82,7 +82,7 @@ fn deleted(keys: &[&str]) -> BTreeMap<String, ConfigChange> {
         .collect()
 }
 
-/// Every present replica sends, and every replica to come receives.
+/// Current replicas get the leader throttle, and new replicas get the follower throttle.
 fn topic_throttles(wanted: &ByPartition<Vec<i32>>, current: &ByPartition<Vec<i32>>) -> Changes {
     let mut sending: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     let mut receiving: BTreeMap<&str, Vec<String>> = BTreeMap::new();

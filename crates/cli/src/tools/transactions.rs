@@ -1,5 +1,5 @@
-//! `kafka-transactions`: which transactions there are, and ending one that hangs: a partition has
-//! it open, and no coordinator will ever end it.
+//! `kafka-transactions`: lists transactions, and aborts hanging ones. A transaction hangs if it is
+//! open in a partition and no coordinator will ever end it.
 
 use std::{
     collections::BTreeMap,
@@ -328,7 +328,7 @@ async fn find_hanging(admin: &Admin, search: Search, minutes_max: i64) -> Result
             format!("Failed to list transactions: {reason}")
         })?
     };
-    // The coordinator still has to tell these partitions how the transaction ends.
+    // A transaction does not hang if its coordinator lists the partition: the marker will come.
     open.retain(|(partition, producer)| {
         let known = known.get(&producer.id);
         known.is_none_or(|known| !known.partitions.contains(partition))
@@ -360,7 +360,7 @@ async fn find_hanging(admin: &Admin, search: Search, minutes_max: i64) -> Result
     Ok(())
 }
 
-/// What coordinators know of transactions, by producer id.
+/// The transactions that the coordinators know, by producer id.
 async fn known_transactions(admin: &Admin) -> Result<BTreeMap<i64, TransactionDescription>, Error> {
     let mut known = BTreeMap::new();
     for listed in admin.list_transactions(None, None).await? {
@@ -368,7 +368,7 @@ async fn known_transactions(admin: &Admin) -> Result<BTreeMap<i64, TransactionDe
             Ok(description) => {
                 known.insert(listed.producer_id, description);
             }
-            // It has expired meanwhile.
+            // The transactional id has expired since the listing.
             Err(error) if error.code() == Some(ErrorCode::TransactionalIdNotFound) => {}
             Err(error) => return Err(error),
         }
@@ -376,8 +376,7 @@ async fn known_transactions(admin: &Admin) -> Result<BTreeMap<i64, TransactionDe
     Ok(known)
 }
 
-/// Prints a table in the form of Kafka's tool: each cell as wide as its column, and a tab behind
-/// it.
+/// Prints a table like Kafka's tool: each cell is padded to its column and followed by a tab.
 fn print<const COLUMNS: usize>(
     titles: [&str; COLUMNS],
     rows: impl IntoIterator<Item = [String; COLUMNS]>,

@@ -1,4 +1,4 @@
-//! Access rules: who may do what. The numbers are those of [`odradek_protocol::acl`].
+//! Access rules (ACLs). The numeric codes are defined in [`odradek_protocol::acl`].
 
 use odradek_protocol::{
     acl::{ANY, LITERAL},
@@ -12,14 +12,14 @@ use odradek_protocol::{
 use super::Admin;
 use crate::{cluster::Target, error::Error};
 
-/// A rule, with what it is about.
+/// An access rule and its resource.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AclBinding {
-    /// What it is about.
+    /// The resource that the rule applies to.
     pub resource: AclResource,
-    /// Whom it is about, such as `User:alice`.
+    /// The principal, such as `User:alice`.
     pub principal: String,
-    /// Where the principal comes from; `*` for anywhere.
+    /// The client's host; `*` for any host.
     pub host: String,
     /// The operation; 2 for all of them.
     pub operation: i8,
@@ -27,29 +27,29 @@ pub struct AclBinding {
     pub permission: i8,
 }
 
-/// What a rule is about.
+/// The resource pattern of a rule.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AclResource {
     /// The type, such as 2 for a topic.
     pub resource_type: i8,
-    /// The name, or how names begin.
+    /// The name, or a prefix of names.
     pub name: String,
-    /// Which of the two: 3 for the name, 4 for the beginning.
+    /// 3 if `name` is a literal name, 4 if it is a prefix.
     pub pattern_type: i8,
 }
 
-/// Which rules are meant. A `None` and a 1 match everything.
+/// A filter for rules. A field that is `None` or 1 matches everything.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AclFilter {
     /// The type of resource.
     pub resource_type: i8,
     /// The name in the rule.
     pub name: Option<String>,
-    /// The pattern type; 2 for every rule that counts for the name.
+    /// The pattern type; 2 matches every rule that applies to the name.
     pub pattern_type: i8,
-    /// Whom the rule is about.
+    /// The principal.
     pub principal: Option<String>,
-    /// Where the principal comes from.
+    /// The client's host.
     pub host: Option<String>,
     /// The operation.
     pub operation: i8,
@@ -83,7 +83,7 @@ impl Default for AclResource {
 }
 
 impl Admin {
-    /// The rules that a filter means.
+    /// The rules that match a filter.
     pub async fn describe_acls(&self, filter: &AclFilter) -> Result<Vec<AclBinding>, Error> {
         const WHAT: &str = "describe access rules";
         let request = DescribeAclsRequest {
@@ -122,7 +122,8 @@ impl Admin {
         asked.await
     }
 
-    /// Adds rules. The first one that is refused is the error; those beside it may be there.
+    /// Adds rules. Returns the error of the first refused rule; the other rules may have been
+    /// added.
     pub async fn create_acls(&self, rules: &[AclBinding]) -> Result<(), Error> {
         const WHAT: &str = "add access rules";
         let creations = rules.iter().map(|rule| AclCreation {
@@ -149,7 +150,7 @@ impl Admin {
         asked.await
     }
 
-    /// Removes the rules that the filters mean, and says which these were.
+    /// Removes the rules that match the filters, and returns them.
     pub async fn delete_acls(&self, filters: &[AclFilter]) -> Result<Vec<AclBinding>, Error> {
         const WHAT: &str = "remove access rules";
         let wanted = filters.iter().map(|filter| DeleteAclsFilter {

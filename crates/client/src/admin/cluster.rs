@@ -56,7 +56,7 @@ pub struct BrokerDescription {
 /// The APIs and features of a broker.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct BrokerVersions {
-    /// Every API by its number, also those that this client does not support.
+    /// Every API by its key, including APIs that this client does not support.
     pub apis: BTreeMap<i16, VersionRange>,
     /// Every feature by its name (KIP-584).
     pub features: BTreeMap<String, Feature>,
@@ -99,7 +99,8 @@ impl Admin {
         }
     }
 
-    /// The same, including fenced brokers. Brokers before Kafka 4.0 refuse it.
+    /// Like [`Admin::describe_cluster`], but with fenced brokers. Brokers before Kafka 4.0 refuse
+    /// it.
     pub async fn describe_cluster_with_fenced(&self) -> Result<ClusterDescription, Error> {
         self.ask_to_describe_cluster(true).await
     }

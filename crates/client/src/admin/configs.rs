@@ -24,10 +24,10 @@ use odradek_protocol::{
 use super::{Admin, outcomes, topics::unless_repeatable};
 use crate::{cluster::Target, error::Error};
 
-/// The first version of ListConfigResources that tells of more than client metrics (KIP-1142).
+/// The first version of ListConfigResources that lists more than client metrics (KIP-1142).
 const LIST_KINDS_VERSION: i16 = 1;
 
-/// Something that has a configuration.
+/// A resource that has a configuration.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ConfigResource {
     /// A topic, by its name.
@@ -44,7 +44,7 @@ pub enum ConfigResource {
     Group(String),
 }
 
-/// A kind of things that have a configuration.
+/// The type of a [`ConfigResource`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ConfigKind {
     /// Topics.
@@ -123,7 +123,7 @@ pub struct ConfigValue {
     pub read_only: bool,
     /// Whether it is a secret.
     pub sensitive: bool,
-    /// What kind of value it is.
+    /// The type of the value.
     pub kind: ConfigType,
     /// All sources that set it, the one in force first. Empty unless requested.
     pub synonyms: Vec<ConfigSynonym>,
@@ -131,14 +131,15 @@ pub struct ConfigValue {
     pub documentation: Option<String>,
 }
 
-/// A place that sets a value.
+/// One source that sets a value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigSynonym {
-    /// The key at that place: a topic's `retention.ms` follows the broker's `log.retention.ms`.
+    /// The key in this source: a topic's `retention.ms` falls back to the broker's
+    /// `log.retention.ms`.
     pub name: String,
-    /// The value there; absent when it is unset, or secret.
+    /// The value in this source; absent when it is unset, or secret.
     pub value: Option<String>,
-    /// Which place it is.
+    /// The source.
     pub source: ConfigSource,
 }
 
@@ -268,7 +269,7 @@ impl Admin {
     }
 }
 
-/// The resources by the broker that has to be asked, if it has to be a certain one.
+/// Groups the resources by the broker that must get the request. `None` means any broker.
 fn by_broker<'a>(
     resources: impl IntoIterator<Item = &'a ConfigResource>,
 ) -> BTreeMap<Option<i32>, Vec<&'a ConfigResource>> {
@@ -354,7 +355,7 @@ fn alterations(answer: IncrementalAlterConfigsResponse) -> ByResource<Result<(),
 }
 
 impl ConfigKind {
-    /// Kafka's number of it.
+    /// The resource type in Kafka's protocol.
     const fn number(self) -> i8 {
         match self {
             Self::Topic => 2,
@@ -367,7 +368,7 @@ impl ConfigKind {
 }
 
 impl ConfigResource {
-    /// What kind of thing it is.
+    /// The type of this resource.
     pub const fn kind(&self) -> ConfigKind {
         match self {
             Self::Topic(_) => ConfigKind::Topic,
@@ -387,7 +388,7 @@ impl ConfigResource {
         }
     }
 
-    /// The resource with that number and name, if it is one.
+    /// The resource with this type number and name; `None` if they are not valid.
     fn read(number: i8, name: &str) -> Option<Self> {
         Some(match number {
             2 => Self::Topic(name.to_owned()),
@@ -400,7 +401,7 @@ impl ConfigResource {
         })
     }
 
-    /// The only broker that knows it, if there is one.
+    /// The broker that must get requests about this resource; `None` if any broker can answer.
     const fn owner(&self) -> Option<i32> {
         match self {
             Self::Broker(id) | Self::BrokerLoggers(id) => Some(*id),
@@ -423,7 +424,7 @@ impl std::fmt::Display for ConfigResource {
 }
 
 impl ConfigSource {
-    /// Kafka's name of it, as its tools print it.
+    /// The name that Kafka's tools print for this source.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Topic => "DYNAMIC_TOPIC_CONFIG",

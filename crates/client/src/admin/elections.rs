@@ -16,7 +16,7 @@ use odradek_protocol::{
 use super::{Admin, offsets::ByPartition, outcomes};
 use crate::{TopicPartition, by_topic::by_topic, cluster::Target, error::Error};
 
-/// The first version of ElectLeaders that knows any election but the preferred one (KIP-460).
+/// The first version of ElectLeaders that supports unclean elections (KIP-460).
 const UNCLEAN_VERSION: i16 = 1;
 
 /// The kind of election.
@@ -24,8 +24,8 @@ const UNCLEAN_VERSION: i16 = 1;
 pub enum Election {
     /// The first replica of each partition, if it is in sync. No record is lost.
     Preferred,
-    /// Any living replica of a partition without leader, even one that lacks records that were
-    /// acknowledged: those are lost.
+    /// Any live replica of a partition without a leader. Acknowledged records that this replica
+    /// lacks are lost.
     Unclean,
 }
 
@@ -41,8 +41,8 @@ impl Admin {
         outcomes(partitions, answer, ToString::to_string)
     }
 
-    /// Holds an election for every partition of the cluster. The result lacks those that had the
-    /// wanted leader already.
+    /// Holds an election for every partition of the cluster. Partitions that already had the wanted
+    /// leader are not in the result.
     pub async fn elect_all_leaders(
         &self,
         election: Election,

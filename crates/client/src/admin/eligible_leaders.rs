@@ -15,7 +15,7 @@ use crate::{cluster::Target, error::Error};
 pub struct EligibleLeaders {
     /// Replicas that have every committed record (ELR), by broker id.
     pub eligible: Vec<i32>,
-    /// If there is none: the last known leader.
+    /// The last known leader, if no replica is eligible.
     pub last_known: Vec<i32>,
 }
 
@@ -23,9 +23,9 @@ pub struct EligibleLeaders {
 pub type EligibleByTopic = BTreeMap<String, BTreeMap<i32, EligibleLeaders>>;
 
 impl Admin {
-    /// The eligible leaders of every partition of these topics, asked for in pages of so many
-    /// partitions at most. Topics that do not exist are left out. `None` from brokers that do not
-    /// tell (those before Kafka 3.7).
+    /// The eligible leaders of every partition of these topics, requested in pages of at most
+    /// `partitions_max` partitions. Topics that do not exist are left out. `None` if the broker
+    /// lacks this API (before Kafka 3.7).
     pub async fn eligible_leaders(
         &self,
         topics: &[String],
@@ -72,7 +72,7 @@ impl Admin {
     }
 }
 
-/// Adds what a page tells, and says where the next one begins.
+/// Adds one page to `all`, and returns the cursor of the next page.
 fn collect(page: DescribeTopicPartitionsResponse, all: &mut EligibleByTopic) -> Option<Cursor> {
     for topic in page.topics {
         let Some(name) = topic.name.filter(|_| !topic.error_code.is_error()) else {

@@ -53,7 +53,7 @@ impl Admin {
     }
 }
 
-/// Before version 2 the answer has an outcome for each feature.
+/// Before version 2 the response has a result for each feature.
 fn read(answer: UpdateFeaturesResponse) -> Result<(), Error> {
     Error::check("update features", answer.error_code, answer.error_message)?;
     let mut results = answer.results.into_iter();

@@ -134,8 +134,8 @@ fn position(partition: i32, committed: &CommittedOffset) -> OffsetCommitRequestP
     }
 }
 
-/// What was answered about each partition. An error of one that will pass is an error of all: the
-/// whole request is made again, which changes nothing where it has succeeded.
+/// The result for each partition. A coordinator error on one partition fails the whole request, so
+/// that it is retried. The retry changes nothing for partitions that have succeeded.
 fn results(
     answered: impl Iterator<Item = (Arc<str>, i32, ErrorCode)>,
 ) -> Result<ByPartition<Result<(), Error>>, Error> {
@@ -151,7 +151,7 @@ fn results(
     Ok(results)
 }
 
-/// Whether the error is the coordinator's, and not about the partition.
+/// Whether the error is about the coordinator, not about the partition.
 const fn is_coordinators(code: ErrorCode) -> bool {
     matches!(
         code,

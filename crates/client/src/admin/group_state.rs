@@ -8,13 +8,12 @@ macro_rules! names {
         #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
         pub enum $kind {
             $( $(#[$doc])* $variant, )*
-            /// One of which this client does not know, by its name; empty where the broker is too
-            /// old to tell.
+            /// A name that this client does not know; empty if the broker is too old to send one.
             Other(String),
         }
 
         impl $kind {
-            /// Those that have a name here.
+            /// All variants except `Other`.
             pub const NAMED: &[Self] = &[ $( Self::$variant, )* ];
 
             /// Kafka's name.
@@ -25,7 +24,7 @@ macro_rules! names {
                 }
             }
 
-            /// The one that a broker names.
+            /// Parses a name from a broker. An unknown name becomes `Other`.
             pub(crate) fn of(name: String) -> Self {
                 name.parse().unwrap_or(Self::Other(name))
             }
@@ -40,7 +39,7 @@ macro_rules! names {
         impl FromStr for $kind {
             type Err = UnknownName;
 
-            /// Reads a name, in capitals or not, with blanks around it or without.
+            /// Parses a name. Ignores case and surrounding whitespace.
             fn from_str(text: &str) -> Result<Self, UnknownName> {
                 let text = text.trim();
                 let mut named = Self::NAMED.iter();
@@ -52,7 +51,7 @@ macro_rules! names {
 }
 
 names! {
-    /// Where a group stands.
+    /// The state of a group.
     GroupState {
         /// It waits for its members to join.
         PreparingRebalance,
@@ -74,7 +73,7 @@ names! {
 }
 
 names! {
-    /// What kind of protocol the members of a group speak.
+    /// The protocol that the members of a group use.
     GroupType {
         /// Members join and one of them assigns.
         Classic,

@@ -42,15 +42,15 @@ const STATES_VERSION: i16 = 4;
 /// The first version of ListGroups that takes types (KIP-848). Before it there was one type.
 const TYPES_VERSION: i16 = 5;
 
-/// What the members of a group of consumers share.
+/// The protocol type of consumer groups.
 const CONSUMERS: &str = "consumer";
 
-/// Which groups to list.
+/// Selects the groups to list.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct GroupFilter {
-    /// Those in one of these states; empty for any.
+    /// Only groups in one of these states; empty for any.
     pub states: Vec<GroupState>,
-    /// Those of one of these types; empty for any.
+    /// Only groups of one of these types; empty for any.
     pub types: Vec<GroupType>,
 }
 
@@ -82,16 +82,16 @@ pub struct GroupDescription {
     pub protocol_type: String,
     /// The assignor in use; empty while there is none.
     pub assignor: String,
-    /// The broker that keeps it.
+    /// The broker that coordinates the group.
     pub coordinator: Coordinator,
     /// Its members.
     pub members: Vec<GroupMember>,
 }
 
-/// What a coordinator that assigns counts of a group.
+/// The epochs of a group with server-side assignment (KIP-848).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct GroupEpochs {
-    /// Changes of its members and of what they subscribe to.
+    /// Grows when the members or their subscriptions change.
     pub group: i32,
     /// The group epoch for which the target assignment was made.
     pub assignment: i32,
@@ -100,13 +100,13 @@ pub struct GroupEpochs {
 /// A member of a group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupMember {
-    /// What the coordinator calls it.
+    /// The member id that the coordinator uses.
     pub id: String,
     /// `group.instance.id`, where it has one (KIP-345).
     pub instance_id: Option<String>,
     /// `client.id`.
     pub client_id: String,
-    /// The address that it comes from, as Kafka's brokers write it: with a leading slash.
+    /// The member's address, as Kafka's brokers write it: with a leading slash.
     pub host: String,
     /// Its partitions, sorted; empty while the group is not stable. Absent if the group has no
     /// consumers, or if the assignment cannot be decoded.
@@ -115,12 +115,12 @@ pub struct GroupMember {
     pub target: Option<MemberTarget>,
 }
 
-/// Where a coordinator leads a member.
+/// The target assignment of a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberTarget {
     /// The assignment epoch that the member has reached.
     pub reached_epoch: i32,
-    /// What it is to read, in order.
+    /// The partitions that the member will get, sorted.
     pub assignment: Vec<TopicPartition>,
 }
 
@@ -148,15 +148,15 @@ impl Admin {
         Ok(groups)
     }
 
-    /// Describes groups of consumers, whichever protocol they speak. One that does not exist is
-    /// refused with `GroupIdNotFound` by brokers of every age.
+    /// Describes consumer groups of both protocols. A group that does not exist gets
+    /// `GroupIdNotFound`, with brokers of any version.
     pub async fn describe_groups(&self, groups: &[String]) -> ByGroup<GroupDescription> {
         let mut described = self.describe_classic_groups(groups).await;
         let not_classic = described.iter().filter(|(_, result)| is_not_found(result));
         let not_classic: Vec<_> = not_classic.map(|(group, _)| group.clone()).collect();
         if !not_classic.is_empty() {
             let of_consumers = self.describe_consumer_groups(&not_classic).await;
-            // A broker that knows only classic groups has said what there is to say.
+            // If this fails too, keep the first error: the broker may know only classic groups.
             let found = of_consumers
                 .into_iter()
                 .filter(|(_, result)| result.is_ok());
@@ -212,8 +212,8 @@ impl Admin {
     }
 }
 
-/// A broker that knows no states cannot be asked for some; one that knows no types has only the
-/// classic one.
+/// Builds the request. Fails if the broker is too old for the filter. A broker without a type
+/// filter has only classic groups.
 fn list_request(filter: &GroupFilter, connection: &Connection) -> Result<ListGroupsRequest, Error> {
     let version = connection.version_of::<ListGroupsRequest>()?;
     let takes_types = TYPES_VERSION <= version || filter.types.contains(&GroupType::Classic);
@@ -286,7 +286,7 @@ fn is_not_found(result: &Result<GroupDescription, Error>) -> bool {
     code == Some(ErrorCode::GroupIdNotFound)
 }
 
-/// A group whose coordinator assigns.
+/// Converts a group with server-side assignment (KIP-848).
 fn assigned_group(
     group: consumer_group_describe::DescribedGroup,
     coordinator: &Coordinator,

@@ -18,15 +18,15 @@ use crate::{
     error::Error,
 };
 
-/// A question about partitions, each with what is wanted of it.
+/// A request about partitions, with a parameter for each partition.
 pub(crate) struct Question<'a, Q, Ask, Read> {
-    /// What it is about, for messages.
+    /// The name of the operation, for messages.
     pub(crate) what: &'a str,
     /// The partitions.
     pub(crate) wanted: &'a ByPartition<Q>,
-    /// The request about those that one broker leads.
+    /// Builds the request for the partitions that one broker leads.
     pub(crate) ask: Ask,
-    /// What is answered about each.
+    /// Reads the result for each partition from a response.
     pub(crate) read: Read,
 }
 
@@ -36,11 +36,11 @@ where
     Ask: Fn(&[(&TopicPartition, &Q)]) -> R,
     Read: Fn(R::Response) -> ByPartition<Result<T, Error>>,
 {
-    /// Asks the leader of each partition. What fails for a passing reason is asked again until
+    /// Sends the request to the leader of each partition. Retries after retriable errors until
     /// `default.api.timeout.ms` is over.
     pub(crate) async fn put(&self, cluster: &Cluster) -> ByPartition<Result<T, Error>> {
         let found = parking_lot::Mutex::new(ByPartition::new());
-        // The outcome of each is in `found`; what is an error here is only the reason to go on.
+        // The results are in `found`. An error from this closure only triggers a retry.
         let attempt = async || {
             let left: Vec<_> = self
                 .wanted
@@ -134,7 +134,7 @@ where
     }
 }
 
-/// Whether a partition is to be asked about, or asked about again.
+/// Whether a partition has no result yet, or a retriable error.
 fn is_open<T>(result: Option<&Result<T, Error>>) -> bool {
     match result {
         None => true,
@@ -143,7 +143,7 @@ fn is_open<T>(result: Option<&Result<T, Error>>) -> bool {
     }
 }
 
-/// Asks the cluster who leads, unless that is known of all.
+/// Refreshes the metadata, unless all leaders are known.
 async fn learn_leaders<'a>(
     cluster: &Cluster,
     partitions: impl Iterator<Item = &'a TopicPartition> + Clone,

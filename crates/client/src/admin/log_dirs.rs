@@ -20,9 +20,9 @@ pub struct LogDir {
     pub path: String,
     /// The error of the directory, if it has failed.
     pub failed: Option<ErrorCode>,
-    /// The size in bytes of the file system it is on, where the broker tells (KIP-827).
+    /// The size of its file system in bytes, if the broker returns it (KIP-827).
     pub total_bytes: Option<i64>,
-    /// How many bytes of it are free, where the broker tells (KIP-827).
+    /// The free bytes of its file system, if the broker returns them (KIP-827).
     pub usable_bytes: Option<i64>,
     /// The replicas in it.
     pub replicas: BTreeMap<TopicPartition, LogDirReplica>,
@@ -41,7 +41,7 @@ pub struct LogDirReplica {
 }
 
 impl Admin {
-    /// The log directories of these brokers, each asked itself.
+    /// The log directories of these brokers. Sends one request to each broker.
     pub async fn describe_log_dirs(
         &self,
         brokers: &[i32],

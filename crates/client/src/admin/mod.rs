@@ -1,21 +1,21 @@
 //! Administration of a cluster. Each call is one request, with a result for each item.
 //!
 //! - [`topics`]: create, describe, grow and delete topics
-//! - [`eligible_leaders`]: who may lead a partition once nobody in sync is left
-//! - [`configs`]: what is configured, by whom, and changes to it
-//! - [`cluster`]: the brokers, and what each of them serves
-//! - [`features`]: what all brokers have agreed to use
-//! - [`log_dirs`]: the brokers' directories, and what lies in them
-//! - [`groups`], [`group_offsets`], [`group_state`]: consumer groups and what they have committed
-//! - [`by_coordinator`]: how many groups are asked about at once
-//! - [`offsets`]: where partitions begin and end, and what lies at a time
-//! - [`records`]: deleting the oldest records
-//! - [`elections`], [`reassignments`]: who leads partitions, and where they live
-//! - [`quorum`]: who keeps the cluster's metadata
-//! - [`acls`], [`users`]: who may do what, and what users log in with
+//! - [`eligible_leaders`]: the replicas that may lead when no replica is in sync
+//! - [`configs`]: describe and change configurations
+//! - [`cluster`]: the brokers and their API versions
+//! - [`features`]: the feature levels of the cluster
+//! - [`log_dirs`]: the brokers' log directories and their replicas
+//! - [`groups`], [`group_offsets`], [`group_state`]: consumer groups and their committed offsets
+//! - [`by_coordinator`]: requests about many groups at once
+//! - [`offsets`]: the start and end offsets of partitions, and offsets by time
+//! - [`records`]: delete the oldest records
+//! - [`elections`], [`reassignments`]: elect leaders and move partitions
+//! - [`quorum`]: the metadata quorum
+//! - [`acls`], [`users`]: access rules and SCRAM credentials
 //! - [`quotas`]: the limits of users, client ids and addresses
-//! - [`producers`]: what partitions remember of those who write to them
-//! - [`transactions`]: which are open, and ending those that hang
+//! - [`producers`]: the producer state of partitions
+//! - [`transactions`]: list transactions and abort hanging ones
 //!
 //! A call is repeated after temporary errors, for at most `default.api.timeout.ms`. If a broker
 //! refuses an item permanently, the refusal is the result of this item.
@@ -56,7 +56,7 @@ use crate::{
     error::Error,
 };
 
-/// An administrator of one cluster. Clones share its connections.
+/// An admin client for one cluster. Clones share its connections.
 #[derive(Debug, Clone)]
 pub struct Admin {
     cluster: Arc<Cluster>,
@@ -80,7 +80,7 @@ impl Admin {
         self.cluster.retrying(what, timeout, attempt).await
     }
 
-    /// Asks whom it takes until there is an answer that `read` accepts.
+    /// Sends the request to `target` and passes the response to `read`. Retries retriable errors.
     pub(crate) async fn ask<R: Request, T>(
         &self,
         what: &str,
@@ -97,14 +97,14 @@ impl Admin {
         self.cluster.retrying(what, timeout, attempt).await
     }
 
-    /// How long a broker may take over a change before it answers.
+    /// How long a broker may wait for a change before it responds.
     pub(crate) fn timeout_ms(&self) -> i32 {
         let timeout = self.cluster.config().request_timeout.as_millis();
         timeout.try_into().unwrap_or(i32::MAX)
     }
 }
 
-/// The outcome of each item of one request: what was answered about it, or what befell the whole.
+/// The result for each item of one request: its own result, or the error of the whole request.
 fn outcomes<K: Ord + Clone, T>(
     items: impl IntoIterator<Item = impl Borrow<K>>,
     answered: Result<BTreeMap<K, Result<T, Error>>, Error>,

@@ -33,9 +33,9 @@ pub enum OffsetSpec {
 pub struct FoundOffset {
     /// The offset; absent if no record has such a timestamp.
     pub offset: Option<i64>,
-    /// The record's timestamp, where one was asked for.
+    /// The record's timestamp, if the search was by timestamp.
     pub timestamp: Option<i64>,
-    /// The leader epoch in which it was written, where the broker tells.
+    /// The leader epoch in which the record was written, if the broker returns it.
     pub leader_epoch: Option<LeaderEpoch>,
 }
 
@@ -51,8 +51,8 @@ impl Admin {
     }
 }
 
-/// Finds an offset of each partition, with one request to each leader. What fails for a passing
-/// reason is asked again until `default.api.timeout.ms` is over.
+/// Finds an offset of each partition, with one request to each leader. Retries after retriable
+/// errors until `default.api.timeout.ms` is over.
 pub(crate) async fn list_offsets(
     cluster: &Cluster,
     wanted: &ByPartition<OffsetSpec>,
@@ -112,7 +112,7 @@ fn read(what: String, found: &ListOffsetsPartitionResponse) -> Result<FoundOffse
 }
 
 impl OffsetSpec {
-    /// What stands for it on the wire.
+    /// The timestamp value that encodes this spec in the protocol.
     const fn timestamp(self) -> i64 {
         match self {
             Self::Earliest => EARLIEST_TIMESTAMP,

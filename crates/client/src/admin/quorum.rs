@@ -42,7 +42,7 @@ pub struct QuorumDescription {
 pub struct QuorumReplica {
     /// `node.id`.
     pub node_id: i32,
-    /// The id of its log directory; all zeros where the broker does not tell.
+    /// The id of its log directory; all zeros if the broker does not return it.
     pub directory_id: Uuid,
     /// The end of its log, if the leader knows it.
     pub log_end_offset: Option<i64>,
@@ -113,7 +113,8 @@ impl Admin {
     }
 }
 
-/// Only another controller is worth another attempt: whoever waited for a voter has waited enough.
+/// Only `NotController` is retried (the outer error). A timeout is final, because the quorum has
+/// already waited for the voter.
 fn changed(
     what: &str,
     code: ErrorCode,

@@ -1,5 +1,5 @@
-//! Moving partitions to other brokers (KIP-455). A move goes on in the cluster after the call:
-//! [`Admin::list_reassignments`] tells which have not come to their end.
+//! Moves partitions to other brokers (KIP-455). A move continues in the cluster after the call
+//! returns. [`Admin::list_reassignments`] lists the moves in progress.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,23 +20,23 @@ use odradek_protocol::messages::{
 use super::{Admin, offsets::ByPartition, outcomes};
 use crate::{TopicPartition, by_topic::by_topic, cluster::Target, error::Error};
 
-/// What is to become of a partition's replicas.
+/// The requested change to a partition's replicas.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reassignment {
-    /// They shall be on these brokers, preferred leader first.
+    /// Moves the replicas to these brokers, preferred leader first.
     To(Vec<i32>),
-    /// A move under way shall be called off: the replicas stay where they were before it.
+    /// Cancels a move in progress. The partition returns to its original replicas.
     Cancel,
 }
 
-/// A move under way.
+/// A move in progress.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OngoingReassignment {
-    /// All brokers that have the partition now, also those that it moves to or away from.
+    /// All current replicas, including the ones being added or removed.
     pub replicas: Vec<i32>,
-    /// Those of them that it moves to.
+    /// The replicas being added.
     pub adding: Vec<i32>,
-    /// Those of them that it moves away from.
+    /// The replicas being removed.
     pub removing: Vec<i32>,
 }
 
@@ -55,7 +55,7 @@ impl OngoingReassignment {
 }
 
 impl Admin {
-    /// Begins to move partitions, or calls it off. Calling off what does not move is
+    /// Starts or cancels moves. Cancelling a partition that is not moving fails with
     /// [`NoReassignmentInProgress`](odradek_protocol::ErrorCode::NoReassignmentInProgress).
     pub async fn alter_reassignments(
         &self,
@@ -79,8 +79,8 @@ impl Admin {
         outcomes(reassignments.keys(), answer.await, ToString::to_string)
     }
 
-    /// The moves under way: of these partitions, or of all. Partitions that do not exist do not
-    /// move either.
+    /// The moves in progress, of these partitions or of all. Partitions that do not exist are left
+    /// out.
     pub async fn list_reassignments(
         &self,
         partitions: Option<&BTreeSet<TopicPartition>>,

@@ -30,7 +30,7 @@ const DEFAULTS_VERSION: i16 = 4;
 /// The first version of DeleteTopics that names topics in a structure (KIP-516).
 const DELETE_BY_ID_VERSION: i16 = 6;
 
-/// The result for each topic that was asked about, in the order of the question.
+/// The result for each requested topic, in the order of the request.
 pub type ByTopic<T> = Vec<(String, Result<T, Error>)>;
 
 /// A request to create a topic.
@@ -85,11 +85,11 @@ impl NewTopic {
 /// A topic that was created.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CreatedTopic {
-    /// Its id; all zeros from brokers that do not tell.
+    /// Its id; all zeros if the broker does not return it.
     pub id: Uuid,
-    /// How many partitions it got, where the broker tells.
+    /// The number of partitions, if the broker returns it.
     pub partitions: Option<i32>,
-    /// How many replicas each got, where the broker tells.
+    /// The replication factor, if the broker returns it.
     pub replication_factor: Option<i16>,
 }
 
@@ -274,7 +274,7 @@ pub(super) fn unless_repeatable(codes: impl Iterator<Item = ErrorCode>) -> Resul
     Error::check("ask the controller", code, None)
 }
 
-/// Old brokers take -1 for a mistake with a sentence that helps nobody.
+/// Old brokers refuse -1 with an unhelpful message, so this fails early with a clear one.
 fn check_no_defaults(request: &CreateTopicsRequest) -> Result<(), Error> {
     let has_default = |topic: &&CreatableTopic| {
         topic.assignments.is_empty() && (topic.num_partitions < 0 || topic.replication_factor < 0)

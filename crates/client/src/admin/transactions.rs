@@ -1,4 +1,4 @@
-//! Transactions: list, describe, and end one that its coordinator has forgotten (KIP-664).
+//! Lists and describes transactions, and aborts one that its coordinator has forgotten (KIP-664).
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -17,7 +17,7 @@ use crate::{
     error::Error,
 };
 
-/// From this version on ListTransactions has a pattern.
+/// The first version of ListTransactions that accepts a pattern.
 const PATTERN_VERSION: i16 = 2;
 
 /// A transactional id as it is listed.
@@ -33,7 +33,7 @@ pub struct TransactionListing {
     pub state: String,
 }
 
-/// What a coordinator knows of a transactional id.
+/// The state of a transactional id at its coordinator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TransactionDescription {
     /// The broker that coordinates it.
@@ -48,7 +48,7 @@ pub struct TransactionDescription {
     pub timeout_ms: i32,
     /// When the open transaction began, in ms since the Unix epoch.
     pub started_ms: Option<i64>,
-    /// The partitions that it writes to, or that do not know yet how it ended.
+    /// The partitions that the transaction writes to, or that still wait for its marker.
     pub partitions: BTreeSet<TopicPartition>,
 }
 
@@ -57,9 +57,9 @@ pub struct TransactionDescription {
 pub struct OpenTransaction {
     /// The producer.
     pub producer_id: i64,
-    /// Its epoch there.
+    /// The producer's epoch in this partition.
     pub producer_epoch: i16,
-    /// The epoch of the coordinator that ended its last transaction there; 0 if none did.
+    /// The epoch of the coordinator that ended the producer's last transaction here; 0 if none did.
     pub coordinator_epoch: i32,
 }
 
@@ -110,7 +110,7 @@ impl Admin {
         Ok(transactions)
     }
 
-    /// What the coordinator of a transactional id knows of it.
+    /// Describes a transactional id, as its coordinator knows it.
     pub async fn describe_transaction(
         &self,
         transactional_id: &str,
@@ -135,8 +135,8 @@ impl Admin {
         self.cluster.retrying(what, timeout, attempt).await
     }
 
-    /// Aborts a transaction in one partition, whatever its coordinator knows: only for one that the
-    /// coordinator will never end. Records of a transaction that is still going on would be lost.
+    /// Aborts a transaction in one partition, without its coordinator. Use it only if the
+    /// coordinator will never end the transaction: the records of a live transaction would be lost.
     pub async fn abort_hanging_transaction(
         &self,
         partition: TopicPartition,

@@ -1,4 +1,4 @@
-//! What users log in with by SCRAM (KIP-554). Passwords are hashed here and never sent.
+//! The SCRAM credentials of users (KIP-554). Passwords are hashed here and never sent.
 
 use std::collections::BTreeMap;
 
@@ -16,18 +16,17 @@ use odradek_security::{
 use super::Admin;
 use crate::{cluster::Target, error::Error};
 
-/// A change of what one user logs in with.
+/// A change to one SCRAM credential of a user.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ScramAlteration {
     /// The mechanism.
     pub mechanism: Hash,
-    /// The new password, and how often to hash it; `None` takes the mechanism from the user.
+    /// The new password and its iteration count; `None` deletes the credential.
     pub password: Option<(Secret, u32)>,
 }
 
 impl Admin {
-    /// The mechanisms of users, each with how often the password is hashed. Without names: of all
-    /// users.
+    /// The SCRAM mechanisms of users, each with its iteration count. Empty `names` means all users.
     pub async fn describe_scram_users(
         &self,
         names: &[&str],
@@ -58,7 +57,7 @@ impl Admin {
         asked.await
     }
 
-    /// Changes what a user logs in with: all of it, or nothing.
+    /// Changes the SCRAM credentials of a user. The broker makes all changes or none.
     pub async fn alter_scram_user(
         &self,
         name: &str,

@@ -20,7 +20,7 @@ use std::{
 
 use crate::TopicPartition;
 
-/// What the members of a group want, and what there is.
+/// The input of an assignor: the members with their subscriptions, and the existing topics.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Demand {
     /// The members, by the ids that the coordinator gave them.
@@ -36,17 +36,17 @@ pub struct Member {
     pub instance_id: Option<String>,
     /// The topics it subscribes to.
     pub topics: BTreeSet<String>,
-    /// What it had before.
+    /// The partitions that it owned before.
     pub owned: BTreeSet<TopicPartition>,
-    /// The generation in which it got that; -1 if it does not know.
+    /// The generation in which it got `owned`; -1 if unknown.
     pub generation: i32,
 }
 
-/// The partitions of each member. Everybody has an entry.
+/// The partitions of each member. Every member has an entry.
 pub type Assignments = BTreeMap<String, BTreeSet<TopicPartition>>;
 
 impl Demand {
-    /// Nothing for anybody.
+    /// An empty assignment for every member.
     fn nobody_has_any(&self) -> Assignments {
         let members = self.members.keys();
         members.map(|id| (id.clone(), BTreeSet::new())).collect()
@@ -78,15 +78,15 @@ impl Demand {
         (0..count).map(move |partition| TopicPartition::new(Arc::clone(&topic), partition))
     }
 
-    /// The topics that somebody subscribes to, in the order of their names.
+    /// The topics that at least one member subscribes to, sorted by name.
     fn wanted_topics(&self) -> BTreeSet<&str> {
         let topics = self.members.values().flat_map(|member| &member.topics);
         topics.map(String::as_str).collect()
     }
 }
 
-/// By UTF-16, which is not the order of the bytes: characters above U+FFFF come before some below.
-/// A member's id begins with its `client.id`, which may be any text.
+/// Compares by UTF-16, as Java does. Unlike in byte order, characters above U+FFFF come before some
+/// lower ones. This matters because a member id begins with the `client.id`, which may be any text.
 fn as_java_compares(a: &str, b: &str) -> Ordering {
     a.encode_utf16().cmp(b.encode_utf16())
 }
@@ -95,7 +95,8 @@ fn as_java_compares(a: &str, b: &str) -> Ordering {
 pub(crate) mod test_support {
     use super::*;
 
-    /// A demand by those topics with so many partitions, and members with what they subscribe to.
+    /// Builds a demand from topics with their partition counts, and members with their
+    /// subscriptions.
     pub(crate) fn demand(topics: &[(&str, i32)], members: &[(&str, &[&str])]) -> Demand {
         let topics = topics.iter();
         let members = members.iter().map(|(id, topics)| {
@@ -123,7 +124,7 @@ pub(crate) mod test_support {
         each.collect()
     }
 
-    /// A demand by chance, with topics that do not exist and members that want different things.
+    /// A random demand, with missing topics and with different subscriptions.
     pub(crate) fn by_chance(random: &mut fastrand::Rng) -> Demand {
         let names = ["a", "b", "c", "d"];
         let some = |random: &mut fastrand::Rng| {
@@ -148,7 +149,8 @@ pub(crate) mod test_support {
         }
     }
 
-    /// Every partition that somebody wants has one owner, who wants it.
+    /// Asserts that every subscribed partition has exactly one owner, which subscribes to its
+    /// topic.
     pub(crate) fn assert_complete(demand: &Demand, assignments: &Assignments) {
         assert_eq!(assignments.len(), demand.members.len());
         let mut owned = BTreeSet::new();

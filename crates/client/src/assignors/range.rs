@@ -6,7 +6,7 @@
 
 use super::{Assignments, Demand};
 
-/// What members call this protocol.
+/// The name of this assignor in the group protocol.
 pub const NAME: &str = "range";
 
 /// Assigns all partitions.

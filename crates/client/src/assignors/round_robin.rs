@@ -2,7 +2,7 @@
 
 use super::{Assignments, Demand};
 
-/// What members call this protocol.
+/// The name of this assignor in the group protocol.
 pub const NAME: &str = "roundrobin";
 
 /// Assigns all partitions.
@@ -12,7 +12,7 @@ pub fn assign(demand: &Demand) -> Assignments {
     let mut next = 0;
     for topic in demand.wanted_topics() {
         for partition in demand.partitions(topic) {
-            // Somebody wants it, so this finds one within one round.
+            // Some member subscribes to the topic, so one round is enough.
             for _ in 0..members.len() {
                 let taker = members.get(next % members.len());
                 next += 1;

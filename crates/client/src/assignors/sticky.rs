@@ -14,10 +14,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Assignments, Demand, Member};
 use crate::TopicPartition;
 
-/// What members call the protocol in which everybody stops at every rebalance.
+/// The name of the eager protocol: all members stop reading at every rebalance.
 pub const NAME: &str = "sticky";
 
-/// What members call the protocol in which only what moves stops.
+/// The name of the cooperative protocol: only the partitions that move stop.
 pub const COOPERATIVE_NAME: &str = "cooperative-sticky";
 
 /// Assigns all partitions.
@@ -38,7 +38,7 @@ pub fn assign(demand: &Demand) -> Assignments {
     assignments
 }
 
-/// Assigns what can be assigned before the members have given up what is to move.
+/// Like [`assign`], but leaves out each moving partition until its owner has given it up.
 pub fn assign_cooperatively(demand: &Demand) -> Assignments {
     let mut assignments = assign(demand);
     let owners: BTreeMap<&TopicPartition, &str> = demand
@@ -56,8 +56,8 @@ pub fn assign_cooperatively(demand: &Demand) -> Assignments {
     assignments
 }
 
-/// What each member had and may keep: it exists, it is wanted, and of several who claim it the one
-/// with the latest generation wins. If two claim it from the same one, neither keeps it.
+/// The partitions that each member may keep: they exist, and it still subscribes to them. If
+/// several members claim a partition, the latest generation wins. After a tie nobody keeps it.
 fn still_owned(demand: &Demand) -> Assignments {
     let mut claims: BTreeMap<&TopicPartition, Vec<(&str, &Member)>> = BTreeMap::new();
     for (id, member) in &demand.members {
@@ -85,7 +85,7 @@ fn still_owned(demand: &Demand) -> Assignments {
     assignments
 }
 
-/// The member with the fewest partitions among those that want the topic.
+/// The member with the fewest partitions among the subscribers of the topic.
 fn least(demand: &Demand, assignments: &Assignments, topic: &str) -> Option<String> {
     let takers = assignments
         .iter()
@@ -99,8 +99,8 @@ fn wants(demand: &Demand, id: &str, topic: &str) -> bool {
     member.is_some_and(|member| member.topics.contains(topic))
 }
 
-/// Moves partitions until no move makes it more even. Each round makes the sum of the squares of
-/// the shares smaller, so this ends; when none is left that sum is the smallest there is.
+/// Moves partitions until no move improves the balance. Each round lowers the sum of the squared
+/// partition counts, so the loop ends. At the end that sum is minimal.
 fn even_out(demand: &Demand, assignments: &mut Assignments) {
     while let Some(moves) = next_moves(demand, assignments) {
         for Move {
@@ -126,8 +126,9 @@ struct Move {
     partition: TopicPartition,
 }
 
-/// Moves that make it more even: one from a full member to one that has at least two fewer. Where
-/// these two have no topic in common, others hand on what they get of one topic in another.
+/// The next moves that improve the balance: from one member to another that has at least two fewer
+/// partitions. If the two share no topic, the chain passes through other members. Each of these
+/// takes a partition of one topic and gives away a partition of another.
 fn next_moves(demand: &Demand, assignments: &Assignments) -> Option<Vec<Move>> {
     let fewest = assignments.values().map(BTreeSet::len).min()?;
     let mut fullest: Vec<_> = assignments
@@ -151,7 +152,7 @@ fn next_moves(demand: &Demand, assignments: &Assignments) -> Option<Vec<Move>> {
 /// The shortest chain of moves from that member to one that has at least two fewer.
 fn moves_from(demand: &Demand, assignments: &Assignments, from: &str) -> Option<Vec<Move>> {
     let count = |id: &str| assignments.get(id).map_or(0, BTreeSet::len);
-    // Who can be reached, with who gives to them and of which topic.
+    // For each reachable member: the member that gives it a partition, and the topic.
     let mut givers: BTreeMap<&str, (&str, &str)> = BTreeMap::new();
     let mut seen_topics = BTreeSet::new();
     let mut reached = vec![from];
@@ -180,7 +181,7 @@ fn moves_from(demand: &Demand, assignments: &Assignments, from: &str) -> Option<
     None
 }
 
-/// The topics of which a member has something, those first of which it has newly got something.
+/// The topics of a member's partitions. Topics with a newly assigned partition come first.
 fn topics_to_give<'a>(demand: &Demand, assignments: &'a Assignments, giver: &str) -> Vec<&'a str> {
     let had = demand.members.get(giver).map(|member| &member.owned);
     let mut topics: BTreeMap<&str, bool> = BTreeMap::new();
@@ -193,8 +194,8 @@ fn topics_to_give<'a>(demand: &Demand, assignments: &'a Assignments, giver: &str
     topics.into_iter().map(|(topic, _)| topic).collect()
 }
 
-/// The moves that end at that member. Of a topic rather a partition that the giver has newly got
-/// than one it had before, and rather one that the taker had.
+/// The chain of moves that ends at `to`. Each move prefers a partition that the giver did not own
+/// before, and then one that the taker owned before.
 fn chain<'a>(
     demand: &Demand,
     assignments: &Assignments,
@@ -228,7 +229,7 @@ mod tests {
     use super::*;
     use crate::assignors::test_support::{assert_complete, by_chance, demand, shown};
 
-    /// The members had that before, from this generation.
+    /// Records `assignments` as the partitions that the members own in `generation`.
     fn remember(demand: &mut Demand, assignments: &Assignments, generation: i32) {
         for (id, assigned) in assignments {
             if let Some(member) = demand.members.get_mut(id) {
@@ -238,7 +239,7 @@ mod tests {
         }
     }
 
-    /// No partition could go to somebody who has at least two fewer.
+    /// Asserts that no partition could move to a member that has at least two fewer.
     fn assert_even(demand: &Demand, assignments: &Assignments) {
         for (id, assigned) in assignments {
             for TopicPartition { topic, .. } in assigned {
@@ -296,7 +297,7 @@ mod tests {
 
     #[test]
     fn what_two_have_not_in_common_goes_by_a_third() {
-        // m1 has too much of a, m3 wants nothing but b, and m2 both.
+        // m1 has too many partitions of a. m3 subscribes only to b, and m2 to both.
         let members: &[(&str, &[&str])] = &[("m1", &["a"]), ("m2", &["a", "b"]), ("m3", &["b"])];
         let mut demand = demand(&[("a", 5), ("b", 2)], members);
         let had = [
@@ -372,7 +373,7 @@ mod tests {
             remember(&mut demand, &first, 1);
             assert_eq!(assign(&demand), first, "{demand:?}");
             assert_eq!(assign_cooperatively(&demand), first, "{demand:?}");
-            // Somebody goes, and somebody comes.
+            // Members leave and join.
             if random.bool() {
                 demand.members.pop_first();
             }

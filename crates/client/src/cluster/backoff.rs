@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-/// Pauses that double from attempt to attempt, up to a limit, each a fifth longer or shorter by
-/// chance, so that clients that failed together do not come back together (KIP-580).
+/// Exponential backoff: the pause doubles with each attempt, up to a limit. A random jitter of up
+/// to 20 % keeps clients that failed together from retrying together (KIP-580).
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Backoff {
     pub(crate) first: Duration,
@@ -13,7 +13,7 @@ pub(crate) struct Backoff {
 const SPREAD: f64 = 0.2;
 
 impl Backoff {
-    /// The pause after so many failures, at least one. `chance` is drawn from 0 to 1.
+    /// The pause after `failures` failures (at least 1). `chance` is a random number from 0 to 1.
     pub(crate) fn after(self, failures: u32, chance: f64) -> Duration {
         // The limit is reached long before the power overflows.
         let doubled = 2_u32.saturating_pow(failures.saturating_sub(1).min(31));

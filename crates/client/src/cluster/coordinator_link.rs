@@ -13,7 +13,7 @@ use super::{
 };
 use crate::error::Error;
 
-/// A way to the coordinator of one group or transactional id.
+/// Sends requests to the coordinator of one group or transactional id.
 #[derive(Debug)]
 pub(crate) struct CoordinatorLink {
     cluster: Arc<Cluster>,
@@ -41,7 +41,7 @@ impl CoordinatorLink {
         &self.cluster
     }
 
-    /// Asks for something that is answered at once.
+    /// Sends a request that the coordinator answers at once.
     pub(crate) async fn call<R: Request>(
         &self,
         request: impl FnOnce(&Connection) -> Result<R, Error>,
@@ -55,7 +55,7 @@ impl CoordinatorLink {
         self.watched(attempt).await
     }
 
-    /// The same in no version above that one.
+    /// Like [`call`](Self::call), but with a request version of at most `version_max`.
     pub(crate) async fn call_up_to<R: Request>(
         &self,
         version_max: i16,
@@ -69,7 +69,7 @@ impl CoordinatorLink {
         self.watched(attempt).await
     }
 
-    /// Asks for something that waits for the other members.
+    /// Sends a request whose response waits for the other members of the group.
     pub(crate) async fn call_and_wait<R: Request>(
         &self,
         request: &R,
@@ -83,7 +83,8 @@ impl CoordinatorLink {
         self.watched(attempt).await
     }
 
-    /// Checks a code of an answer: if the broker is not the coordinator any more it is forgotten.
+    /// Checks the error code of a response. Forgets the coordinator if it has moved or is
+    /// unavailable.
     pub(crate) fn check(&self, what: impl Into<String>, code: ErrorCode) -> Result<(), Error> {
         if matches!(
             code,
@@ -103,7 +104,7 @@ impl CoordinatorLink {
         Ok(found)
     }
 
-    /// Who does not answer may not be the coordinator any more.
+    /// Forgets the coordinator if `attempt` fails, because the coordinator may have moved.
     async fn watched<T>(
         &self,
         attempt: impl Future<Output = Result<T, Error>>,

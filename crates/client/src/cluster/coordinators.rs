@@ -1,4 +1,4 @@
-//! Which brokers coordinate which groups and transactions.
+//! Finds the coordinators of groups and transactions.
 //!
 //! Nothing is cached, because a coordinator moves with the leader of a partition.
 
@@ -18,7 +18,7 @@ use crate::error::Error;
 /// The first version of FindCoordinator that asks about several keys (KIP-699).
 const FIND_SEVERAL_VERSION: i16 = 4;
 
-/// What is coordinated.
+/// The key type of FindCoordinator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// A consumer group.
@@ -37,8 +37,8 @@ pub struct Coordinator {
 }
 
 impl Cluster {
-    /// The coordinator of each group or transactional id. Brokers that take only one name a request
-    /// are asked as often as there are names.
+    /// The coordinator of each group or transactional id. An old broker that accepts only one name
+    /// per request gets one request for each name.
     pub(crate) async fn find_coordinators(
         &self,
         kind: Kind,
@@ -93,7 +93,7 @@ impl Cluster {
             .await
     }
 
-    /// A connection to it for requests that wait for the other members of a group.
+    /// A connection to the coordinator for requests that wait for the other members of a group.
     pub(crate) async fn connect_to_join(
         &self,
         coordinator: &Coordinator,
@@ -103,7 +103,7 @@ impl Cluster {
     }
 }
 
-/// The one coordinator of an answer to one key, in the form of an answer to several.
+/// Converts a single-key response to an entry of a multi-key response.
 fn only(name: &str, answer: FindCoordinatorResponse) -> FoundCoordinator {
     FoundCoordinator {
         key: name.to_owned(),

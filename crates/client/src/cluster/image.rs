@@ -23,15 +23,15 @@ use odradek_protocol::{
 /// The cluster as a broker described it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ClusterImage {
-    /// The cluster's id, where the broker tells it.
+    /// The cluster's id, if the broker returns it.
     pub cluster_id: Option<String>,
-    /// The broker that takes changes, if one does.
+    /// The controller, if there is one.
     pub controller_id: Option<i32>,
     /// The brokers by id.
     pub brokers: BTreeMap<i32, Broker>,
-    /// The topics asked about, by name.
+    /// The requested topics, by name.
     pub topics: BTreeMap<Arc<str>, Topic>,
-    /// Why topics asked about are not among them.
+    /// The error code of each requested topic that is not in `topics`.
     pub failed_topics: BTreeMap<Arc<str>, ErrorCode>,
 }
 
@@ -51,9 +51,9 @@ pub struct Broker {
 pub struct Topic {
     /// Its name.
     pub name: Arc<str>,
-    /// Its id; all zeros from brokers that do not tell.
+    /// Its id; all zeros if the broker does not return it.
     pub id: Uuid,
-    /// Whether it is the cluster's own.
+    /// Whether it is an internal topic.
     pub internal: bool,
     /// Its partitions by number.
     pub partitions: BTreeMap<i32, Partition>,
@@ -66,17 +66,17 @@ pub struct Partition {
     pub index: i32,
     /// The broker that leads it, if one does.
     pub leader: Option<i32>,
-    /// Counts changes of leader; `None` from brokers that do not tell.
+    /// Grows with each change of leader; `None` if the broker does not return it.
     pub leader_epoch: Option<LeaderEpoch>,
-    /// The brokers that have it, preferred leader first.
+    /// The brokers that have a replica, preferred leader first.
     pub replicas: Vec<i32>,
-    /// Those in sync with the leader.
+    /// The in-sync replicas.
     pub isr: Vec<i32>,
-    /// Those that cannot serve it now.
+    /// The offline replicas.
     pub offline: Vec<i32>,
 }
 
-/// Which topics were asked about.
+/// The topics of a Metadata request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Wanted {
     All,
@@ -89,7 +89,7 @@ impl ClusterImage {
         self.topics.get(topic)?.partitions.get(&partition)
     }
 
-    /// The image after an answer to a question about `wanted`. Topics not asked about stay.
+    /// The image after a Metadata response about `wanted`. Other topics stay unchanged.
     #[must_use]
     pub(crate) fn updated(&self, wanted: &Wanted, answer: MetadataResponse) -> Self {
         let mut image = Self {
@@ -124,8 +124,8 @@ impl ClusterImage {
         image
     }
 
-    /// The image after a broker said who leads a partition now (KIP-951). What is older than what
-    /// is known changes nothing.
+    /// The image after a leader hint (KIP-951). The hint is ignored unless its leader epoch is
+    /// newer.
     #[must_use]
     pub(crate) fn with_leader(&self, topic: &str, partition: i32, hint: &LeaderHint) -> Self {
         let mut image = self.clone();
@@ -147,17 +147,17 @@ impl ClusterImage {
     }
 }
 
-/// Who leads a partition, as told beside an error.
+/// The current leader of a partition, as a broker reports it together with an error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct LeaderHint {
     pub(crate) leader: i32,
     pub(crate) leader_epoch: Option<LeaderEpoch>,
-    /// How to reach it, if that was told.
+    /// The leader's address, if the response has it.
     pub(crate) endpoint: Option<Broker>,
 }
 
 impl LeaderHint {
-    /// What an answer says of a leader; `None` if it does not know one either.
+    /// Reads the hint from a response; `None` if the broker does not know the leader.
     pub(crate) fn read(leader: &LeaderIdAndEpoch, endpoints: &[NodeEndpoint]) -> Option<Self> {
         if leader.leader_id < 0 {
             return None;

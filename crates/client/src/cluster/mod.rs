@@ -1,9 +1,9 @@
 //! The client's view of the cluster, and its connections to the brokers.
 //!
 //! - [`image`]: brokers, topics, leaders; pure
-//! - [`coordinators`], `coordinator_link`: which brokers coordinate which groups and transactions
+//! - [`coordinators`], `coordinator_link`: find the coordinators of groups and transactions
 //! - `pool`: connections, made when needed, with pauses after failures
-//! - `backoff`: how long the pauses are
+//! - `backoff`: computes the pauses
 //! - `staleness`: decides when to refresh the metadata
 //!
 //! **Invariant:** the client uses the advertised addresses of brokers. It uses the bootstrap list
@@ -43,7 +43,7 @@ pub(crate) enum Target<'a> {
     Coordinator(&'a str),
 }
 
-/// A way to every broker of one cluster. Shared by all parts of a client.
+/// The connections and the metadata of one cluster. Shared by all parts of a client.
 #[derive(Debug)]
 pub(crate) struct Cluster {
     config: ClientConfig,
@@ -52,7 +52,7 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Nothing is dialled before the first question.
+    /// Does not connect before the first request.
     pub(crate) fn new(config: ClientConfig) -> Arc<Self> {
         let options = ConnectionOptions {
             connect_timeout: config.connect_timeout,
@@ -75,19 +75,18 @@ impl Cluster {
         &self.config
     }
 
-    /// What is known so far.
+    /// The cached metadata.
     pub(crate) fn image(&self) -> Arc<ClusterImage> {
         self.image.load_full()
     }
 
-    /// Asks a broker about topics and remembers the answer. Topics that do not exist are not
-    /// created by the question.
+    /// Requests the metadata of topics and caches it. Does not create missing topics.
     pub(crate) async fn refresh(&self, wanted: &Wanted) -> Result<Arc<ClusterImage>, Error> {
         self.ask_about(wanted, false).await
     }
 
-    /// The same for who will write to the topic: if the broker is configured to
-    /// (`auto.create.topics.enable`), it creates it.
+    /// Like [`refresh`](Self::refresh), for a producer: a broker with `auto.create.topics.enable`
+    /// creates a missing topic.
     pub(crate) async fn refresh_to_write(
         &self,
         topic: &Arc<str>,
@@ -115,18 +114,18 @@ impl Cluster {
         let before = self
             .image
             .rcu(|image| image.updated(wanted, answer.clone()));
-        // Not the image as it is now: somebody may have forgotten a topic of it already.
+        // Do not return the current image: another task may already have removed a topic from it.
         Ok(Arc::new(before.updated(wanted, answer)))
     }
 
-    /// A connection to whom it takes. Asks the cluster who that is, if it is not known.
+    /// A connection to `target`. Looks the broker up first if necessary.
     pub(crate) async fn connect(&self, target: Target<'_>) -> Result<Connection, Error> {
         match target {
             Target::Any => self.any().await,
             Target::Controller => {
                 let nobody = Wanted::Named([].into());
                 let image = self.refresh(&nobody).await?;
-                // A broker that knows no controller takes changes itself, or says who does.
+                // Without a known controller, any broker handles the request or points to one.
                 match image.controller_id {
                     Some(id) => self.broker(&image, id, Purpose::Requests).await,
                     None => self.any().await,
@@ -158,9 +157,8 @@ impl Cluster {
         self.open(id, &broker.address, purpose).await
     }
 
-    /// A connection to the broker `id`, which was at that address when somebody last told. If
-    /// another one is there now, all addresses are forgotten: the cluster has to be found anew,
-    /// from the bootstrap list (KIP-1242).
+    /// A connection to broker `id` at its last known address. If another broker answers there, all
+    /// addresses are forgotten, and the client starts again from the bootstrap list (KIP-1242).
     async fn open(
         &self,
         id: i32,
@@ -189,7 +187,7 @@ impl Cluster {
         Ok(opened?)
     }
 
-    /// Forgets who leads a topic's partitions, so that the next question asks.
+    /// Forgets the leaders of a topic, so that the next request refreshes the metadata.
     pub(crate) fn forget_leaders(&self, topic: &str) {
         self.image.rcu(|image| {
             let mut image = ClusterImage::clone(image);
@@ -198,14 +196,14 @@ impl Cluster {
         });
     }
 
-    /// Believes a broker that said who leads a partition now (KIP-951).
+    /// Applies a leader hint from a broker (KIP-951).
     pub(crate) fn believe(&self, topic: &str, partition: i32, hint: &LeaderHint) {
         self.image
             .rcu(|image| image.with_leader(topic, partition, hint));
     }
 
-    /// A connection to any broker that takes one: an open one if there is, then the known brokers
-    /// in random order, then the bootstrap list; those that have just failed come last.
+    /// A connection to any reachable broker. Tries open connections first, then the known brokers
+    /// in random order, then the bootstrap list. Brokers that have just failed come last.
     async fn any(&self) -> Result<Connection, Error> {
         let image = self.image();
         let known = image.brokers.values();
@@ -239,7 +237,7 @@ impl Cluster {
         Err(last.unwrap_or(Error::NoBroker))
     }
 
-    /// How long to wait before the next attempt after so many failures.
+    /// The pause before the next attempt, after `failures` failures.
     pub(crate) fn retry_pause(&self, failures: u32) -> Duration {
         let backoff = Backoff {
             first: self.config.retry_backoff,
@@ -248,8 +246,8 @@ impl Cluster {
         backoff.after(failures, fastrand::f64())
     }
 
-    /// Repeats an attempt, with growing pauses, until it succeeds, fails for good, or the time is
-    /// over.
+    /// Retries `attempt` with growing pauses, until it succeeds, fails with a non-retriable error,
+    /// or `timeout` is over.
     pub(crate) async fn retrying<T, F>(
         &self,
         what: &str,
@@ -266,7 +264,7 @@ impl Cluster {
             match tokio::time::timeout_at(deadline, attempt()).await {
                 Ok(Err(error)) if error.retriable() => last = error,
                 Ok(outcome) => return outcome,
-                // What the attempt before it met says more.
+                // Keep the error of the previous attempt: it says more than a timeout.
                 Err(_) => {}
             }
             failures += 1;

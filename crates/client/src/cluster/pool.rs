@@ -11,8 +11,8 @@ use tokio::time::{Instant, sleep_until};
 
 use super::backoff::Backoff;
 
-/// What a connection is for. A request that waits at the broker holds up all those behind it, so
-/// those that may wait long have connections of their own.
+/// The purpose of a connection. A request that waits at the broker blocks all later requests on its
+/// connection, so requests that may wait long have their own connections.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Purpose {
     /// Requests that are answered at once.
@@ -23,16 +23,16 @@ pub(crate) enum Purpose {
     Membership,
 }
 
-/// How soon a connection can be had; the soonest first.
+/// How soon a connection is available; the soonest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Readiness {
     /// It is open.
     Open,
-    /// It was never dialled.
+    /// No attempt to connect was made yet.
     Untried,
-    /// It was lost, or its last dial did not succeed. The broker may hang.
+    /// It was lost, or the last attempt to connect failed. The broker may hang.
     Lost,
-    /// It is being dialled, or the pause after a failed dial is not over.
+    /// An attempt to connect is running, or the pause after a failed one is not over.
     Delayed,
 }
 
@@ -44,19 +44,19 @@ pub(crate) struct Pool {
     places: Mutex<HashMap<(Address, Purpose), Arc<Place>>>,
 }
 
-/// Where the connection to one broker is, or will be.
+/// The slot for one connection to one broker.
 #[derive(Debug, Default)]
 struct Place {
-    /// Held over a dial, so that those who come meanwhile share its outcome.
+    /// Locked while connecting, so that other callers wait and share the new connection.
     state: tokio::sync::Mutex<PlaceState>,
 }
 
 #[derive(Debug, Default)]
 struct PlaceState {
     connection: Option<Connection>,
-    /// Whether a dial has ever started.
+    /// Whether an attempt to connect has ever started.
     was_dialled: bool,
-    /// Dials that failed since the last that did not.
+    /// Consecutive failed attempts to connect.
     failures: u32,
     not_before: Option<Instant>,
 }
@@ -70,8 +70,8 @@ impl Pool {
         }
     }
 
-    /// The connection to a broker, dialled if there is none. After a failure it waits out the
-    /// pause first. Whoever is dialled should be the one that is `expected`.
+    /// The connection to a broker. Connects if there is none, after the pause that follows a
+    /// failure. `expected` is the identity that the broker should have.
     pub(crate) async fn get(
         &self,
         address: &Address,
@@ -112,7 +112,7 @@ impl Pool {
         }
     }
 
-    /// How soon a connection can be had.
+    /// How soon a connection is available.
     pub(crate) fn readiness(&self, address: &Address, purpose: Purpose) -> Readiness {
         let place = self.place(address, purpose);
         let Ok(state) = place.state.try_lock() else {

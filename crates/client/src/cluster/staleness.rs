@@ -9,21 +9,21 @@ use tokio::time::Instant;
 
 use crate::config::ClientConfig;
 
-/// What one user of the metadata thinks of it.
+/// The refresh state of one user of the metadata.
 #[derive(Debug)]
 pub(crate) struct Staleness {
     max_age: Duration,
     pause: Duration,
-    /// Topics whose leaders are not known, or not believed any more.
+    /// Topics whose leaders are unknown or outdated.
     wrong: BTreeSet<Arc<str>>,
-    /// A question is under way.
+    /// Whether a refresh is in flight.
     is_asked: bool,
     too_old_at: Instant,
     not_before: Instant,
 }
 
 impl Staleness {
-    /// Nothing is wrong yet.
+    /// Starts with no stale topics.
     pub(crate) fn new(config: &ClientConfig, now: Instant) -> Self {
         Self {
             max_age: config.metadata_max_age,
@@ -35,13 +35,13 @@ impl Staleness {
         }
     }
 
-    /// What is known of the topic is wrong, or nothing is.
+    /// Marks the metadata of a topic as wrong or missing.
     pub(crate) fn mark(&mut self, topic: &Arc<str>) {
         self.wrong.insert(Arc::clone(topic));
     }
 
-    /// The topics to ask about now, if any; the caller asks, and says when it was
-    /// [`answered`](Self::answered). `all` are those to ask about when the metadata is too old.
+    /// The topics to refresh now, if any. The caller sends the request, and then calls
+    /// [`answered`](Self::answered). `all` are the topics to refresh when the metadata is too old.
     pub(crate) fn take_due<'a>(
         &mut self,
         now: Instant,
@@ -58,14 +58,14 @@ impl Staleness {
         Some(topics)
     }
 
-    /// The question has its answer, or has failed.
+    /// Notes that the refresh has succeeded or failed.
     pub(crate) fn answered(&mut self, now: Instant) {
         self.is_asked = false;
         self.not_before = now + self.pause;
         self.too_old_at = now + self.max_age;
     }
 
-    /// When there is something to ask about. While a question is under way its answer comes first.
+    /// When the next refresh is due. A refresh in flight must end first.
     pub(crate) fn wake_at(&self) -> Instant {
         if self.wrong.is_empty() || self.is_asked {
             self.too_old_at

@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use super::{chunk::Chunk, record::ConsumerRecord};
 use crate::{LeaderEpoch, TopicPartition, admin::offsets::OffsetSpec, error::Error};
 
-/// Where reading goes on.
+/// The position of the next record to read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Position {
     pub(crate) offset: i64,
@@ -22,25 +22,26 @@ pub(crate) struct Position {
     pub(crate) leader_epoch: Option<LeaderEpoch>,
 }
 
-/// Where reading begins.
+/// How to find the start position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Start {
-    /// Where the group has committed; if it has not, as `auto.offset.reset` says.
+    /// The group's committed offset, or `auto.offset.reset` if there is none.
     Committed,
     /// As `auto.offset.reset` says.
     Reset,
-    /// There.
+    /// The offset that this spec finds.
     Spec(OffsetSpec),
 }
 
-/// What is known of a partition's position.
+/// The state of a partition's position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Whereabouts {
-    /// To be found.
+    /// Unknown, and not requested yet.
     Unknown(Start),
-    /// Somebody asks a broker.
+    /// A request for the position is in flight.
     Asked,
-    /// Known, but the leader is new, and is being asked whether its log is the same.
+    /// Known, but the leader has changed. The position is being validated against the new leader's
+    /// log.
     InDoubt(Position),
     /// Known.
     At(Position),
@@ -51,19 +52,19 @@ pub(crate) enum Whereabouts {
 pub(crate) struct Assigned {
     pub(crate) whereabouts: Whereabouts,
     pub(crate) paused: bool,
-    /// Counts what made earlier questions void.
+    /// Changes with each seek or new assignment. Responses from an earlier turn are ignored.
     pub(crate) turn: u64,
-    /// An answer that was not handed out wholly.
+    /// Fetched records that polls have not returned yet.
     pub(crate) chunk: Option<Chunk>,
-    /// For the next poll to tell.
+    /// An error for the next poll to return.
     pub(crate) error: Option<Error>,
-    /// Not to be asked about before then.
+    /// No request for this partition is sent before this time.
     pub(crate) not_before: Option<Instant>,
     /// The epoch of the last leader whose log is known to hold the position.
     pub(crate) validated_in: Option<LeaderEpoch>,
-    /// The broker to which the leader has sent this consumer, and until when it reads there.
+    /// The preferred read replica that the leader has named, and when that choice expires.
     pub(crate) nearer: Option<(i32, Instant)>,
-    /// The end of the readable records, as the last response told it; 0 before the first one.
+    /// The end of the readable records, from the last response; 0 before the first one.
     pub(crate) end_offset: i64,
 }
 
@@ -72,12 +73,12 @@ pub(crate) struct Assigned {
 pub(crate) struct Assignment {
     by_place: BTreeMap<TopicPartition, Assigned>,
     turns: u64,
-    /// Where the last poll stopped: the next goes on behind it, so that none is left out.
+    /// The last partition that a poll read. The next poll starts after it, so that none starves.
     last_polled: Option<TopicPartition>,
 }
 
 impl Assignment {
-    /// Reads these partitions and no others. Those that were read already go on where they are.
+    /// Replaces the assigned partitions. Partitions that stay keep their state.
     pub(crate) fn assign(
         &mut self,
         places: impl IntoIterator<Item = (TopicPartition, Whereabouts)>,
@@ -99,7 +100,7 @@ impl Assignment {
         }
     }
 
-    /// The partitions, with what is known of each.
+    /// The partitions, each with its state.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&TopicPartition, &Assigned)> {
         self.by_place.iter()
     }
@@ -112,7 +113,7 @@ impl Assignment {
         self.by_place.get_mut(place)
     }
 
-    /// Goes on from elsewhere. False if the partition is not read.
+    /// Sets a new position. Returns false if the partition is not assigned.
     pub(crate) fn seek(&mut self, place: &TopicPartition, whereabouts: Whereabouts) -> bool {
         let turn = self.next_turn();
         let Some(assigned) = self.by_place.get_mut(place) else {
@@ -132,7 +133,7 @@ impl Assignment {
         true
     }
 
-    /// The position of the next record to be handed out, if it is known.
+    /// The position of the next record that a poll will return, if it is known.
     pub(crate) fn position(&self, place: &TopicPartition) -> Option<Position> {
         let assigned = self.by_place.get(place)?;
         match (&assigned.chunk, assigned.whereabouts) {
@@ -142,7 +143,7 @@ impl Assignment {
         }
     }
 
-    /// Hands out up to so many records, of one partition after the other.
+    /// Returns up to `records_max` records, one partition after the other.
     pub(crate) fn poll(&mut self, records_max: usize) -> Result<Vec<ConsumerRecord>, Error> {
         let mut records = Vec::new();
         let last = self.last_polled.clone();
@@ -159,7 +160,7 @@ impl Assignment {
                 if records.is_empty() {
                     return Err(error);
                 }
-                // What was read before it comes first.
+                // Return the records first, and the error with the next poll.
                 assigned.error = Some(error);
                 break;
             }
@@ -196,18 +197,19 @@ impl Assigned {
         }
     }
 
-    /// Whether a broker may be asked about it: nothing has to be told first, and no pause is left.
+    /// Whether a request may be sent for the partition: no error is pending, and no backoff is
+    /// left.
     pub(crate) fn may_be_asked_about(&self, now: Instant) -> bool {
         self.error.is_none() && self.not_before.is_none_or(|not_before| not_before <= now)
     }
 
-    /// The broker that is to be asked for it while `leader` leads it.
+    /// The broker to fetch from: the preferred read replica until it expires, otherwise `leader`.
     pub(crate) fn broker(&self, leader: i32, now: Instant) -> i32 {
         let nearer = self.nearer.filter(|(_, until)| now < *until);
         nearer.map_or(leader, |(broker, _)| broker)
     }
 
-    /// Where it is to be fetched from, if it is to be fetched now.
+    /// The position to fetch from, if the partition should be fetched now.
     pub(crate) fn wants(&self, now: Instant) -> Option<Position> {
         match self.whereabouts {
             Whereabouts::At(position)
@@ -245,7 +247,7 @@ mod tests {
         Chunk::new(place.clone(), 0, bytes, Vec::new(), true)
     }
 
-    /// Two partitions with so many records each.
+    /// Two partitions with the given numbers of records.
     fn assignment(records: [usize; 2]) -> Assignment {
         let mut assignment = Assignment::default();
         let places = [place("t", 0), place("t", 1)];

@@ -22,29 +22,29 @@ use odradek_protocol::{
 use super::{assignment::Position, record::ConsumerRecord};
 use crate::{LeaderEpoch, TopicPartition, error::Error};
 
-/// Records that arrived and were not handed out yet.
+/// Fetched records that polls have not returned yet.
 #[derive(Debug)]
 pub(crate) struct Chunk {
     place: TopicPartition,
     /// The next offset that is wanted.
     position: i64,
     batches: Batches,
-    /// Of the batch that is being read.
+    /// The remaining records of the current batch.
     ready: VecDeque<ConsumerRecord>,
-    /// Where the position goes once `ready` is empty.
+    /// The position after the current batch. It applies once `ready` is empty.
     batch_end: i64,
     /// The leader epoch of the batch that is being read.
     leader_epoch: Option<LeaderEpoch>,
     check_crcs: bool,
-    /// Aborted transactions by the first offset of each; those that begin later come last.
+    /// Aborted transactions, sorted by first offset.
     aborted: VecDeque<AbortedTransaction>,
     /// Producers in the middle of a transaction that was aborted.
     aborting: BTreeSet<i64>,
 }
 
 impl Chunk {
-    /// The records of an answer from `position` on. `aborted` is empty unless uncommitted ones
-    /// are not to be shown.
+    /// The records of a response, from `position` on. `aborted` is empty except with
+    /// `read_committed`.
     pub(crate) fn new(
         place: TopicPartition,
         position: i64,
@@ -66,7 +66,7 @@ impl Chunk {
         }
     }
 
-    /// The offset after everything that was handed out or passed over.
+    /// The position after all records that were returned or skipped.
     pub(crate) const fn reached(&self) -> Position {
         Position {
             offset: self.position,
@@ -74,8 +74,8 @@ impl Chunk {
         }
     }
 
-    /// The next record to show. After an error there is nothing more; the position stays at what
-    /// could not be read.
+    /// The next record for the application. After an error no more records follow, and the position
+    /// stays at the unreadable data.
     pub(crate) fn next(&mut self) -> Option<Result<ConsumerRecord, Error>> {
         loop {
             if let Some(record) = self.ready.pop_front() {
@@ -90,7 +90,7 @@ impl Chunk {
                         return Some(Err(self.unreadable(reason)));
                     }
                 }
-                // The end of the answer, in the middle of a batch that will come with the next.
+                // The response ends in the middle of a batch. The next response will contain it.
                 Err(BatchError::Incomplete { .. }) => return None,
                 Err(error) => return Some(Err(self.unreadable(error.to_string()))),
             }
@@ -106,7 +106,7 @@ impl Chunk {
         }
     }
 
-    /// Reads a batch, and notes what of it is to be shown.
+    /// Reads a batch, and queues its visible records in `ready`.
     fn open(&mut self, batch: &RecordBatch) -> Result<(), String> {
         let header = batch.header();
         if header.next_offset() <= self.position {
@@ -150,7 +150,7 @@ impl Chunk {
         Ok(())
     }
 
-    /// Aborted transactions that have begun by this offset.
+    /// Moves the transactions that have begun by `last_offset` to `aborting`.
     fn begin_aborted(&mut self, last_offset: i64) {
         while let Some(transaction) = self
             .aborted

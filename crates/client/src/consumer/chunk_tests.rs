@@ -13,7 +13,7 @@ fn chunk(position: i64, batches: Vec<BatchBuilder>, aborted: Vec<AbortedTransact
     Chunk::new(partition, position, bytes.into(), aborted, true)
 }
 
-/// The offsets that are shown.
+/// The offsets of the records that the chunk returns.
 fn shown(chunk: &mut Chunk) -> Vec<i64> {
     let records = std::iter::from_fn(|| chunk.next());
     records.map(|record| record.unwrap().offset).collect()

@@ -18,11 +18,11 @@ use crate::{
     error::Error,
 };
 
-/// What polls commit by themselves.
+/// The state of automatic commits.
 #[derive(Debug)]
 pub(crate) struct AutoCommit {
     due_at: Instant,
-    /// What was committed last, so that the same is not committed again and again.
+    /// The last committed offsets, so that unchanged offsets are not committed again.
     committed: Offsets,
     under_way: Option<(Offsets, PendingCommit)>,
 }
@@ -36,7 +36,7 @@ impl AutoCommit {
         }
     }
 
-    /// Whether the next may begin. What has failed is tried again with it.
+    /// Whether the next commit may start. The next commit also retries a failed one.
     fn is_free(&mut self) -> bool {
         let Some((offsets, mut pending)) = self.under_way.take() else {
             return true;
@@ -54,17 +54,17 @@ impl AutoCommit {
 }
 
 impl Consumer {
-    /// Commits the positions of everything that polls have handed out.
+    /// Commits the positions after all records that polls have returned.
     ///
-    /// [`Error::Rebalancing`] asks to poll and to commit again what is still assigned;
-    /// [`Error::NotAMember`] says that it is too late.
+    /// After [`Error::Rebalancing`], poll and then commit the remaining partitions again.
+    /// [`Error::NotAMember`] means that it is too late to commit.
     pub async fn commit(&self) -> Result<(), Error> {
         let group = self.group()?;
         let offsets = self.positions_to_commit(|_| true);
         group.commits.commit(offsets).await
     }
 
-    /// Commits these positions: of each partition the offset of the next record that is wanted.
+    /// Commits these positions. Each is the offset of the next record to read in its partition.
     pub async fn commit_offsets(
         &self,
         offsets: &BTreeMap<TopicPartition, CommittedOffset>,
@@ -78,13 +78,13 @@ impl Consumer {
         self.group()?.commits.commit(offsets).await
     }
 
-    /// As [`commit`](Self::commit) without waiting; the outcome may be waited for, or left alone.
-    /// Commits are made in the order in which they were asked for.
+    /// Like [`commit`](Self::commit), but does not wait. The result may be awaited or ignored.
+    /// Commits are made in the order of the calls.
     pub fn commit_in_background(&self) -> PendingCommit {
         self.commit_offsets_in_background(self.positions_to_commit(|_| true))
     }
 
-    /// As [`commit_offsets`](Self::commit_offsets) without waiting.
+    /// Like [`commit_offsets`](Self::commit_offsets), but does not wait.
     pub fn commit_offsets_in_background(
         &self,
         offsets: BTreeMap<TopicPartition, CommittedOffset>,
@@ -95,7 +95,7 @@ impl Consumer {
         }
     }
 
-    /// What the group has committed of these partitions; of those that are absent nothing.
+    /// The group's committed offsets for these partitions. A partition without one is left out.
     pub async fn committed(
         &self,
         partitions: &[TopicPartition],
@@ -104,7 +104,7 @@ impl Consumer {
         offsets::fetch(&self.group()?.coordinator, partitions, require_stable).await
     }
 
-    /// Commits what the polls before this one handed out, if that is due.
+    /// Commits the positions of earlier polls, if the auto-commit interval has passed.
     pub(super) fn auto_commit(&mut self, now: Instant) {
         if !self.config.auto_commit || now < self.auto_commit.due_at {
             return;

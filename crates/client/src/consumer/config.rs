@@ -22,9 +22,9 @@ pub enum OffsetReset {
 /// Which records the consumer returns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum IsolationLevel {
-    /// All that are replicated.
+    /// All replicated records.
     ReadUncommitted,
-    /// Those outside of transactions, and those of transactions that were committed.
+    /// Non-transactional records, and records of committed transactions.
     ReadCommitted,
 }
 
@@ -35,7 +35,7 @@ pub enum IsolationLevel {
     reason = "each is a key of Kafka's that is true or false"
 )]
 pub struct ConsumerConfig {
-    /// What all clients share.
+    /// The configuration that all clients share.
     pub client: ClientConfig,
     /// `auto.offset.reset`.
     pub offset_reset: OffsetReset,
@@ -66,8 +66,8 @@ pub struct ConsumerConfig {
     /// `heartbeat.interval.ms`: the time between two heartbeats. At most a third of the session
     /// timeout.
     pub heartbeat_interval: Duration,
-    /// `max.poll.interval.ms`: without a poll for this time, the consumer leaves its group. A
-    /// rebalance waits for it as long.
+    /// `max.poll.interval.ms`: without a poll for this time, the consumer leaves its group. It is
+    /// also the rebalance timeout.
     pub max_poll_interval: Duration,
     /// `partition.assignment.strategy`: the supported assignors, the preferred one first.
     /// Rebalances are cooperative (KIP-429) if all of them are.
@@ -76,14 +76,14 @@ pub struct ConsumerConfig {
     pub auto_commit: bool,
     /// `auto.commit.interval.ms`: the shortest time between two such commits.
     pub auto_commit_interval: Duration,
-    /// `allow.auto.create.topics`: whether a broker that is configured to
-    /// (`auto.create.topics.enable`) creates the topics subscribed to.
+    /// `allow.auto.create.topics`: whether a broker with `auto.create.topics.enable` creates
+    /// missing subscribed topics.
     pub allow_auto_create_topics: bool,
-    /// `exclude.internal.topics`: whether patterns leave out the cluster's own topics.
+    /// `exclude.internal.topics`: whether patterns leave out internal topics.
     pub exclude_internal_topics: bool,
 }
 
-/// The session timeouts that may be asked for, in ms; the broker allows fewer.
+/// The accepted range of the group timeouts, in ms. The broker's range is narrower.
 const TIMEOUT_MS: RangeInclusive<u64> = 1..=i32::MAX as u64;
 
 impl ConsumerConfig {
@@ -113,7 +113,7 @@ impl ConsumerConfig {
         }
     }
 
-    /// The defaults for a member of that group.
+    /// Sets `group.id`.
     #[must_use]
     pub fn in_group(self, group_id: impl Into<String>) -> Self {
         Self {
@@ -122,12 +122,12 @@ impl ConsumerConfig {
         }
     }
 
-    /// From Kafka's keys: an unknown one is an error.
+    /// Reads the configuration from Kafka's keys. An unknown key is an error.
     pub fn from_properties(mut properties: Properties) -> Result<Self, ConfigError> {
         let given = &mut properties;
         let defaults = Self::new(ClientConfig::take(given));
         let bytes = 0..=i32::MAX;
-        // The newer protocol is another one, not a detail that may be left out.
+        // Only `classic` is supported. Another protocol is an error, and must not be ignored.
         given.take("group.protocol", (), group_protocol);
         let asks_for_commits = given.has("enable.auto.commit");
         let config = Self {
@@ -186,7 +186,7 @@ impl ConsumerConfig {
         Ok(config)
     }
 
-    /// What no single key shows.
+    /// Checks the rules that involve several keys.
     fn check_group(&self, asks_for_commits: bool, given: &mut Properties) {
         if self.session_timeout <= self.heartbeat_interval {
             let problem = "heartbeat.interval.ms must be less than session.timeout.ms";
@@ -236,7 +236,7 @@ fn isolation(text: &str) -> Result<IsolationLevel, String> {
 }
 
 impl IsolationLevel {
-    /// What stands for it on the wire.
+    /// The value of this level in the protocol.
     pub(crate) const fn code(self) -> i8 {
         match self {
             Self::ReadUncommitted => 0,

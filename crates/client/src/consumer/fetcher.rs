@@ -37,16 +37,16 @@ use crate::{
     error::Error,
 };
 
-/// Events that wait for the fetcher; whoever brings more waits.
+/// The capacity of the fetcher's event queue. Senders wait when it is full.
 const EVENTS_MAX: usize = 64;
 
-/// What the poll and the fetcher share.
+/// The state that the poll and the fetcher share.
 #[derive(Debug, Default)]
 pub(crate) struct Shared {
     pub(crate) assignment: Mutex<Assignment>,
-    /// For the poll: there may be something to hand out.
+    /// Wakes the poll: there may be records to return.
     pub(crate) arrived: Arc<Notify>,
-    /// For the fetcher: there may be something to fetch.
+    /// Wakes the fetcher: there may be a partition to fetch.
     pub(crate) wanted: Notify,
 }
 
@@ -90,7 +90,7 @@ impl Broker {
     }
 }
 
-/// What was asked: the partitions, and the turn of each at that time.
+/// The partitions of a request, each with its turn at the time of the request.
 type Asked = BTreeMap<TopicPartition, (Wanted, u64)>;
 
 #[derive(Debug)]
@@ -148,7 +148,7 @@ impl Fetcher {
         }
     }
 
-    /// When a pause is over, or the metadata too old.
+    /// The next time that a backoff ends or the metadata needs a refresh.
     fn wake_at(&self, now: Instant) -> Instant {
         let assignment = self.shared.assignment.lock();
         let of_partitions = assignment.iter().filter_map(|(_, it)| it.not_before);
@@ -164,7 +164,7 @@ impl Fetcher {
             .fold(of_metadata, Instant::min)
     }
 
-    /// Sends a request to every broker that leads something wanted and is not busy.
+    /// Sends a request to every idle broker that has a partition to fetch.
     ///
     /// A request leaves out the partitions whose records wait for a poll. If all other partitions
     /// are at their end, the broker would hold the request for `fetch.max.wait.ms`, and the
@@ -281,7 +281,7 @@ impl Fetcher {
             Ok(answer) => answer,
             Err(error) => {
                 broker.session.lost();
-                // A session may be pushed out at any time: nothing is wrong with the broker.
+                // A broker may evict a session at any time. That is not a broker failure.
                 if !is_about_the_session(error.code()) {
                     broker.failures += 1;
                     let pause = self.cluster.retry_pause(broker.failures);
@@ -289,7 +289,7 @@ impl Fetcher {
                     let mut assignment = self.shared.assignment.lock();
                     for partition in asked.keys() {
                         self.staleness.mark(&partition.topic);
-                        // The leader knows whom to ask instead.
+                        // Go back to the leader, which can name another read replica.
                         if let Some(assigned) = assignment.get_mut(partition) {
                             assigned.nearer = None;
                         }
@@ -320,14 +320,14 @@ impl Fetcher {
         self.shared.arrived.notify_one();
     }
 
-    /// Takes one partition's part of an answer.
+    /// Handles the data of one partition in a response.
     fn take(&mut self, place: TopicPartition, wanted: Wanted, turn: u64, data: PartitionData) {
         let mut assignment = self.shared.assignment.lock();
         let Some(assigned) = assignment.get_mut(&place).filter(|it| it.turn == turn) else {
             return;
         };
         if data.error_code.is_error() && assigned.nearer.take().is_some() {
-            // Only the leader's word counts.
+            // After an error from a read replica, fetch from the leader. Only its errors count.
             return;
         }
         match data.error_code {

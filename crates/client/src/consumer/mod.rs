@@ -7,7 +7,7 @@
 //! - `fetcher`: fetches records
 //! - `session`: makes requests that name only changes
 //! - `chunk`: takes the records out of a response
-//! - [`record`]: what the poll returns
+//! - [`record`]: the records that a poll returns
 //! - [`stream`]: returns records one by one
 //!
 //! For groups:
@@ -64,10 +64,10 @@ use crate::{
     error::Error,
 };
 
-/// How long a consumer that is closed waits for its last commit, and for its goodbye.
+/// The timeout in `close` for the last commit, and again for leaving the group.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// For polls that are to wait for ever.
+/// Replaces a poll timeout that is too large to add to the current time.
 const LONGEST_POLL: Duration = Duration::from_hours(24 * 365);
 
 /// A consumer. It needs a tokio runtime, and fetches records in the background.
@@ -125,20 +125,20 @@ pub struct Consumer {
     membership: Option<JoinHandle<()>>,
     mode: Mutex<Mode>,
     listener: Mutex<Option<SharedListener>>,
-    /// What the listener knows to be read.
+    /// The partitions that the rebalance listener knows as assigned.
     told: BTreeSet<TopicPartition>,
     last_commit: Option<LastCommit>,
     auto_commit: AutoCommit,
     stop: DropGuard,
 }
 
-/// Who decides what is read.
+/// How the partitions are chosen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Mode {
     Nobody,
-    /// The caller, by [`Consumer::assign`].
+    /// By the caller, with [`Consumer::assign`].
     Caller,
-    /// The group.
+    /// By the group.
     Group,
 }
 
@@ -186,7 +186,7 @@ impl Consumer {
     }
 
     /// Reads exactly these partitions. Partitions that were read before continue at their position.
-    /// New ones begin at the committed offset, or where `auto.offset.reset` says, or at a seek.
+    /// New ones begin at the committed offset, or as `auto.offset.reset` says, unless you seek.
     ///
     /// Fails if the consumer subscribes to topics.
     pub fn assign(&self, partitions: &[TopicPartition]) -> Result<(), Error> {
@@ -208,8 +208,8 @@ impl Consumer {
         self.subscribe_to(Subscription::Names(topics.iter().cloned().collect()))
     }
 
-    /// The same for every topic whose whole name matches a regular expression. New topics are found
-    /// when the metadata is refreshed, at the latest after `metadata.max.age.ms`.
+    /// Subscribes to every topic whose whole name matches a regular expression. New topics are
+    /// found when the metadata is refreshed, at the latest after `metadata.max.age.ms`.
     pub fn subscribe_pattern(&self, pattern: &str) -> Result<(), Error> {
         self.subscribe_to(Subscription::by_pattern(pattern)?)
     }
@@ -256,10 +256,10 @@ impl Consumer {
             return Ok(());
         };
         let was_member = group.link.is_subscribed();
-        // Before the goodbye, so that no join comes after it.
+        // Stop the membership task first, so that it cannot join again after the leave request.
         self.stop.disarm().cancel();
         if let Some(membership) = self.membership.take() {
-            // Fails only if it panicked; then there is nothing to wait for.
+            // Fails only if the task panicked. Then there is nothing to wait for.
             let _ = membership.await;
         }
         let identity = group.link.identity();
@@ -274,7 +274,7 @@ impl Consumer {
         }
     }
 
-    /// What it is in its group, if it subscribes to anything.
+    /// The consumer's identity in its group. `None` without a subscription.
     pub fn group_membership(&self) -> Option<GroupMembership> {
         let group = self.group.as_ref()?;
         let identity = group.link.identity();
@@ -286,14 +286,14 @@ impl Consumer {
         })
     }
 
-    /// The partitions that are read.
+    /// The assigned partitions.
     pub fn assignment(&self) -> Vec<TopicPartition> {
         let assignment = self.shared.assignment.lock();
         let partitions = assignment.iter().map(|(partition, _)| partition);
         partitions.cloned().collect()
     }
 
-    /// Waits for records until there are some, or `timeout` is over. Then the result is empty.
+    /// Waits for records. Returns an empty list if none arrive within `timeout`.
     ///
     /// Partitions change, listeners are called and auto commits happen only within polls. A
     /// listener can make a poll last longer than `timeout`. A consumer that does not poll for
@@ -320,12 +320,12 @@ impl Consumer {
                 return Ok(Vec::new());
             }
             let records = self.shared.assignment.lock().poll(records_max)?;
-            // Something may have become empty: it can be fetched again.
+            // A partition's buffer may now be empty, so the fetcher can fetch more.
             self.shared.wanted.notify_one();
             if !records.is_empty() {
                 return Ok(records);
             }
-            // Who waits for long polls all the time.
+            // A long wait counts as polling: wake up before `max.poll.interval.ms` ends.
             let alive_at = Instant::now() + self.config.max_poll_interval / 2;
             let wake_at = deadline.min(alive_at);
             let arrived = timeout_at(wake_at, self.shared.arrived.notified()).await;
@@ -366,7 +366,7 @@ impl Consumer {
         })
     }
 
-    /// Polls return nothing of a partition until it is resumed.
+    /// Pauses a partition: polls return none of its records until it is resumed.
     pub fn pause(&self, topic: &str, partition: i32) -> Result<(), Error> {
         self.set_paused(topic, partition, true)
     }
@@ -412,7 +412,7 @@ impl std::fmt::Debug for Consumer {
     }
 }
 
-/// By what the members of a group in this process are told apart, unless `client.id` does.
+/// The default `client.id` of a group member. It is unique within this process.
 fn name_in(group_id: &str) -> String {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     let number = COUNT.fetch_add(1, Ordering::Relaxed) + 1;
@@ -436,7 +436,7 @@ fn join(
         Arc::clone(&link),
         config.group_instance_id.clone(),
     );
-    // It ends when nobody can ask for commits any more.
+    // The task ends when all handles that can request a commit are dropped.
     tokio::spawn(committer.run());
     let member = Member::new(
         Arc::clone(&office),

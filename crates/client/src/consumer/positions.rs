@@ -28,33 +28,33 @@ use crate::{
     error::Error,
 };
 
-/// Answers that wait for the fetcher; whoever brings more waits.
+/// The most answers that are queued for the fetcher. Senders wait while the queue is full.
 const ANSWERS_MAX: usize = 64;
 
-/// What is known of a position before the question: which partition, and its turn at that time.
+/// The partitions of a request, each with its `turn` at the time of the request.
 type Asked<T> = Vec<(TopicPartition, u64, T)>;
 
-/// Asks for positions, and takes the answers.
+/// Sends the requests for positions, and applies the responses.
 #[derive(Debug)]
 pub(crate) struct Positions {
     cluster: Arc<Cluster>,
     config: Arc<ConsumerConfig>,
     shared: Arc<Shared>,
-    /// Of the group, if the consumer has one.
+    /// The group's coordinator, if the consumer has a group.
     coordinator: Option<Arc<CoordinatorLink>>,
     answers: (mpsc::Sender<Answer>, mpsc::Receiver<Answer>),
 }
 
 #[derive(Debug)]
 pub(crate) enum Answer {
-    /// What the group has committed.
+    /// The group's committed offsets.
     Committed {
         asked: Asked<()>,
         outcome: Result<BTreeMap<TopicPartition, CommittedOffset>, Error>,
     },
-    /// Beginnings and ends.
+    /// Offsets from `ListOffsets`: the log start, the log end, or the offset of a timestamp.
     Found(Vec<(TopicPartition, u64, OffsetSpec, Result<FoundOffset, Error>)>),
-    /// Whether positions hold, under a leader of that epoch.
+    /// The results of validating positions with a new leader.
     Validated(Vec<(TopicPartition, u64, InDoubt, Result<EpochEnd, Error>)>),
 }
 
@@ -66,7 +66,7 @@ pub(crate) struct InDoubt {
     leader_epoch: LeaderEpoch,
 }
 
-/// What is to be asked, of whom.
+/// The partitions to ask about, by kind of request.
 #[derive(Debug, Default)]
 struct Questions {
     committed: Asked<()>,
@@ -95,7 +95,7 @@ impl Positions {
         self.answers.1.recv().await
     }
 
-    /// Asks about the partitions that need it.
+    /// Sends requests for the partitions whose position is unknown or needs validation.
     pub(crate) fn ask(&self, image: &ClusterImage, now: Instant) {
         let mut questions = Questions::default();
         for (place, assigned) in self.shared.assignment.lock().iter_mut() {
@@ -180,7 +180,7 @@ impl Positions {
         });
     }
 
-    /// Asks the leaders for the beginnings and the ends.
+    /// Sends `ListOffsets` requests to the leaders.
     fn ask_leaders(&self, asked: Asked<OffsetSpec>) {
         if asked.is_empty() {
             return;
@@ -197,7 +197,7 @@ impl Positions {
         });
     }
 
-    /// Asks leaders that are new whether they hold what their predecessors had.
+    /// Asks new leaders whether they have the records that were read from the previous leaders.
     fn ask_new_leaders(&self, asked: Asked<InDoubt>) {
         if asked.is_empty() {
             return;
@@ -222,7 +222,7 @@ impl Positions {
         });
     }
 
-    /// Takes an answer, as far as nobody has moved the positions meanwhile.
+    /// Applies an answer. Skips partitions whose position was moved since the request.
     pub(crate) fn take(&self, answer: Answer) {
         match answer {
             Answer::Committed { asked, outcome } => self.take_committed(asked, &outcome),
@@ -288,13 +288,13 @@ impl Positions {
                     offset,
                     leader_epoch,
                 });
-                // The leader itself has said so.
+                // The offset comes from the current leader, so it needs no validation.
                 let image = self.cluster.image();
                 assigned.validated_in = image
                     .partition(&place.topic, place.partition)
                     .and_then(|it| it.leader_epoch);
             }
-            // No record is that late: the next one may be.
+            // No record has this timestamp or a later one: continue at the end of the log.
             Ok(_) => {
                 let end = Start::Spec(OffsetSpec::Latest);
                 assigned.whereabouts = Whereabouts::Unknown(end);
@@ -314,7 +314,7 @@ impl Positions {
         let verdict = match outcome {
             Ok(end) => validation::judge(position, end),
             Err(error) if error.is_final() => {
-                // A broker that cannot be asked leaves it to the fetch to find out.
+                // Validation failed permanently. The next fetch will detect a wrong position.
                 let (topic, partition) = (&place.topic, place.partition);
                 tracing::debug!(%topic, partition, %error, "not validated");
                 Verdict::Holds

@@ -26,13 +26,13 @@ use super::{
 };
 use crate::{TopicPartition, admin::group_offsets::CommittedOffset, error::Error};
 
-/// The listener, for whoever calls it next.
+/// The rebalance listener, behind a lock that is held during each call.
 pub(crate) type SharedListener = Arc<tokio::sync::Mutex<Box<dyn RebalanceListener>>>;
 
 /// A commit that has to be answered before partitions are given up.
 #[derive(Debug)]
 pub(crate) struct LastCommit {
-    /// The notice for which it is made.
+    /// The number of the notice that caused the commit.
     number: u64,
     pending: PendingCommit,
 }
@@ -44,7 +44,7 @@ enum Heard {
 }
 
 impl Consumer {
-    /// Does what the membership wants. False if there is no time left for it.
+    /// Handles the notices of the membership task. Returns false if `deadline` passes first.
     pub(super) async fn attend_group(&mut self, deadline: Instant) -> Result<bool, Error> {
         let Some(group) = self.group.clone() else {
             return Ok(true);
@@ -78,7 +78,7 @@ impl Consumer {
         }
     }
 
-    /// The group has gone on without this consumer.
+    /// Drops all partitions as lost, because the consumer is no longer a member of the group.
     async fn lose(&mut self) -> Done {
         self.call_listener(Heard::Lost, self.told.clone()).await;
         self.told.clear();
@@ -88,8 +88,8 @@ impl Consumer {
         }
     }
 
-    /// Gives up what cannot be read during the rebalance: everything, or cooperatively only what
-    /// is not subscribed to any more.
+    /// Revokes partitions before a rebalance. The eager protocol revokes all. The cooperative
+    /// protocol revokes only partitions of topics that are no longer subscribed.
     async fn prepare(
         &mut self,
         group: &Group,
@@ -104,13 +104,13 @@ impl Consumer {
             .filter(|partition| is_cooperative && topics.contains(&*partition.topic))
             .cloned()
             .collect();
-        // Whatever stays is committed too: its position is in danger should this member be lost.
+        // Commit the kept partitions too: the member may lose them in the rebalance.
         self.commit_last(group, number, &owned, deadline).await?;
         self.give_up(&kept).await;
         Some(Done::Prepared { owned: kept })
     }
 
-    /// Reads what was assigned, and no longer what was not.
+    /// Applies a new assignment: revokes the removed partitions, and reads the new ones.
     async fn take(
         &mut self,
         group: &Group,
@@ -133,7 +133,7 @@ impl Consumer {
         Some(Done::Taken)
     }
 
-    /// Tells the listener what is given up, then reads it no more.
+    /// Revokes all partitions except `kept`: calls the listener, then stops reading them.
     async fn give_up(&mut self, kept: &BTreeSet<TopicPartition>) {
         let gone = self.told.difference(kept).cloned().collect::<BTreeSet<_>>();
         if !gone.is_empty() {
@@ -143,8 +143,8 @@ impl Consumer {
         self.read_only(kept);
     }
 
-    /// Commits what was handed out of partitions that may be given up, if auto commit is on.
-    /// Nothing if there is no time left for it: the next poll goes on.
+    /// Commits the positions of partitions that may be revoked, if auto commit is on. Returns
+    /// `None` if `deadline` passes. The next poll then waits for the same commit.
     async fn commit_last(
         &mut self,
         group: &Group,
@@ -176,7 +176,7 @@ impl Consumer {
         Some(())
     }
 
-    /// Before the consumer reads nothing any more by its own decision.
+    /// Gives up all partitions when the consumer unsubscribes or closes.
     pub(super) async fn give_up_all(&mut self, deadline: Instant) {
         if let Some(group) = self.group.clone() {
             let owned = self.owned();
@@ -193,7 +193,7 @@ impl Consumer {
         self.read_only(&BTreeSet::new());
     }
 
-    /// Reads these partitions and no others; new ones from where the group has committed.
+    /// Reads only these partitions. New ones begin at the group's committed offset.
     fn read_only(&self, partitions: &BTreeSet<TopicPartition>) {
         let start = Whereabouts::Unknown(Start::Committed);
         let each = partitions.iter().cloned();
@@ -221,7 +221,7 @@ impl Consumer {
         }
     }
 
-    /// The positions of what was handed out, of the partitions that are wanted.
+    /// The positions after the returned records, for the partitions that `is_wanted` selects.
     pub(super) fn positions_to_commit(
         &self,
         is_wanted: impl Fn(&TopicPartition) -> bool,

@@ -16,12 +16,12 @@ use crate::{LeaderEpoch, TopicPartition, by_topic::by_topic};
 /// The epoch of a request that begins a session.
 const INITIAL_EPOCH: i32 = 0;
 
-/// Where one partition is to be read.
+/// The fetch parameters of one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Wanted {
     pub(crate) topic_id: Uuid,
     pub(crate) offset: i64,
-    /// The leader epoch that is known; a broker that knows another says so.
+    /// The leader epoch that the client knows. A broker with another epoch returns an error.
     pub(crate) leader_epoch: Option<LeaderEpoch>,
     pub(crate) bytes_max: i32,
 }
@@ -31,12 +31,12 @@ pub(crate) struct Wanted {
 pub(crate) struct FetchSession {
     id: i32,
     epoch: i32,
-    /// What the broker knows.
+    /// The partitions and positions that the broker has in the session.
     known: BTreeMap<TopicPartition, Wanted>,
 }
 
 impl FetchSession {
-    /// Fills in a request by which the broker will know that `wanted` is what is to be read.
+    /// Fills `request` with the changes that make the broker's session equal to `wanted`.
     pub(crate) fn ask(
         &mut self,
         wanted: &BTreeMap<TopicPartition, Wanted>,
@@ -50,7 +50,7 @@ impl FetchSession {
         request.session_epoch = self.epoch;
         request.topics = topics(changed);
         let gone = self.known.iter().filter(|(place, known)| {
-            // A topic created again has another id: its older self is forgotten by that.
+            // A topic that was created again has a new id. Remove the old id from the session.
             wanted
                 .get(*place)
                 .is_none_or(|now| now.topic_id != known.topic_id)
@@ -59,22 +59,22 @@ impl FetchSession {
         self.known.clone_from(wanted);
     }
 
-    /// The broker has answered, and calls the session so; 0 if it keeps none.
+    /// Handles a response with this session id. The id is 0 if the broker keeps no session.
     pub(crate) fn answered(&mut self, id: i32) {
         if id == 0 {
             return self.lost();
         }
         self.id = id;
-        // From the largest back to the first, never to 0, which would begin anew.
+        // The epoch wraps around to 1, because 0 would begin a new session.
         self.epoch = self.epoch.checked_add(1).unwrap_or(1);
     }
 
-    /// The broker does not know the session, or nobody knows what it knows.
+    /// Resets the session, because the broker does not know it or its state there is unknown.
     pub(crate) fn lost(&mut self) {
         *self = Self::default();
     }
 
-    /// The name behind a topic id of an answer.
+    /// Finds the topic name for a topic id in a response.
     pub(crate) fn topic(&self, id: Uuid) -> Option<&TopicPartition> {
         let mut known = self.known.iter();
         known
@@ -133,7 +133,7 @@ mod tests {
         each.collect()
     }
 
-    /// Session id and epoch, the partitions named and those forgotten.
+    /// Returns the session id, the epoch, the fetched partitions and the forgotten partitions.
     fn ask(session: &mut FetchSession, offsets: &[(i32, i64)]) -> (i32, i32, Vec<i32>, Vec<i32>) {
         let mut request = FetchRequest::default();
         session.ask(&wanted(offsets), &mut request);

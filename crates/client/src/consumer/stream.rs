@@ -12,13 +12,13 @@ use futures_core::Stream;
 use super::{Consumer, record::ConsumerRecord};
 use crate::error::Error;
 
-/// How long one wait for records lasts; the next follows at once.
+/// The timeout of one poll. The next poll follows at once.
 const WAIT: Duration = Duration::from_mins(1);
 
-/// What a poll gives back: whom it borrowed, and what came.
+/// The result of a poll, with the consumer that the poll held.
 type Polled<C> = (C, Result<Vec<ConsumerRecord>, Error>);
 
-/// The records of a consumer. It never ends; after an error it may be asked again.
+/// The records of a consumer. The stream never ends, and you can continue after an error.
 ///
 /// Each record comes from its own poll. So a commit covers exactly the records that were taken from
 /// the stream, and auto commit counts a record as processed when the next one is requested.
@@ -29,12 +29,12 @@ pub struct Records<'c, C> {
 enum State<'c, C> {
     Idle(C),
     Polling(Pin<Box<dyn Future<Output = Polled<C>> + Send + 'c>>),
-    /// Only while one of the others is made, and after a panic in it.
+    /// Set only during a change of state, and after a panic in that change.
     Neither,
 }
 
 impl Consumer {
-    /// Its records one by one, for as long as the stream is held.
+    /// Returns the records one by one, as a stream that borrows the consumer.
     ///
     /// ```no_run
     /// # async fn example(mut consumer: odradek_client::Consumer)
@@ -54,8 +54,8 @@ impl Consumer {
         }
     }
 
-    /// The same for a stream that owns its consumer. Dropped, it drops the consumer: take it
-    /// [back](Records::into_consumer) and [`close`](Self::close) it.
+    /// Like `stream`, but the stream owns the consumer. Dropping the stream does not close the
+    /// consumer: take it [back](Records::into_consumer) and [`close`](Self::close) it.
     pub fn into_stream(self) -> Records<'static, Self> {
         Records {
             state: State::Idle(self),
@@ -64,7 +64,7 @@ impl Consumer {
 }
 
 impl<C: BorrowMut<Consumer>> Records<'_, C> {
-    /// The consumer, to commit or to seek. `None` only while a record is waited for.
+    /// The consumer, to commit or to seek. `None` only while the stream waits for a record.
     pub fn consumer(&self) -> Option<&Consumer> {
         match &self.state {
             State::Idle(consumer) => Some(consumer.borrow()),
@@ -74,7 +74,8 @@ impl<C: BorrowMut<Consumer>> Records<'_, C> {
 }
 
 impl Records<'static, Consumer> {
-    /// The consumer back, to close it. `None` only while a record is waited for: the wait has it.
+    /// Returns the consumer, so that you can close it. `None` only while the stream waits for a
+    /// record.
     pub fn into_consumer(self) -> Option<Consumer> {
         match self.state {
             State::Idle(consumer) => Some(consumer),

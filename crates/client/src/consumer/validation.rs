@@ -15,10 +15,10 @@ use crate::{
     LeaderEpoch, TopicPartition, admin::offsets::ByPartition, by_topic::by_topic, error::Error,
 };
 
-/// A consumer is no replica.
+/// The `replica_id` that a consumer sends.
 const NO_REPLICA: i32 = -1;
 
-/// Where the leader's log ends, as far as records of an epoch go.
+/// The end of a leader epoch in the leader's log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct EpochEnd {
     /// The largest epoch in the log that is not above the one asked for.
@@ -27,16 +27,16 @@ pub(crate) struct EpochEnd {
     pub(crate) end_offset: i64,
 }
 
-/// What has become of a position.
+/// The result of validating a position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
-    /// The log is the same up to it.
+    /// The log is unchanged up to the position.
     Holds,
-    /// The log is another one from there on, if that is known: records were lost.
+    /// Records were lost. Contains the position where the log diverges, if it is known.
     Diverged(Option<Position>),
 }
 
-/// Judges a position by where the epoch of the record before it ends.
+/// Validates a position against `end`, the end of the epoch of the last record that was read.
 pub(crate) fn judge(position: Position, end: EpochEnd) -> Verdict {
     if end.leader_epoch.is_none() || end.end_offset < 0 {
         return Verdict::Diverged(None);
@@ -50,8 +50,8 @@ pub(crate) fn judge(position: Position, end: EpochEnd) -> Verdict {
     }))
 }
 
-/// The question where the epochs of these positions end. The epoch that the leader is in is not
-/// asked to be checked: the fetch that follows does that.
+/// Builds the request for the end offsets of these positions' epochs. It does not set the current
+/// leader epoch, because the next fetch checks that.
 pub(crate) fn question(wanted: &[(&TopicPartition, &Position)]) -> OffsetForLeaderEpochRequest {
     let each = wanted.iter().map(|(at, position)| {
         let asked = OffsetForLeaderPartition {
@@ -71,7 +71,7 @@ pub(crate) fn question(wanted: &[(&TopicPartition, &Position)]) -> OffsetForLead
     }
 }
 
-/// What was answered about each.
+/// The result for each partition in the response.
 pub(crate) fn answers(
     answer: OffsetForLeaderEpochResponse,
 ) -> ByPartition<Result<EpochEnd, Error>> {

@@ -24,7 +24,7 @@ use super::{
 };
 use crate::TopicPartition;
 
-/// When batches are complete.
+/// The limits at which a batch is ready to send.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct BatchLimits {
     /// `batch.size`.
@@ -37,22 +37,22 @@ pub(crate) struct BatchLimits {
 #[derive(Debug)]
 pub(crate) struct Accumulator {
     limits: BatchLimits,
-    /// The batches in here and under way.
+    /// All batches without a result, both queued and in flight.
     pub(crate) promises: Arc<Promises>,
     waiting: Mutex<Waiting>,
-    /// There is something for the sender to look at.
+    /// Wakes the sender.
     pub(crate) wake: Notify,
 }
 
 #[derive(Debug, Default)]
 struct Waiting {
     by_place: HashMap<TopicPartition, VecDeque<OpenBatch>>,
-    /// Nothing lingers: somebody waits for all of it, or for memory.
+    /// The number of callers that wait for a flush or for memory. Above 0, no batch lingers.
     hurry: usize,
     is_closed: bool,
 }
 
-/// What an append did.
+/// The result of an append.
 #[derive(Debug)]
 pub(crate) struct Appended {
     pub(crate) delivery: Delivery,
@@ -63,7 +63,7 @@ pub(crate) struct Appended {
 /// A partition's next batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct NextBatch {
-    /// When it is due.
+    /// When the batch is ready to send.
     pub(crate) due_at: Instant,
     /// Its bytes so far, before compression.
     pub(crate) bytes: usize,
@@ -108,7 +108,7 @@ impl Accumulator {
         let completed_a_batch = batch.is_full;
         drop(waiting);
         if begins || completed_a_batch {
-            // One begins to linger, or lingers no longer: either way there is another deadline.
+            // A batch began or became full. Both change the sender's next deadline.
             self.wake.notify_one();
         }
         Some(Appended {
@@ -148,7 +148,7 @@ impl Accumulator {
         first
     }
 
-    /// Takes out what was begun before that time and is still here.
+    /// Removes and returns the queued batches that were begun at or before `time`.
     pub(crate) fn take_begun_before(&self, time: Instant) -> Vec<(TopicPartition, OpenBatch)> {
         let mut expired = Vec::new();
         let mut waiting = self.waiting.lock();
@@ -172,14 +172,14 @@ impl Accumulator {
         each.collect()
     }
 
-    /// As long as the guard lives nothing lingers.
+    /// Disables `linger.ms` until the guard is dropped.
     pub(crate) fn hurry(self: &Arc<Self>) -> Hurry {
         self.waiting.lock().hurry += 1;
         self.wake.notify_one();
         Hurry(Arc::clone(self))
     }
 
-    /// Takes no more records, and lets nothing linger.
+    /// Refuses new records, and makes all batches ready to send.
     pub(crate) fn close(&self) {
         self.waiting.lock().is_closed = true;
         self.wake.notify_one();

@@ -19,7 +19,7 @@ pub(crate) struct OpenBatch {
     pub(crate) begun_at: Instant,
     /// It takes no more records.
     pub(crate) is_full: bool,
-    /// Of the producer's memory; given back with the outcome.
+    /// The batch's share of `buffer.memory`. It is freed when the result is known.
     memory: Option<OwnedSemaphorePermit>,
 }
 
@@ -44,7 +44,7 @@ impl OpenBatch {
         }
     }
 
-    /// Adds a record with the memory that it was given.
+    /// Adds a record, and keeps the memory that was reserved for it.
     pub(crate) fn push(
         &mut self,
         record: &ProducerRecord,
@@ -78,8 +78,8 @@ impl OpenBatch {
         self.builder.record_count()
     }
 
-    /// Completes the batch, and compresses it; under that producer id, epoch and sequence number if
-    /// it has one.
+    /// Completes and compresses the batch. `numbered` gives the producer id, the epoch and the
+    /// sequence number, if the batch has them.
     pub(crate) fn seal(
         self,
         compression: Compression,
@@ -100,25 +100,25 @@ impl OpenBatch {
         }
     }
 
-    /// Gives up on it before it was ever sent.
+    /// Fails a batch that was never sent.
     pub(crate) fn fail(self, error: Error) {
         self.promise.keep(Err(error));
     }
 }
 
 impl SealedBatch {
-    /// Tells everybody who sent a record of it.
+    /// Reports the result to all callers that sent a record of this batch.
     pub(crate) fn tell(self, outcome: Result<Delivered, Error>) {
         self.promise.keep(outcome);
     }
 
-    /// Its records in two batches that are about as large, compressed as they were. `None` if it
-    /// has not even two.
+    /// Divides the records into two batches of about equal size, with the same compression. `None`
+    /// if there are fewer than two records.
     pub(crate) fn halves(&self) -> Option<[RecordBatch; 2]> {
         halves(&self.records)
     }
 
-    /// Two batches in place of this one, with its [`halves`](Self::halves).
+    /// Replaces this batch with two batches made from its [`halves`](Self::halves).
     pub(crate) fn split(self, [first, second]: [RecordBatch; 2]) -> [Self; 2] {
         let Self {
             records: _,
@@ -142,7 +142,7 @@ impl SealedBatch {
         ]
     }
 
-    /// Bytes as they are sent.
+    /// The size in bytes on the wire.
     pub(crate) fn bytes(&self) -> usize {
         self.records.header().total_len()
     }
@@ -152,7 +152,7 @@ fn halves(batch: &RecordBatch) -> Option<[RecordBatch; 2]> {
     if batch.header().record_count < 2 {
         return None;
     }
-    // We made it, so it can be read.
+    // This producer built the batch, so it is valid.
     let records = BatchRecords::read(batch).ok()?;
     let records: Vec<_> = records.iter().collect::<Result<_, _>>().ok()?;
     let attributes = batch.header().attributes;
@@ -171,7 +171,7 @@ fn halves(batch: &RecordBatch) -> Option<[RecordBatch; 2]> {
     let last = records.len() - 1;
     let mut before = 0;
     for (index, record) in records.iter().enumerate() {
-        // Neither is left empty, whatever the sizes.
+        // Each half gets at least one record, whatever the sizes.
         let is_first = index == 0 || index < last && before < all / 2;
         let [first, second] = &mut parts;
         let part = if is_first { first } else { second };
@@ -196,7 +196,7 @@ mod tests {
     use super::*;
     use crate::producer::delivery::Promises;
 
-    /// A batch of values of these sizes, a byte of memory each, and the memory.
+    /// Returns a batch with values of these sizes, and its memory. Each record reserves one byte.
     fn batch(sizes: &[usize], compression: Compression) -> (SealedBatch, Arc<Semaphore>) {
         let memory = Arc::new(Semaphore::new(sizes.len()));
         let mut batch = OpenBatch::begin(Arc::<Promises>::default().make(), Instant::now());

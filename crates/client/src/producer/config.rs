@@ -21,7 +21,7 @@ pub enum Acks {
 }
 
 impl Acks {
-    /// What stands for it on the wire.
+    /// The value of `acks` on the wire.
     pub(crate) const fn code(self) -> i16 {
         match self {
             Self::None => 0,
@@ -31,7 +31,7 @@ impl Acks {
     }
 }
 
-/// Which of the partitioners chooses; an own one is given to
+/// The built-in partitioners. For a custom partitioner, use
 /// [`Producer::with_partitioner`](super::Producer::with_partitioner).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PartitionerClass {
@@ -44,7 +44,7 @@ pub enum PartitionerClass {
 /// Configuration of a producer. The names and the defaults are Kafka's.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ProducerConfig {
-    /// What all clients share.
+    /// The settings that all clients have.
     pub client: ClientConfig,
     /// `acks`.
     pub acks: Acks,
@@ -81,10 +81,10 @@ pub struct ProducerConfig {
 /// of batches.
 const IDEMPOTENT_IN_FLIGHT_MAX: usize = 5;
 
-/// The largest number of bytes that a size may say.
+/// The largest value of a size setting, in bytes.
 const BYTES_MAX: usize = i32::MAX as usize;
 
-/// The largest number of bytes that `buffer.memory` may say: so much can be counted.
+/// The largest value of `buffer.memory`, in bytes: the limit of the semaphore.
 const BUFFER_BYTES_MAX: usize = tokio::sync::Semaphore::MAX_PERMITS;
 
 impl ProducerConfig {
@@ -109,7 +109,7 @@ impl ProducerConfig {
         }
     }
 
-    /// From Kafka's keys: an unknown one is an error, and so are keys that contradict each other.
+    /// Reads Kafka's configuration keys. Unknown keys and conflicting keys are errors.
     pub fn from_properties(mut properties: Properties) -> Result<Self, ConfigError> {
         let given = &mut properties;
         let idempotence_is_asked_for = given.has("enable.idempotence");
@@ -155,8 +155,9 @@ impl ProducerConfig {
         Ok(config)
     }
 
-    /// Reports what idempotence does not allow. As in Java's client it gives way to `acks` and
-    /// `retries` where it is only the default, but not to more requests at once.
+    /// Reports settings that conflict with idempotence. If idempotence is on only by default, a
+    /// conflicting `acks` or `retries` turns it off, as in Java's client. Too many requests in
+    /// flight are always an error.
     fn settle_idempotence(&mut self, is_asked_for: bool, properties: &mut Properties) {
         if !self.idempotence {
             return;
@@ -185,7 +186,7 @@ impl ProducerConfig {
 fn partitioner(text: &str) -> Result<PartitionerClass, String> {
     match text.rsplit('.').next() {
         Some("RoundRobinPartitioner") => Ok(PartitionerClass::RoundRobin),
-        // What configurations for clients before Kafka 4.0 may say; it is what they get anyway.
+        // Configurations from before Kafka 4.0 may name this class. It is the default.
         Some("DefaultPartitioner") => Ok(PartitionerClass::Default),
         _ => {
             Err("org.apache.kafka.clients.producer.RoundRobinPartitioner, or not given".to_owned())
@@ -238,7 +239,7 @@ mod tests {
             &[("acks", "1"), ON][..],
             &[("retries", "0"), ON],
             &[MANY, ON],
-            // Java's client does not let the default give way here.
+            // Java's client also refuses this, even if idempotence is only the default.
             &[MANY],
             &[MANY, ("acks", "1")],
             &[("delivery.timeout.ms", "1000")],

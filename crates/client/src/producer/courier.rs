@@ -23,10 +23,10 @@ use crate::{
     error::Error,
 };
 
-/// The shortest pause between Metadata requests during a dial.
+/// The shortest pause between Metadata requests while connecting.
 const SLOW_DIAL: Duration = Duration::from_millis(100);
 
-/// Batches that travel in one request: at most one of each partition.
+/// The batches of one request: at most one for each partition.
 #[derive(Debug)]
 pub(crate) struct Shipment {
     pub(crate) broker: i32,
@@ -45,38 +45,38 @@ impl Shipment {
 #[derive(Debug)]
 pub(crate) struct Item {
     pub(crate) place: TopicPartition,
-    /// The topic's id, by which newer brokers want it named.
+    /// The topic id. Newer brokers need it in place of the name.
     pub(crate) topic_id: Uuid,
     pub(crate) parcel: Parcel,
 }
 
-/// What became of a shipment.
+/// A shipment with its result.
 #[derive(Debug)]
 pub(crate) struct Returned {
     pub(crate) shipment: Shipment,
     pub(crate) answer: Result<Answer, Error>,
 }
 
-/// What the broker said.
+/// The broker's response.
 #[derive(Debug)]
 pub(crate) enum Answer {
-    /// Nothing, as was asked for (`acks=0`).
+    /// No response, because of `acks=0`.
     Unacknowledged,
-    /// Something about each partition.
+    /// A result for each partition.
     Response(ProduceResponse),
 }
 
-/// How requests are made.
+/// The settings of all produce requests.
 #[derive(Debug, Clone)]
 pub(crate) struct Terms {
     /// The transaction to which the records belong.
     pub(crate) transactional_id: Option<String>,
-    /// What stands for `acks` on the wire.
+    /// The value of `acks` on the wire.
     pub(crate) acks: i16,
     pub(crate) request_timeout: Duration,
 }
 
-/// Carries shipments until there is nobody to order any.
+/// Sends shipments until the `orders` channel is closed.
 pub(crate) async fn run(
     cluster: Arc<Cluster>,
     terms: Terms,
@@ -95,15 +95,15 @@ pub(crate) async fn run(
         };
         if let Err((shipment, error)) = sent {
             let answer = Err(error);
-            // The sender may have stopped: then nobody waits for these any more.
+            // This fails only if the sender has stopped. Then the result is not needed.
             let _ = returns.send(Returned { shipment, answer }).await;
         }
     }
 }
 
-/// Asks for leaders until the broker leads no partition of the shipment, and returns the error that
-/// the broker would give. A broker that hangs would otherwise keep the shipment for
-/// `socket.connection.setup.timeout.ms`.
+/// Refreshes the metadata until the broker leads no partition of the shipment. Then returns the
+/// error that the broker would return. Without this, a broker that hangs would block the shipment
+/// for `socket.connection.setup.timeout.ms`.
 async fn wait_for_move(cluster: &Cluster, shipment: &Shipment) -> Error {
     let places = || shipment.items.iter().map(|item| &item.place);
     let wanted = Wanted::Named(places().map(|place| Arc::clone(&place.topic)).collect());
@@ -128,7 +128,7 @@ async fn wait_for_move(cluster: &Cluster, shipment: &Shipment) -> Error {
     }
 }
 
-/// Sends one shipment, and leaves waiting for its answer to a task of its own.
+/// Sends one shipment. A separate task waits for the response.
 async fn carry(
     connection: Connection,
     terms: &Terms,
@@ -183,7 +183,7 @@ fn request(terms: &Terms, shipment: &Shipment) -> ProduceRequest {
     }
 }
 
-/// What the answer says about one item, and who leads its partition if that was told.
+/// The result for one item in the response, and the partition's leader if the response names it.
 pub(crate) fn result_of<'a>(
     response: &'a ProduceResponse,
     item: &Item,
@@ -195,7 +195,7 @@ pub(crate) fn result_of<'a>(
     let result = response
         .responses
         .iter()
-        // Versions have the one or the other.
+        // A response has either the name or the id, depending on its version.
         .filter(|topic| *topic.name == **name || topic.topic_id == item.topic_id)
         .flat_map(|topic| &topic.partition_responses)
         .find(|result| result.index == *partition)?;

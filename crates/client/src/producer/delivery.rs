@@ -14,12 +14,12 @@ use tokio::sync::Notify;
 use super::record::RecordMetadata;
 use crate::error::Error;
 
-/// What the broker said of a batch.
+/// The broker's acknowledgement of a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Delivered {
     /// The offset of its first record, if it is known.
     pub(crate) base_offset: Option<i64>,
-    /// The time of the append, where the topic uses that.
+    /// The log append time, if the topic uses `LogAppendTime`.
     pub(crate) append_time_ms: Option<i64>,
 }
 
@@ -29,11 +29,11 @@ struct Outcome {
     told: Notify,
 }
 
-/// What became of a batch.
+/// The final state of a batch.
 #[derive(Debug)]
 enum Fate {
     Settled(Result<Delivered, Error>),
-    /// It was cut in two, and its records have the outcomes of the parts.
+    /// The batch was split in two. Each record gets the outcome of its part.
     Split {
         /// The first record of the second part.
         at: i32,
@@ -45,7 +45,7 @@ impl Outcome {
     async fn fate(&self) -> &Fate {
         loop {
             let mut told = std::pin::pin!(self.told.notified());
-            // Registered before looking, so that an outcome told in between is not missed.
+            // Register before the check, so that no notification is missed.
             told.as_mut().enable();
             if let Some(fate) = self.known.get() {
                 return fate;
@@ -59,7 +59,7 @@ impl Outcome {
 #[derive(Debug, Default)]
 pub(crate) struct Promises {
     open: Mutex<Open>,
-    /// Why the first batch failed that did.
+    /// The error of the first batch that failed.
     failure: OnceLock<Error>,
 }
 
@@ -70,7 +70,7 @@ struct Open {
 }
 
 impl Promises {
-    /// One more batch.
+    /// Registers a new batch.
     pub(crate) fn make(self: &Arc<Self>) -> Promise {
         let outcome = Arc::<Outcome>::default();
         let mut open = self.open.lock();
@@ -84,7 +84,7 @@ impl Promises {
         }
     }
 
-    /// Why the first batch failed, if one has.
+    /// The error of the first batch that failed, if any.
     pub(crate) fn failure(&self) -> Option<&Error> {
         self.failure.get()
     }
@@ -96,12 +96,12 @@ impl Promises {
         }
     }
 
-    /// Waits until every batch that was begun before now has its outcome, whatever it is.
+    /// Waits until all batches that were begun before this call have succeeded or failed.
     pub(crate) async fn settled(&self) {
         let mut outcomes: Vec<_> = self.open.lock().outcomes.values().cloned().collect();
         while let Some(outcome) = outcomes.pop() {
             match outcome.fate().await {
-                // It is told to those who sent its records.
+                // The callers that sent the records get the result.
                 Fate::Settled(_) => {}
                 Fate::Split { parts, .. } => outcomes.extend(parts.iter().cloned()),
             }
@@ -109,7 +109,7 @@ impl Promises {
     }
 }
 
-/// One batch's outcome, to be told.
+/// The handle that sets the outcome of one batch.
 #[derive(Debug)]
 pub(crate) struct Promise {
     promises: Arc<Promises>,
@@ -118,10 +118,10 @@ pub(crate) struct Promise {
 }
 
 impl Promise {
-    /// Tells everybody who waits.
+    /// Sets the outcome, and wakes all waiters.
     pub(crate) fn keep(self, outcome: Result<Delivered, Error>) {
         self.promises.note(&outcome);
-        // Nobody told it before: that would have taken `self`.
+        // The outcome cannot be set already, because setting it consumes `self`.
         let _ = self.outcome.known.set(Fate::Settled(outcome));
     }
 
@@ -134,7 +134,7 @@ impl Promise {
         promises
     }
 
-    /// A record's part in it.
+    /// Makes the `Delivery` for one record of the batch.
     pub(crate) fn delivery(
         &self,
         topic: &Arc<str>,
@@ -164,14 +164,14 @@ impl Drop for Promise {
     }
 }
 
-/// A record on its way. Dropping it does not take the record back.
+/// A record that is being sent. Dropping this does not cancel the send.
 #[derive(Debug)]
 #[must_use = "a send may fail: wait for it, or say that it does not matter"]
 pub struct Delivery {
     outcome: Arc<Outcome>,
     topic: Arc<str>,
     partition: i32,
-    /// Which record of the batch it is.
+    /// The index of the record in its batch.
     index: i32,
     timestamp_ms: i64,
 }
@@ -182,7 +182,7 @@ impl Delivery {
         self.partition
     }
 
-    /// Waits until the record is acknowledged as `acks` asks for, or has failed for good.
+    /// Waits until the record is acknowledged as `acks` requires, or has failed permanently.
     pub async fn wait(self) -> Result<RecordMetadata, Error> {
         let (mut outcome, mut index) = (self.outcome, self.index);
         let delivered = loop {

@@ -1,19 +1,19 @@
 //! Keeps the batches of one partition in order, through failures and retries. Pure.
 //!
 //! **Invariants:**
-//! - Batches of an idempotent producer reach the broker's log in the order of their sequence
-//!   numbers, each once: a number that was given to a batch stays with it, and after a failure
-//!   nothing new leaves before all that is under way has come back.
-//! - Until a broker has accepted a batch under an identity, one batch is under way. A broker takes
-//!   any first number from a producer that it does not know, so a second batch could get in before
-//!   the first.
-//! - No more batches than `max.in.flight.requests.per.connection` are under way, to whichever
-//!   brokers: a partition's leader may change meanwhile.
-//! - When a batch that has a number is given up, the numbers behind it would be refused. The lane
-//!   then begins anew under another producer id, as soon as nothing is under way.
+//! - Batches of an idempotent producer reach the broker's log once each, in the order of their
+//!   sequence numbers. A batch keeps its sequence number. After a failure, nothing new is sent
+//!   until all batches in flight have a result.
+//! - Only one batch is in flight until a broker has accepted a batch of the current identity. A
+//!   broker accepts any first sequence number from an unknown producer, so a second batch could
+//!   overtake the first.
+//! - At most `max.in.flight.requests.per.connection` batches are in flight to all brokers together,
+//!   because the partition's leader may change.
+//! - If a batch with a sequence number is given up, the broker would refuse the later numbers. So
+//!   the lane starts again with another producer id, as soon as nothing is in flight.
 //!
-//! Without idempotence batches that are under way together may change places when one fails, as
-//! Kafka documents for `max.in.flight.requests.per.connection` above 1.
+//! Without idempotence, batches that are in flight together may be reordered when one fails. Kafka
+//! documents this for `max.in.flight.requests.per.connection` above 1.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -23,7 +23,7 @@ use tokio::time::Instant;
 use super::batch::{OpenBatch, SealedBatch};
 use crate::error::Error;
 
-/// Who a lane is to the broker (KIP-98).
+/// The producer id and epoch that a lane sends with its batches (KIP-98).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Identity {
     pub(crate) producer_id: i64,
@@ -32,7 +32,8 @@ pub(crate) struct Identity {
     pub(crate) is_transactional: bool,
 }
 
-/// Where a batch is among the lane's, and of a batch that was cut its first record.
+/// Orders the batches of a lane: the batch's number, and for a part of a split batch, the index of
+/// its first record.
 type BatchPlace = (u64, i32);
 
 /// A batch that was taken to be sent.
@@ -46,18 +47,18 @@ pub(crate) struct Parcel {
     pub(crate) failures: u32,
 }
 
-/// What a lane may do next.
+/// The next step of a lane.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Next {
     /// Send a batch that has failed before.
     Retry,
     /// Send a new batch.
     Fresh,
-    /// Wait for what is under way.
+    /// Wait for the batches in flight.
     Wait,
-    /// Wait for a time.
+    /// Wait until this time.
     WaitUntil(Instant),
-    /// Get an identity first.
+    /// Get a producer id first.
     Identify,
 }
 
@@ -67,19 +68,19 @@ pub(crate) struct Lane {
     is_idempotent: bool,
     in_flight_max: usize,
     identity: Option<Identity>,
-    /// The last identity under which it cannot go on.
+    /// The last identity that this lane can no longer use.
     spent: Option<Identity>,
     /// Whether a broker has accepted a batch under `identity`.
     is_known: bool,
     next_sequence: i32,
     next_place: u64,
-    /// To be sent before anything new, in order.
+    /// The batches to retry, in order. They are sent before any new batch.
     retries: VecDeque<Parcel>,
-    /// Came back while others are under way.
+    /// Failed batches that wait until no batch is in flight.
     failed: Vec<Parcel>,
     under_way: BTreeSet<BatchPlace>,
     not_before: Option<Instant>,
-    /// How the last batch failed that came back, if it did.
+    /// The error of the last failed batch. A delivered batch clears it.
     pub(crate) last_error: Option<Error>,
 }
 
@@ -102,7 +103,7 @@ impl Lane {
         }
     }
 
-    /// What it may do next.
+    /// The lane's next step.
     pub(crate) fn next(&self, now: Instant) -> Next {
         if !self.failed.is_empty() || self.in_flight_max <= self.under_way.len() {
             return Next::Wait;
@@ -121,12 +122,13 @@ impl Lane {
         }
     }
 
-    /// Whether it cannot go on under that identity. Lanes share one as long as they can.
+    /// Whether this lane can no longer use `identity`. Lanes share one identity as long as they
+    /// can.
     pub(crate) fn has_spent(&self, identity: Identity) -> bool {
         self.spent == Some(identity)
     }
 
-    /// Takes an identity. What waits to be repeated is numbered anew under it.
+    /// Sets a new identity. The batches to retry get new sequence numbers.
     pub(crate) fn identify(&mut self, identity: Identity) {
         debug_assert!(
             self.under_way.is_empty(),
@@ -144,17 +146,17 @@ impl Lane {
         }
     }
 
-    /// Bytes of the batch to be repeated next.
+    /// The size of the next batch to retry, in bytes.
     pub(crate) fn retry_bytes(&self) -> Option<usize> {
         self.retries.front().map(|parcel| parcel.batch.bytes())
     }
 
-    /// Everything that waits to be repeated, if nobody will repeat it.
+    /// Removes all batches to retry, so that the caller can fail them.
     pub(crate) fn take_retries(&mut self) -> Vec<Parcel> {
         std::mem::take(&mut self.retries).into()
     }
 
-    /// The batch to be repeated next, when [`next`](Self::next) says so.
+    /// Takes the next batch to retry. Call it when [`next`](Self::next) returns `Retry`.
     pub(crate) fn take_retry(&mut self) -> Option<Parcel> {
         let mut parcel = self.retries.pop_front()?;
         self.under_way.insert(parcel.place);
@@ -183,14 +185,14 @@ impl Lane {
         }
     }
 
-    /// The first of so many sequence numbers.
+    /// Reserves `count` sequence numbers, and returns the first.
     fn take_numbers(&mut self, count: i32) -> i32 {
         let first = self.next_sequence;
         self.next_sequence = after(first, count);
         first
     }
 
-    /// A batch came back delivered.
+    /// Handles a delivered batch.
     pub(crate) fn delivered(&mut self, parcel: &Parcel) {
         self.under_way.remove(&parcel.place);
         self.is_known = true;
@@ -198,7 +200,7 @@ impl Lane {
         self.requeue();
     }
 
-    /// A batch came back and is to be sent again, not before that time.
+    /// Handles a failed batch. It is retried at `not_before` or later.
     pub(crate) fn failed(&mut self, mut parcel: Parcel, error: Error, not_before: Instant) {
         self.under_way.remove(&parcel.place);
         parcel.failures += 1;
@@ -208,8 +210,8 @@ impl Lane {
         self.requeue();
     }
 
-    /// A batch came back because it is too large: it is sent again in two parts, which share its
-    /// numbers.
+    /// Handles a batch that was refused as too large. It is retried in two parts, which share its
+    /// sequence numbers.
     pub(crate) fn split(&mut self, parcel: Parcel, halves: [RecordBatch; 2]) {
         let Parcel {
             batch,
@@ -238,14 +240,14 @@ impl Lane {
         self.requeue();
     }
 
-    /// A batch came back and will not be sent again, with or without success unknown.
+    /// Handles a batch that will not be retried. The broker may or may not have written it.
     pub(crate) fn given_up(&mut self, parcel: &Parcel) {
         self.under_way.remove(&parcel.place);
         self.lose_place_of(parcel);
         self.requeue();
     }
 
-    /// Takes out the batches that have waited too long to be repeated.
+    /// Removes and returns the batches that have waited too long for a retry.
     pub(crate) fn take_expired(&mut self, begun_before: Instant) -> Vec<Parcel> {
         let (expired, kept): (Vec<_>, Vec<_>) = std::mem::take(&mut self.retries)
             .into_iter()
@@ -257,18 +259,18 @@ impl Lane {
         expired
     }
 
-    /// The broker does not know this producer any more, or knows it as another: begin anew.
+    /// Drops the identity, because the broker has lost the producer's state or has a different one.
     pub(crate) fn forget_identity(&mut self) {
         self.spent = self.identity.take().or(self.spent);
     }
 
-    /// Whether nothing is under way or waits to be repeated.
+    /// Whether no batch is in flight or waits for a retry.
     pub(crate) fn is_idle(&self) -> bool {
         self.under_way.is_empty() && self.retries.is_empty() && self.failed.is_empty()
     }
 
-    /// Whether an earlier batch is still under way, or has failed meanwhile: then this one may have
-    /// been refused for coming without it, and is in order when both are sent again.
+    /// Whether an earlier batch is still in flight or has failed. If so, the broker may have
+    /// refused `parcel` only because of the gap. Retrying both restores the order.
     pub(crate) fn is_behind_others(&self, parcel: &Parcel) -> bool {
         let failed = self.failed.iter().map(|failed| failed.place);
         let mut others = failed.chain(self.under_way.iter().copied());
@@ -281,7 +283,7 @@ impl Lane {
         }
     }
 
-    /// Once everything is back, what failed is sent again in the old order.
+    /// When no batch is in flight, queues the failed batches for a retry in their original order.
     fn requeue(&mut self) {
         if !self.under_way.is_empty() || self.failed.is_empty() {
             return;
@@ -293,7 +295,7 @@ impl Lane {
     }
 }
 
-/// The sequence number `count` further on; they wrap around to 0.
+/// Adds `count` to a sequence number. Sequence numbers wrap around to 0.
 fn after(sequence: i32, count: i32) -> i32 {
     let sum = i64::from(sequence) + i64::from(count);
     (sum % (1_i64 << 31)) as i32

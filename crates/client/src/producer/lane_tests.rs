@@ -13,7 +13,7 @@ const ME: Identity = Identity {
     is_transactional: false,
 };
 
-/// A batch of so many records.
+/// A batch with this number of records.
 fn batch(records: usize) -> OpenBatch {
     let promises = Arc::<Promises>::default();
     let memory = Arc::new(Semaphore::new(1000));
@@ -60,7 +60,7 @@ fn nothing_follows_the_first_batch_before_a_broker_has_accepted_it() {
     let mut lane = idempotent();
     let first = fresh(&mut lane, 2);
     assert_eq!(lane.next(now), Next::Wait);
-    // Too large for the topic: a second batch would have taken its place.
+    // The batch is too large for the topic. A second batch in flight would have overtaken it.
     split(&mut lane, first);
     let half = lane.take_retry().unwrap();
     assert_eq!((sequence(&half), lane.next(now)), (0, Next::Wait));

@@ -1,15 +1,15 @@
 //! Sends records in batches, in order, and retries until they are acknowledged.
 //!
-//! In the order a record goes:
-//! - [`record`]: what is sent and what comes back
-//! - [`partitioner`], [`murmur2`]: which partition it goes to
-//! - `accumulator`, `batch`: records that wait together
-//! - `sender`: what leaves when, and what happens to what comes back
-//! - `lane`: the order of one partition's batches, through failures
-//! - `courier`: batches to one broker and answers from it
-//! - [`delivery`]: the outcome, for everybody who sent a record of the batch
+//! A record passes these modules in this order:
+//! - [`record`]: the record to send, and its result
+//! - [`partitioner`], [`murmur2`]: choose the partition
+//! - `accumulator`, `batch`: collect records in batches
+//! - `sender`: decides when batches are sent, and handles the responses
+//! - `lane`: keeps the batches of one partition in order, through failures
+//! - `courier`: sends requests to one broker, and receives the responses
+//! - [`delivery`]: reports the result of a batch to the callers
 //!
-//! and around it:
+//! For transactions:
 //! - [`transactional`]: records that are committed together or not at all
 //!
 //! **Invariant:** the waiting records need at most `buffer.memory`. When it is used up, a send
@@ -51,7 +51,7 @@ use crate::{
     error::Error,
 };
 
-/// A producer. Shared by reference; it needs a tokio runtime to live on.
+/// A producer. Share it by reference. It needs a tokio runtime.
 ///
 /// ```no_run
 /// # async fn example() -> Result<(), Box<dyn std::error::Error>> {
@@ -89,7 +89,7 @@ impl Producer {
         Self::with_partitioner(config, partitioner)
     }
 
-    /// A producer that chooses partitions in its own way, whatever `partitioner.class` says.
+    /// A producer with a custom partitioner. `partitioner.class` is ignored.
     pub fn with_partitioner(config: ProducerConfig, partitioner: Arc<dyn Partitioner>) -> Self {
         let cluster = Cluster::new(config.client.clone());
         Self::start(Arc::new(config), cluster, partitioner, None)
@@ -162,7 +162,7 @@ impl Producer {
         self.close_within(patience).await
     }
 
-    /// The same with a time limit. Records that are not delivered by then fail.
+    /// Like `close`, with a timeout. Records that are not delivered by then fail.
     pub async fn close_within(mut self, patience: Duration) -> Result<(), Error> {
         self.accumulator.close();
         let Some(mut sender) = self.sender.take() else {
@@ -172,7 +172,7 @@ impl Producer {
             return Ok(());
         }
         self.stop.cancel();
-        // It ends at its next look at the token. A panic in it would be our bug, told by its log.
+        // The sender stops at its next check of the token. A panic in it is a bug, and is logged.
         let _ = sender.await;
         Err(Error::TimedOut {
             what: "close the producer".to_owned(),
@@ -199,7 +199,7 @@ impl Producer {
         Ok(bytes)
     }
 
-    /// Where the record goes.
+    /// Chooses the record's partition.
     async fn partition(&self, record: &ProducerRecord, deadline: Instant) -> Result<i32, Error> {
         let topic = &record.topic;
         let mut image = self.cluster.image();
@@ -209,7 +209,7 @@ impl Producer {
         if let Some(partition) = record.partition
             && image.partition(topic, partition).is_none()
         {
-            // The topic may have grown since it was asked about.
+            // The topic may have gained partitions since the last metadata refresh.
             image = self.find_topic(topic, deadline).await?;
         }
         let known = image.topics.get(topic).map(|topic| &topic.partitions);
@@ -234,7 +234,7 @@ impl Producer {
         exists.then_some(partition).ok_or_else(no_partition)
     }
 
-    /// Asks about a topic until there is an answer, or no time left.
+    /// Requests a topic's metadata, and retries until `deadline`.
     async fn find_topic(
         &self,
         topic: &Arc<str>,
@@ -252,7 +252,7 @@ impl Producer {
         self.cluster.retrying(&what, patience, attempt).await
     }
 
-    /// Waits for memory. Meanwhile nothing lingers: that is what frees it.
+    /// Waits for free memory. Meanwhile batches are sent without lingering, to free memory.
     async fn reserve(
         &self,
         bytes: usize,

@@ -1,13 +1,13 @@
-//! The hash by which Kafka's clients choose a partition from a key: `MurmurHash2` in 32 bits with a
-//! fixed seed. Bit for bit, or the same key would lead elsewhere from another client.
+//! The hash that Kafka's clients use to choose a partition for a key: 32-bit `MurmurHash2` with a
+//! fixed seed. It must match exactly, or other clients would send a key to a different partition.
 
 const SEED: u32 = 0x9747_b28c;
 const M: u32 = 0x5bd1_e995;
 const R: u32 = 24;
 
-/// The partition of a key among so many.
+/// The partition of `key` in a topic with this number of partitions.
 pub fn partition_of(key: &[u8], partitions: usize) -> usize {
-    // The sign is cut off, not turned round: that is what Java's client does.
+    // Clear the sign bit, as Java's client does. This differs from the absolute value.
     let positive = murmur2(key) & 0x7fff_ffff;
     positive as usize % partitions.max(1)
 }

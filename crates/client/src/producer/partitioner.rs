@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 
 use super::{murmur2, record::ProducerRecord};
 
-/// What a partitioner sees of a topic.
+/// A partitioner's view of a topic.
 #[derive(Clone, Copy)]
 pub struct Partitions<'a> {
     count: usize,
@@ -14,7 +14,7 @@ pub struct Partitions<'a> {
 }
 
 impl<'a> Partitions<'a> {
-    /// A topic with so many partitions. `available` is asked only by those who want to know.
+    /// A topic with `count` partitions. `available` is called only if the partitioner needs it.
     pub fn new(count: usize, available: &'a dyn Fn() -> Vec<(i32, usize)>) -> Self {
         Self { count, available }
     }
@@ -24,8 +24,8 @@ impl<'a> Partitions<'a> {
         self.count
     }
 
-    /// Those that have a leader, each with the number of batches that wait for it. Empty when none
-    /// has one. Looks at every partition: not for each record.
+    /// The partitions that have a leader, each with its number of queued batches. The list may be
+    /// empty. This visits every partition, so avoid calling it for each record.
     pub fn available(&self) -> Vec<(i32, usize)> {
         (self.available)()
     }
@@ -41,10 +41,11 @@ impl fmt::Debug for Partitions<'_> {
 
 /// Chooses partitions. One instance serves all threads.
 pub trait Partitioner: fmt::Debug + Send + Sync {
-    /// The partition of a record, from 0 below the count.
+    /// Chooses the partition of a record, in `0..partitions.count()`.
     fn partition(&self, record: &ProducerRecord, partitions: Partitions<'_>) -> i32;
 
-    /// A batch of the topic was completed: those that stay with a partition may move on.
+    /// Called when a batch of the topic is complete. A sticky partitioner may then switch
+    /// partitions.
     fn batch_completed(&self, _topic: &str) {}
 }
 
@@ -60,11 +61,11 @@ pub struct DefaultPartitioner {
     sticky: Mutex<HashMap<Arc<str>, Stay>>,
 }
 
-/// Where the records of a topic go for now.
+/// The current sticky partition of a topic.
 #[derive(Debug)]
 struct Stay {
     partition: i32,
-    /// What has gone there meanwhile.
+    /// The bytes sent to this partition since it was chosen.
     bytes: usize,
 }
 
@@ -88,7 +89,7 @@ impl Partitioner for DefaultPartitioner {
         let bytes = record.bytes_max();
         let mut sticky = self.sticky.lock();
         if let Some(stay) = sticky.get_mut(&record.topic)
-            // Twice as much only where batches are sent before they are full.
+            // This limit is reached only if batches are sent before they are full.
             && stay.bytes < 2 * self.batch_bytes
             && (stay.partition as usize) < partitions.count()
         {
@@ -109,7 +110,7 @@ impl Partitioner for DefaultPartitioner {
     }
 }
 
-/// The partitions of each topic one after the other, whatever the key.
+/// Uses the partitions of each topic in turn, and ignores the key.
 #[derive(Debug, Default)]
 pub struct RoundRobinPartitioner {
     next: Mutex<HashMap<Arc<str>, usize>>,
@@ -137,8 +138,8 @@ impl Partitioner for RoundRobinPartitioner {
     }
 }
 
-/// A partition by chance. Adaptively, one with as many batches waiting as the longest queue gets
-/// one share, an empty one as many shares as that queue is long and one more.
+/// Chooses a random partition. With `is_adaptive`, a partition's weight is the length of the
+/// longest queue, plus 1, minus the length of its own queue.
 fn choose(partitions: Partitions<'_>, is_adaptive: bool, chance: f64) -> i32 {
     let available = partitions.available();
     if available.is_empty() {
@@ -165,7 +166,7 @@ fn choose(partitions: Partitions<'_>, is_adaptive: bool, chance: f64) -> i32 {
 mod tests {
     use super::*;
 
-    /// Asks about a topic of four partitions of which these are available.
+    /// Calls `ask` with a topic of four partitions, of which these are available.
     fn with<T>(available: &[(i32, usize)], ask: impl FnOnce(Partitions<'_>) -> T) -> T {
         ask(Partitions::new(4, &|| available.to_vec()))
     }
@@ -179,7 +180,7 @@ mod tests {
         for _ in 0..100 {
             let chosen = with(&all, |it| partitioner.partition(&record, it));
             for _ in 1..10 {
-                // Sent early: that does not let it move on.
+                // A batch that is sent before it is full does not switch the partition.
                 partitioner.batch_completed("t");
                 assert_eq!(with(&all, |it| partitioner.partition(&record, it)), chosen);
             }
@@ -212,7 +213,7 @@ mod tests {
     fn partitions_that_lag_are_chosen_less_often() {
         let available = [(0, 3), (2, 0)];
         let of = |chance| with(&available, |it| choose(it, true, chance));
-        // One share of five against four.
+        // The weights are 1 and 4.
         assert_eq!([of(0.0), of(0.19), of(0.21), of(0.99)], [0, 0, 2, 2]);
         let evenly = |chance| with(&available, |it| choose(it, false, chance));
         assert_eq!([evenly(0.49), evenly(0.51)], [0, 2]);

@@ -31,28 +31,28 @@ impl ProducerRecord {
         }
     }
 
-    /// The same with that key.
+    /// Sets the key.
     #[must_use]
     pub fn key(mut self, key: impl Into<Bytes>) -> Self {
         self.key = Some(key.into());
         self
     }
 
-    /// The same for that partition.
+    /// Sets the partition.
     #[must_use]
     pub fn partition(mut self, partition: i32) -> Self {
         self.partition = Some(partition);
         self
     }
 
-    /// The same with one header more.
+    /// Adds a header.
     #[must_use]
     pub fn header(mut self, key: impl Into<String>, value: impl Into<Bytes>) -> Self {
         self.headers.push((key.into(), Some(value.into())));
         self
     }
 
-    /// An upper bound of what it takes in a batch.
+    /// An upper bound of the record's size in a batch, in bytes.
     pub(crate) fn bytes_max(&self) -> usize {
         let field = |field: &Option<Bytes>| FIELD_LENGTH_MAX + field.as_ref().map_or(0, Bytes::len);
         let header =
@@ -62,10 +62,10 @@ impl ProducerRecord {
     }
 }
 
-/// The longest a length of up to 2 GiB can be.
+/// The most bytes of a varint that holds a length of up to 2 GiB.
 const FIELD_LENGTH_MAX: usize = 5;
 
-/// Length, attributes, timestamp, offset and number of headers.
+/// The most bytes for a record's length, attributes, timestamp, offset and number of headers.
 const RECORD_OVERHEAD_MAX: usize = 5 + 1 + 10 + 5 + 5;
 
 /// The place of a record that was sent.
@@ -75,8 +75,10 @@ pub struct RecordMetadata {
     pub topic: Arc<str>,
     /// The partition.
     pub partition: i32,
-    /// Its offset; unknown with `acks=0`, and when a repetition was recognised too late to tell.
+    /// The offset. `None` with `acks=0`, and for a retry that the broker recognised as a duplicate
+    /// without knowing its offset any more.
     pub offset: Option<i64>,
-    /// Its timestamp, in ms since the Unix epoch: its own, or the broker's where the topic says so.
+    /// The timestamp, in ms since the Unix epoch. It is the broker's time if the topic uses
+    /// `LogAppendTime`.
     pub timestamp_ms: i64,
 }

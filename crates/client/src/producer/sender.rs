@@ -34,7 +34,7 @@ use crate::{
     error::Error,
 };
 
-/// Answers that wait for the sender. Couriers wait beyond that.
+/// The most responses that are queued for the sender. Couriers wait while the queue is full.
 const RETURNS_MAX: usize = 64;
 
 /// How long the sender sleeps when nothing is due, at most.
@@ -53,11 +53,11 @@ pub(crate) struct Sender {
     errands: (mpsc::Sender<Errand>, mpsc::Receiver<Errand>),
     /// The transaction to which all records belong.
     transaction: Option<Arc<Membership>>,
-    /// What lanes begin with.
+    /// The identity that lanes begin with.
     identity: Option<Identity>,
-    /// Another one was asked for.
+    /// Whether a request for a new producer id is in flight.
     is_identifying: bool,
-    /// No sooner is one asked for again.
+    /// The earliest time for the next request for a producer id.
     identify_not_before: Instant,
     staleness: Staleness,
     stop: CancellationToken,
@@ -70,7 +70,7 @@ struct Courier {
     under_way: usize,
 }
 
-/// Something that was asked of the cluster in the background.
+/// The result of a background request to the cluster.
 #[derive(Debug)]
 enum Errand {
     Identified(Result<Identity, Error>),
@@ -120,7 +120,7 @@ impl Sender {
                 () = sleep_until(wake_at) => {}
             }
         }
-        // What is left has no outcome: dropping it says so.
+        // The remaining batches are dropped, which fails them with `Error::Closed`.
     }
 
     fn is_done(&self) -> bool {
@@ -129,7 +129,7 @@ impl Sender {
             && self.lanes.values().all(Lane::is_idle)
     }
 
-    /// Fails what has waited for longer than `delivery.timeout.ms`.
+    /// Fails the batches that have waited longer than `delivery.timeout.ms`.
     fn expire(&mut self, now: Instant) {
         let timeout = self.config.delivery_timeout;
         let Some(begun_before) = now.checked_sub(timeout) else {
@@ -153,7 +153,7 @@ impl Sender {
         }
     }
 
-    /// Sends what can be sent. Returns when to look again.
+    /// Sends all batches that are ready. Returns the time of the next check.
     fn dispatch(&mut self, now: Instant) -> Instant {
         loop {
             let (shipments, wake_at) = self.load_all(now);
@@ -166,8 +166,8 @@ impl Sender {
         }
     }
 
-    /// Loads at most one batch of each partition. Returns when there may be more to load, by the
-    /// clock alone.
+    /// Puts at most one batch of each partition into the shipments. Also returns the next time at
+    /// which a timer may make more batches ready.
     fn load_all(&mut self, now: Instant) -> (HashMap<i32, Shipment>, Instant) {
         let busy = self.lanes.iter().filter(|(_, lane)| !lane.is_idle());
         let mut places: HashMap<TopicPartition, Option<NextBatch>> =
@@ -176,11 +176,11 @@ impl Sender {
         places.extend(fresh.map(|(place, next)| (place, Some(next))));
         let mut wake_at = now + SLEEP_MAX;
         if !places.is_empty() {
-            // Some of it may become too old to be sent: that is looked at often enough.
+            // Wake up often enough to expire batches after `delivery.timeout.ms`.
             let looks = self.config.delivery_timeout / 20 + Duration::from_millis(10);
             wake_at = wake_at.min(now + looks);
         }
-        // A full request leaves some out: not always the same ones.
+        // Shuffle, so that a full request does not always leave out the same partitions.
         let mut places: Vec<_> = places.into_iter().collect();
         fastrand::shuffle(&mut places);
         let mut shipments = HashMap::new();
@@ -202,7 +202,8 @@ impl Sender {
         (shipments, wake_at)
     }
 
-    /// What a partition may do next; under the common identity, if it can.
+    /// The next step of a partition's lane. A lane without an identity gets the shared one, if it
+    /// can use it.
     fn next_of(&mut self, place: &TopicPartition, now: Instant) -> Next {
         if !self.lanes.contains_key(place) {
             let lane = Lane::new(self.config.idempotence, self.config.max_in_flight);
@@ -220,8 +221,8 @@ impl Sender {
         lane.next(now)
     }
 
-    /// Puts a partition's next batch on the shipment to its leader, if there is room: `fresh`, or
-    /// one to be repeated.
+    /// Adds a partition's next batch to the shipment for its leader, if there is room. Without
+    /// `fresh`, it takes a batch to retry.
     fn load(
         &mut self,
         place: TopicPartition,
@@ -289,10 +290,11 @@ impl Sender {
             .expect("a courier lives as long as its orders, and has room for all under way");
     }
 
-    /// Asks for another identity, one at a time. Returns when it can be asked for, if not now.
+    /// Requests a new producer id, unless a request is in flight. Returns the time of the next
+    /// check.
     fn identify(&mut self, now: Instant) -> Instant {
         if self.transaction.is_some() {
-            // Something is missing already: what follows it must not be committed.
+            // A batch of the transaction is lost, so the later batches must not be committed.
             self.give_up_waiting(now, &Error::TransactionFailed);
             return now + SLEEP_MAX;
         }
@@ -311,7 +313,7 @@ impl Sender {
         }
     }
 
-    /// Asks for metadata where it is too old, or known to be wrong.
+    /// Refreshes metadata that is too old or known to be wrong.
     fn refresh(&mut self, now: Instant) {
         let image = self.cluster.image();
         let Some(topics) = self.staleness.take_due(now, image.topics.keys()) else {
@@ -349,7 +351,7 @@ impl Sender {
         }
     }
 
-    /// Nothing that waits can be sent, for a reason that will not pass.
+    /// Fails all waiting batches with a permanent error.
     fn give_up_waiting(&mut self, now: Instant, error: &Error) {
         for (_, batch) in self.accumulator.take_begun_before(now) {
             batch.fail(error.clone());
@@ -361,7 +363,7 @@ impl Sender {
         }
     }
 
-    /// Deals with what came back from a broker.
+    /// Handles the result of a request to a broker.
     fn receive(&mut self, returned: Returned) {
         let Returned { shipment, answer } = returned;
         if let Some(courier) = self.couriers.get_mut(&shipment.broker) {
@@ -399,16 +401,16 @@ impl Sender {
             message: result.error_message.clone(),
         };
         match result.error_code {
-            // It was written before, by an attempt whose answer was lost.
+            // An earlier attempt wrote the batch, and its response was lost.
             ErrorCode::DuplicateSequenceNumber => self.delivered(item, None),
             ErrorCode::MessageTooLarge => self.split(item, error),
-            // Behind another that failed: in order again once both are back.
+            // An earlier batch has failed. Retrying both restores the order.
             ErrorCode::OutOfOrderSequenceNumber if self.is_behind_others(&item) => {
                 self.again(item, error);
             }
-            // The broker has lost what this batch follows, or all it knew of this producer, or has
-            // it from another. None of that has written the batch. A transaction cannot go on as
-            // somebody else.
+            // The broker has lost the previous batch or the producer's state, or it has another
+            // epoch. The batch was not written, so retry it with a new identity. A transaction
+            // cannot change its identity.
             ErrorCode::OutOfOrderSequenceNumber
             | ErrorCode::UnknownProducerId
             | ErrorCode::InvalidProducerEpoch
@@ -428,7 +430,7 @@ impl Sender {
         lane.is_some_and(|lane| lane.is_behind_others(&item.parcel))
     }
 
-    /// Sends a batch that is too large for the topic in two parts, or gives a single record up.
+    /// Retries a batch that is too large for the topic in two parts. A single record fails.
     fn split(&mut self, item: Item, error: Error) {
         let lane = self.lanes.get_mut(&item.place);
         let (Some(halves), Some(lane)) = (item.parcel.batch.halves(), lane) else {
@@ -460,14 +462,14 @@ impl Sender {
         let image = self.cluster.image();
         let partition = image.partition(&item.place.topic, item.place.partition);
         match partition.and_then(|partition| partition.leader) {
-            // Who leads instead is known by now, perhaps from this very answer (KIP-951): a pause
-            // would help nobody.
+            // The new leader is already known, perhaps from this response (KIP-951). So retry
+            // without a pause.
             Some(leader) if leader != asked => self.again_after(Duration::ZERO, item, error),
             _ => self.again(item, error),
         }
     }
 
-    /// Sends it again after a pause that grows, unless it was tried often or long enough.
+    /// Retries a batch after a growing pause, unless `retries` or `delivery.timeout.ms` is used up.
     fn again(&mut self, item: Item, error: Error) {
         let pause = self.cluster.retry_pause(item.parcel.failures + 1);
         self.again_after(pause, item, error);
@@ -503,7 +505,7 @@ impl Sender {
     }
 }
 
-/// A producer id that nobody else has.
+/// Requests a new, unique producer id.
 async fn identity(cluster: &Cluster) -> Result<Identity, Error> {
     let attempt = async || {
         let connection = cluster.connect(Target::Any).await?;

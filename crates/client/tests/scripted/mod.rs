@@ -1,6 +1,6 @@
-//! Two brokers that do as a test says with what is produced to the one partition `t-0`.
+//! Two fake brokers with the one partition `t-0`. A test's script decides how they handle batches.
 //!
-//! Left alone they behave: the leader appends what is in order and refuses the rest, as Kafka does
+//! By default the leader appends batches that are in sequence and refuses the others, as Kafka does
 //! for an idempotent producer.
 
 use std::{
@@ -51,27 +51,27 @@ pub(crate) struct Arrival {
     pub(crate) values: Vec<String>,
 }
 
-/// What the broker does with it.
+/// How the broker handles a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
-    /// What a broker does.
+    /// Handles it normally.
     Behave,
     Refuse(ErrorCode),
-    /// Hands the partition over to that broker, and says so.
+    /// Moves the leadership to this broker, and names the new leader in the response.
     HandOver(i32),
-    /// Does what a broker does, and hangs up instead of answering.
+    /// Handles it normally, but closes the connection without a response.
     HangUp,
 }
 
 type Script = Box<dyn FnMut(&Arrival) -> Verdict + Send>;
 
-/// What both brokers know.
+/// The state that both brokers share.
 pub(crate) struct State {
     script: Script,
     ports: [u16; 2],
     leader: i32,
     leader_epoch: i32,
-    /// The sequence number that each producer goes on with.
+    /// The next expected sequence number of each producer.
     expected: HashMap<i64, i32>,
     next_producer_id: i64,
     pub(crate) arrivals: Vec<Arrival>,
@@ -117,7 +117,7 @@ impl Brokers {
         Self { state, ports }
     }
 
-    /// A producer with these settings beside the address of the first broker.
+    /// A producer with these settings, and the first broker as `bootstrap.servers`.
     pub(crate) fn producer(&self, properties: &[(&str, &str)]) -> Producer {
         let properties: Properties = properties.iter().copied().collect();
         let properties = properties.with("bootstrap.servers", self.bootstrap());
@@ -232,7 +232,7 @@ impl State {
         }
     }
 
-    /// `None` hangs up.
+    /// Returns `None` to close the connection.
     fn produce(&mut self, broker: i32, request: &ProduceRequest) -> Option<ProduceResponse> {
         let records = request.topic_data[0].partition_data[0]
             .records
@@ -263,7 +263,7 @@ impl State {
             Verdict::Behave | Verdict::HangUp => {}
         }
         if answer.error_code.is_error() {
-            // That was it.
+            // The batch was refused above.
         } else if broker == self.leader {
             match self.append(&arrival) {
                 Ok(base_offset) => answer.base_offset = base_offset,
@@ -310,7 +310,7 @@ impl State {
         Ok(base_offset)
     }
 
-    /// As if an unclean election had lost what the producer wrote last.
+    /// Simulates an unclean election that loses the producer's last batch.
     pub(crate) fn lose_last_batch(&mut self, producer_id: i64, records: i32) {
         *self.expected.get_mut(&producer_id).unwrap() -= records;
     }

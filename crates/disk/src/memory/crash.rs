@@ -1,8 +1,9 @@
-//! From a recorded history to the file systems that a crash could have left.
+//! Builds the file systems that a crash could have left, from a recorded history.
 //!
-//! At each point of the history some changes are durable, because a sync covers them, and the rest
-//! are *unsynced*. A power loss keeps any subset of the unsynced ones, and a write may be kept in
-//! part. The death of the process alone keeps them all, and tears at most the write under way.
+//! At each point of the history some changes are durable, because a sync covers them. The others
+//! are *unsynced*. A power loss keeps any subset of the unsynced changes, and may keep only a part
+//! of a write. If only the process dies, all changes are kept, but the write in progress may be
+//! torn.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -11,10 +12,10 @@ use std::path::Path;
 use super::MemoryDisk;
 use super::image::{Change, Image, NodeId};
 
-/// Disks write in units of this many bytes: a write is torn only at its multiples.
+/// The unit in which disks write, in bytes. A write is torn only at multiples of it.
 pub const SECTOR_BYTES: u64 = 512;
 
-/// What a sync with nothing to do is said to be for.
+/// The suffix in the site name of a sync that has no unsynced changes.
 const NOTHING: &str = ": nothing";
 
 #[derive(Debug, Clone)]
@@ -34,19 +35,19 @@ impl fmt::Display for Event {
     }
 }
 
-/// What happened to a file system, in order.
+/// The events of a file system, in order.
 #[derive(Debug, Clone)]
 pub struct History {
     pub(super) initial: Image,
     pub(super) events: Vec<Event>,
-    /// So many events were left by an earlier process.
+    /// The number of events that an earlier process left.
     pub(super) inherited: usize,
     pub(super) boot: u64,
 }
 
 impl History {
-    /// Every place the code syncs from, told apart by the kind of file and by what had changed.
-    /// Syncs with nothing to do are left out.
+    /// The names of all sync sites. A site is identified by the kind of file and the last change.
+    /// Syncs without unsynced changes are left out.
     pub fn sync_sites(&self) -> BTreeSet<String> {
         let site = |event: &Event| match event {
             Event::Sync { site, .. } if !site.contains(NOTHING) => Some(site.clone()),
@@ -55,15 +56,15 @@ impl History {
         self.events.iter().filter_map(site).collect()
     }
 
-    /// How many events came before the first sync from a place whose name contains `part`.
+    /// The number of events before the first sync whose site name contains `part`.
     pub fn events_before_sync(&self, part: &str) -> Option<usize> {
         let wanted =
             |event: &Event| matches!(event, Event::Sync { site, .. } if site.contains(part));
         self.events.iter().position(wanted)
     }
 
-    /// Visits every point of the history, from its beginning to after the last event. Syncs at
-    /// the place `ignored_site` are without effect, as if the code lacked them.
+    /// Visits every point of the history, from its start to after the last event. Syncs at
+    /// `ignored_site` have no effect, as if they were missing in the code.
     pub fn for_each_point(&self, ignored_site: Option<&str>, mut visit: impl FnMut(&CrashPoint)) {
         let mut point = self.beginning();
         if self.inherited == 0 {
@@ -100,11 +101,11 @@ impl History {
 /// A change that no sync covers yet.
 #[derive(Debug, Clone)]
 struct Unsynced {
-    /// Its place in the history.
+    /// Its index in the history.
     id: usize,
-    /// A sync of it failed: no later one makes it durable. So it is with the bytes of files. Names
-    /// are in the journal of the file system: a later sync writes them, or nothing is written any
-    /// more.
+    /// Whether a sync of this change failed, so that no later sync makes it durable. This applies
+    /// only to file contents. Names are in the file system's journal: either a later sync writes
+    /// them, or all later writes fail.
     lost: bool,
     change: Change,
 }
@@ -119,7 +120,7 @@ pub struct CrashPoint {
     unsynced: Vec<Unsynced>,
 }
 
-/// What a power loss leaves of one unsynced change.
+/// The part of one unsynced change that survives a power loss.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Kept {
     /// All of it.
@@ -147,18 +148,18 @@ impl CrashPoint {
         self.unsynced.len()
     }
 
-    /// Changes whenever something became durable: with [`unsynced_id`](Self::unsynced_id) it tells
-    /// equal states apart from different ones.
+    /// Changes whenever something becomes durable. Together with [`unsynced_id`](Self::unsynced_id)
+    /// it identifies a state.
     pub fn durable_version(&self) -> usize {
         self.durable_version
     }
 
-    /// The place of an unsynced change in the history.
+    /// The index of an unsynced change in the history.
     pub fn unsynced_id(&self, index: usize) -> usize {
         self.unsynced[index].id
     }
 
-    /// The number of sector boundaries inside an unsynced change: where it can tear.
+    /// The number of sector boundaries inside an unsynced change. It can tear at each of them.
     pub fn tears(&self, index: usize) -> u64 {
         match &self.unsynced[index].change {
             Change::Write { position, data, .. } => {
@@ -174,7 +175,7 @@ impl CrashPoint {
         matches!(self.unsynced[index].change, Change::Write { .. })
     }
 
-    /// The file system after a power loss here, by the fate of each unsynced change.
+    /// The file system after a power loss at this point. `kept` decides for each unsynced change.
     pub fn after_power_loss(&self, mut kept: impl FnMut(usize) -> Kept) -> MemoryDisk {
         let mut image = self.durable.clone();
         for (index, unsynced) in self.unsynced.iter().enumerate() {
@@ -183,8 +184,8 @@ impl CrashPoint {
         MemoryDisk::from_image(image, self.boot + 1)
     }
 
-    /// The file system after a power loss here that chance decides: `random` draws how likely a
-    /// change is to survive, then the fate of each, torn writes included.
+    /// The file system after a random power loss at this point. `random` first chooses the
+    /// probability that a change survives, then the result for each change, including torn writes.
     pub fn after_random_power_loss(&self, random: &mut fastrand::Rng) -> MemoryDisk {
         let kept_percent = *random
             .choice(&[0, 20, 50, 80, 100])
@@ -204,9 +205,9 @@ impl CrashPoint {
         })
     }
 
-    /// The file system after the death of the process here: what was not synced is there, and still
-    /// not synced. If the last event was a write and `written` is given, only that many bytes of it
-    /// were done.
+    /// The file system after the process dies at this point. Unsynced changes are kept, and stay
+    /// unsynced. If the last event was a write and `written` is given, only that many of its bytes
+    /// are kept.
     pub fn after_process_death(&self, written: Option<usize>) -> MemoryDisk {
         let disk = MemoryDisk::from_image(self.durable.clone(), self.boot);
         for unsynced in &self.unsynced {
@@ -222,7 +223,7 @@ impl CrashPoint {
         disk
     }
 
-    /// The bytes of the last event, if it was a write.
+    /// The length of the last event in bytes, if it was a write.
     pub fn last_write_len(&self) -> Option<usize> {
         match self.unsynced.last() {
             Some(Unsynced {
@@ -257,7 +258,7 @@ impl CrashPoint {
         let covered: Vec<_> = self.unsynced.extract_if(.., is_covered).collect();
         for Unsynced { id, change, .. } in &covered {
             self.durable.apply(change);
-            // What was lost before does not come back over what was written in its place.
+            // An older lost write must not overwrite this newer change after a crash.
             let older = self.unsynced.iter_mut().filter(|it| it.id < *id);
             older.for_each(|it| it.change.give_way(change));
         }
@@ -300,8 +301,8 @@ fn keep(image: &mut Image, change: &Change, kept: Kept) {
     }
 }
 
-/// Names the place of a sync of `node` by what it syncs: the kind of file, and the last change that
-/// was not synced yet, which is what the code wants to be durable.
+/// Names the site of a sync of `node`. The name has the kind of file and the last unsynced change,
+/// which the code wants to make durable.
 pub(super) fn site(events: &[Event], node: NodeId, path: &Path) -> String {
     let unsynced = events.iter().rev().find_map(|event| match event {
         Event::Sync { node: synced, .. } if *synced == node => Some(None),
@@ -326,7 +327,7 @@ fn describe(change: &Change) -> String {
     }
 }
 
-/// A name without what differs between files of one kind: offsets, topics, partitions and UUIDs.
+/// A file name without its variable parts: offsets, topics, partitions and UUIDs.
 fn kind(name: &str) -> String {
     if let Some((topic, rest)) = name.rsplit_once('-')
         && !topic.is_empty()

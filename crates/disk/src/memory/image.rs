@@ -1,7 +1,7 @@
 //! One state of the file system in memory, and the changes that lead from one to the next.
 //!
-//! A change may be applied to an image that lacks earlier ones: that is what a crash does. It then
-//! has the effect that is left of it; nothing here fails or panics over a missing predecessor.
+//! To simulate a crash, a change may be applied to an image that lacks earlier changes. It is then
+//! applied as far as possible. A missing earlier change never causes an error or a panic.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use super::EntryKind;
 
-/// A file or directory, whatever names it has. Never used twice.
+/// Identifies a file or directory, independently of its names. Ids are never reused.
 pub(super) type NodeId = u64;
 
 const ROOT: NodeId = 0;
@@ -40,7 +40,7 @@ impl Node {
     }
 }
 
-/// What can happen to a file system.
+/// A change to a file system.
 #[derive(Debug, Clone)]
 pub(super) enum Change {
     Write {
@@ -84,7 +84,7 @@ impl Change {
         matches!(self, Self::Write { file, .. } | Self::SetLen { file, .. } if *file == node)
     }
 
-    /// Takes over what a newer change has put in place of this write.
+    /// Updates this write with a newer change that has overwritten or truncated its bytes.
     pub(super) fn give_way(&mut self, newer: &Self) {
         let Self::Write {
             file,

@@ -18,21 +18,21 @@ use crate::{
     records::{AccessRuleRecord, Record},
 };
 
-/// Names longer than this are no names of anything.
+/// The longest resource name, principal or host in a rule, in bytes.
 const TEXT_BYTES_MAX: usize = 10_000;
 
-/// A rule with what it is about.
+/// An ACL binding: a resource pattern and a rule.
 pub type Binding = (ResourcePattern, AccessRule);
 
-/// Which rules are meant. A `None` matches everything.
+/// Selects rules. A `None` matches everything.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RuleFilter {
     /// Kafka's number; 1 for any type of resource.
     pub resource_type: i8,
     /// The name in the rule.
     pub name: Option<String>,
-    /// Kafka's number: 3 and 4 for the pattern types themselves, 1 for both, 2 for every rule that
-    /// counts for the name.
+    /// Kafka's number: 3 for literal, 4 for prefixed, 1 for both, 2 for every rule that applies to
+    /// the name.
     pub pattern_type: i8,
     /// The principal in the rule.
     pub principal: Option<String>,
@@ -45,7 +45,7 @@ pub struct RuleFilter {
 }
 
 impl RuleFilter {
-    /// Refuses numbers that mean nothing.
+    /// Refuses unknown numbers.
     pub fn check(&self) -> Result<(), Refusal> {
         let invalid = |what: &str, number: i8| {
             let message = format!("Invalid {what} {number} in the filter.");
@@ -66,7 +66,7 @@ impl RuleFilter {
         Ok(())
     }
 
-    /// Whether the rule is meant.
+    /// Whether the filter matches this rule.
     pub fn matches(&self, pattern: &ResourcePattern, rule: &AccessRule) -> bool {
         let is = |wanted: &Option<String>, text: &str| {
             wanted.as_deref().is_none_or(|wanted| wanted == text)
@@ -95,7 +95,7 @@ impl RuleFilter {
     }
 }
 
-/// Adds rules, each with its own outcome. One that is there already is no mistake.
+/// Adds rules. Each has its own result. A rule that already exists is not an error.
 pub fn create_rules(image: &MetadataImage, rules: &[Binding]) -> Vec<Result<Vec<Record>, Refusal>> {
     let rules = rules.iter().map(|(pattern, rule)| {
         check_level(image)?;
@@ -108,7 +108,7 @@ pub fn create_rules(image: &MetadataImage, rules: &[Binding]) -> Vec<Result<Vec<
     rules.collect()
 }
 
-/// Removes the rules that each filter matches, and says which these were.
+/// Removes the rules that the filters match, and returns the removed rules for each filter.
 pub fn delete_rules(
     image: &MetadataImage,
     filters: &[RuleFilter],
@@ -119,7 +119,7 @@ pub fn delete_rules(
         let all = image.acls.iter();
         let matching = all.filter(|(pattern, rule)| filter.matches(pattern, rule));
         let matching = matching.map(|(pattern, rule)| (pattern.clone(), rule.clone()));
-        // What an earlier filter has removed is not there any more.
+        // Skip the rules that an earlier filter has removed.
         let matching: Vec<_> = matching.filter(|binding| !gone.contains(binding)).collect();
         gone.extend(matching.iter().cloned());
         Ok(matching)

@@ -1,4 +1,4 @@
-//! Rules that come and go, and which of them a filter means.
+//! Tests of creating, deleting and filtering ACLs.
 #![allow(clippy::unwrap_used)]
 
 use super::*;

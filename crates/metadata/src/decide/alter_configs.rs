@@ -69,9 +69,9 @@ pub enum Operation {
     Subtract(Option<String>),
 }
 
-/// Decides for each resource, in order. The records of all successes belong into one batch.
+/// Decides for each resource, in order. The records of all successes belong in one batch.
 ///
-/// A resource that is named more than once does not change: the request may mean either.
+/// A resource that is named more than once is refused, because the request is ambiguous.
 pub fn alter_configs(
     image: &MetadataImage,
     alterations: &[Alteration],

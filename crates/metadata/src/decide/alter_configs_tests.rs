@@ -59,7 +59,7 @@ fn subtract(value: &str) -> Operation {
     Operation::Subtract(Some(value.to_owned()))
 }
 
-/// What the resource is configured to afterwards.
+/// The resource's configuration after the change.
 fn after(alteration: Alteration) -> Result<Vec<(String, String)>, Refusal> {
     let mut image = image();
     let resource = alteration.resource.clone();
@@ -106,7 +106,7 @@ fn operations_change_their_keys_and_no_others() {
         a(&[("retention.ms", set(" 7 "))]),
         &[compact, ("retention.ms", "7")],
     );
-    // What is not set can be deleted, also what does not exist.
+    // Deleting an unset key or an unknown key succeeds.
     let nothing = a(&[
         ("retention.bytes", Operation::Delete),
         ("nope", Operation::Delete),
@@ -127,7 +127,7 @@ fn lists_are_added_to_and_subtracted_from() {
         let expected = [("cleanup.policy", expected), retention];
         check(a(&[("cleanup.policy", operation)]), &expected);
     }
-    // A list that nobody has set begins with its default.
+    // An unset list starts from its default.
     let b = each(
         ConfigResource::topic("b"),
         &[("cleanup.policy", append("compact"))],

@@ -1,9 +1,10 @@
 //! AlterPartition: a leader proposes an in-sync set (KIP-497, KIP-704, KIP-841, KIP-903).
 //!
-//! Beyond Kafka, any replica may take itself out of the in-sync set, the leader included: it
-//! resigns when its disk cannot take records. If it says that it is recovering, it has lost what it
-//! had, and is not eligible any more (ELR). A replica outside the in-sync set may say so, too. This
-//! report always ends the leader epoch, because the leader still counts the replica's old fetches.
+//! Unlike in Kafka, any replica may remove itself from the in-sync set. The leader does this when
+//! its disk cannot take records. A replica that reports that it is recovering has lost its records,
+//! and is no longer an eligible leader replica (ELR). A replica outside the in-sync set may report
+//! this too. The report always ends the leader epoch, because the leader still counts the replica's
+//! old fetches.
 
 use odradek_protocol::{
     BrokerId, ErrorCode,
@@ -23,7 +24,7 @@ use crate::{
     records::Record,
 };
 
-/// Decides for each partition. Send the answer after the records are committed.
+/// Decides for each partition. Send the response after the records are committed.
 pub fn alter_partition(
     image: &MetadataImage,
     request: &AlterPartitionRequest,
@@ -75,7 +76,7 @@ pub fn alter_partition(
     (response, records)
 }
 
-/// The new state of one partition, and the error code of the answer. The state may equal the old
+/// The new state of one partition, and the error code for the response. The state may equal the old
 /// one. After `Err` the partition stays as it is.
 fn alter(
     image: &MetadataImage,
@@ -97,7 +98,7 @@ fn alter(
     check_epochs(partition, sender, wanted, resigns)?;
     let is_recovering = match wanted.leader_recovery_state {
         RECOVERED => false,
-        // A leader that may lack records has nobody in sync, and only an election makes it so.
+        // Only an election starts recovery, and a recovering leader must be alone in the ISR.
         RECOVERING if resigns || partition.is_recovering && isr.len() < 2 => true,
         _ => return Err(ErrorCode::InvalidRequest),
     };
@@ -131,8 +132,8 @@ fn alter(
     Ok((next, ErrorCode::None))
 }
 
-/// What follows if the wanted in-sync set is the present one without `sender`. Somebody else must
-/// be left who has every committed record.
+/// The event for a request that only removes `sender` from the in-sync set. Another replica with
+/// every committed record must remain.
 fn resignation<'a>(
     partition: &PartitionImage,
     sender: BrokerId,
@@ -159,8 +160,8 @@ fn resignation<'a>(
     })
 }
 
-/// Checks that the sender knows the current state of the partition, and that it leads the partition
-/// or takes itself out.
+/// Checks that the sender knows the current state of the partition, and that it is the leader or
+/// removes itself.
 fn check_epochs(
     partition: &PartitionImage,
     sender: BrokerId,

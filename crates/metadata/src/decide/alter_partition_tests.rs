@@ -5,7 +5,7 @@ use odradek_protocol::messages::alter_partition::{BrokerState, TopicRequest};
 use super::*;
 use crate::decide::sample_cluster::{Cluster, RULES, TOPIC};
 
-/// What the leader of partition 0 asks that knows everything.
+/// The request of the leader of partition 0, with all current epochs.
 fn wanted(cluster: &Cluster, isr: &[i32]) -> PartitionRequest {
     let partition = cluster.partition(0);
     let new_isr_with_epochs = isr.iter().map(|id| BrokerState {
@@ -40,7 +40,7 @@ fn request(
     }
 }
 
-/// Asks as broker `leader`, applies what is decided, and returns the answer for each partition.
+/// Sends a request as broker `leader`, applies the records, and returns each partition's response.
 fn ask(
     cluster: &mut Cluster,
     leader: i32,
@@ -52,7 +52,7 @@ fn ask(
     response.topics.pop().unwrap().partitions
 }
 
-/// Partition 0 on brokers 1, 2 and 3, led by broker 1 with nobody else in sync.
+/// Partition 0 on brokers 1, 2 and 3. Broker 1 leads and is the only in-sync replica.
 fn shrunk() -> Cluster {
     let mut cluster = Cluster::new(3, &[&[1, 2, 3]]);
     let alone = wanted(&cluster, &[1]);
@@ -88,9 +88,9 @@ fn a_replica_may_take_itself_out_but_nobody_else() {
         (2, vec![1], ErrorCode::InvalidRequest),
         (2, vec![2, 3], ErrorCode::InvalidRequest),
         (2, vec![1, 3], ErrorCode::None),
-        // Out already.
+        // Broker 2 has already left the ISR.
         (2, vec![1], ErrorCode::InvalidRequest),
-        // The leader: another one takes over.
+        // The leader resigns, and another replica takes over.
         (1, vec![3], ErrorCode::None),
         (3, vec![], ErrorCode::InvalidRequest),
     ] {
@@ -119,7 +119,7 @@ fn a_replica_that_has_lost_its_log_gives_way_to_one_that_is_complete() {
     assert_eq!(cluster.state(0), (Some(2), vec![2], vec![]));
     assert!(!cluster.partition(0).is_recovering);
 
-    // Nobody else is known to have every record.
+    // No other replica is known to have every record.
     let request = lost(&cluster, &[]);
     let answer = ask(&mut cluster, 2, vec![request]).pop().unwrap();
     assert_eq!(answer.error_code, ErrorCode::InvalidRequest);
@@ -206,7 +206,7 @@ fn both_forms_of_the_in_sync_set_may_stand_in_one_request() {
     );
 }
 
-/// Names these brokers instead, without their epochs.
+/// Replaces the requested ISR with these brokers, without their epochs.
 fn name(wanted: &mut PartitionRequest, isr: &[i32]) {
     wanted.new_isr_with_epochs.clear();
     wanted.new_isr = isr.to_vec();

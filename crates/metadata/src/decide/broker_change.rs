@@ -35,9 +35,9 @@ pub(super) fn change_brokers(
     let brokers: Vec<_> = changes.iter().map(|it| BrokerId(it.broker_id)).collect();
     let after = with_brokers(image, &changes);
     let mut records: Vec<_> = changes.into_iter().map(Record::from).collect();
-    // Passing over 10 000 partitions takes less than half a millisecond, deciding on 3 300 of them
-    // about three (measured). An index from brokers to partitions would save the smaller part, and
-    // cost memory and time at every other change.
+    // Measured: scanning 10 000 partitions takes less than 0.5 ms, and deciding on 3 300 of them
+    // about 3 ms. An index from brokers to partitions would save only the scan, and would cost
+    // memory and time at every other change.
     let active = Brokers::of(&after);
     for topic in after.topics.iter() {
         let concerned = (0..)

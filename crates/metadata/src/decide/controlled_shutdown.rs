@@ -88,7 +88,7 @@ mod tests {
         assert!(!may_stop(&cluster.image, BrokerId(1), moved, applied(50)));
         cluster.begin_shutdown(1);
         assert!(!may_stop(&cluster.image, BrokerId(1), moved, applied(50)));
-        // Nobody waits for a broker that is taken for dead.
+        // The shutdown does not wait for a fenced broker.
         cluster.fence(4);
         assert!(!may_stop(&cluster.image, BrokerId(1), moved, applied(49)));
         assert!(may_stop(&cluster.image, BrokerId(1), moved, applied(50)));

@@ -27,7 +27,7 @@ pub struct Growth {
 }
 
 /// Decides for each topic, in order, and returns the records of its new partitions. The records of
-/// all successes belong into one batch.
+/// all successes belong in one batch.
 ///
 /// A topic that is named more than once is refused, because the request is ambiguous.
 pub fn create_partitions(
@@ -155,8 +155,8 @@ mod tests {
     use super::*;
     use crate::records::{PartitionRecord, RegisterBrokerRecord, TopicRecord};
 
-    /// Brokers 1 to 3, the last one fenced, and the topics `one` and `two` with two partitions of
-    /// as many replicas.
+    /// Brokers 1 to 3, of which 3 is fenced. The topics `one` and `two` have two partitions each,
+    /// with one and two replicas.
     fn image() -> MetadataImage {
         let mut image = MetadataImage::default();
         for broker_id in 1..=3 {

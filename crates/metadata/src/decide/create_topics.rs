@@ -35,9 +35,9 @@ pub struct NewTopic {
     pub assignments: Vec<(i32, Vec<BrokerId>)>,
     /// The topic's own configs; a null value is an error.
     pub configs: Vec<(String, Option<String>)>,
-    /// Topic ids for a request that may be repeated after a lost answer: one id for each attempt,
-    /// the newest last. If an existing topic has one of them, an earlier attempt has created it.
-    /// Empty: the controller chooses a random id.
+    /// Topic ids for a request that may be retried after a lost response: one id for each attempt,
+    /// the newest last. If an existing topic has one of them, an earlier attempt has created it. If
+    /// this is empty, the controller chooses a random id.
     pub ids: Vec<Uuid>,
 }
 
@@ -69,7 +69,7 @@ pub struct CreatedTopic {
     pub records: Vec<Record>,
 }
 
-/// Decides for each topic, in order. The records of all successes belong into one batch.
+/// Decides for each topic, in order. The records of all successes belong in one batch.
 ///
 /// `new_id` returns random ids. Unusable ones are skipped.
 pub fn create_topics(
@@ -125,12 +125,12 @@ pub fn is_usable(id: Uuid) -> bool {
     !id.is_nil() && first >> 2 != DASH
 }
 
-/// The names that are taken, here or earlier in the request.
+/// The names that are taken, by existing topics or earlier in the request.
 struct Names<'a> {
     image: &'a MetadataImage,
     /// How often each name occurs in the request.
     asked: HashMap<&'a str, usize>,
-    /// Taken names that could collide, by the form under which they do.
+    /// The taken names that could collide, by their collision key.
     colliding: HashMap<String, String>,
 }
 

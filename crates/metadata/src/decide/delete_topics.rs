@@ -29,7 +29,7 @@ pub struct DeletedTopic {
     pub id: Uuid,
 }
 
-/// Decides for each reference, in order. The records of the successes belong into one batch.
+/// Decides for each reference, in order. The records of the successes belong in one batch.
 ///
 /// A topic that is named more than once is refused, because the request may be a mistake.
 pub fn delete_topics(

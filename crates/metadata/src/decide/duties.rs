@@ -1,5 +1,4 @@
-//! Checks for cordons, drains and removals: a change that could never come true is refused, and
-//! changes nothing.
+//! Checks for cordons, drains and removals. A change that could never be completed is refused.
 //!
 //! A [`Duty`] is part of the broker's configuration, so these checks hold for every tool that can
 //! configure a broker.
@@ -18,8 +17,8 @@ use crate::{
     records::{ConfigRecord, Record},
 };
 
-/// Checks decided changes of configurations, one after the other, and refuses those after which no
-/// other broker could take over. `voters` vote on the metadata.
+/// Checks decided configuration changes in order. Refuses a change if no other broker could take
+/// over after it. `voters` are the voters of the metadata quorum.
 pub fn review_duties(
     image: &MetadataImage,
     decided: Vec<Result<Vec<Record>, Refusal>>,
@@ -40,8 +39,8 @@ pub fn review_duties(
     each.collect()
 }
 
-/// Cancels the moves away from brokers whose removal `changes` cancel. The caller commits these
-/// records after `changes`.
+/// If `changes` cancel the removal of a broker, cancels the moves away from that broker. The caller
+/// commits the returned records after `changes`.
 pub fn call_off_removals(
     image: &MetadataImage,
     changes: &[Record],
@@ -147,7 +146,7 @@ fn check_others_lead(image: &MetadataImage, broker: BrokerId) -> Result<(), Refu
     ))
 }
 
-/// Most of the remaining voters must run.
+/// A majority of the remaining voters must be active.
 fn check_vote(image: &MetadataImage, broker: BrokerId, voters: &[BrokerId]) -> Result<(), Refusal> {
     if !voters.contains(&broker) {
         return Ok(());

@@ -13,7 +13,7 @@ use crate::{
 
 const VOTERS: [BrokerId; 3] = [BrokerId(1), BrokerId(2), BrokerId(3)];
 
-/// Sets a key of a broker as a request for a change of its configuration does.
+/// Sets a config key of a broker, with the same checks as for a request.
 fn set(cluster: &mut Cluster, broker: i32, key: &str, value: Option<&str>) -> Result<(), String> {
     let resource = ConfigResource::broker(BrokerId(broker));
     let decided = vec![Ok(vec![config_record(&resource, key, value).into()])];
@@ -93,7 +93,7 @@ fn most_voters_stay_and_are_there() {
     let mut cluster = Cluster::new(4, &[]);
     cluster.fence(3);
     refused(&mut cluster, 1, LEAVING, "start broker 3 first");
-    // The one that is away may go.
+    // The inactive voter may leave.
     set(&mut cluster, 3, LEAVING, Some("true")).unwrap();
     set(&mut cluster, 1, LEAVING, Some("true")).unwrap();
     refused(&mut cluster, 2, LEAVING, "the last vote");
@@ -106,7 +106,7 @@ fn a_broker_that_stays_after_all_keeps_what_was_on_its_way() {
     assert_eq!(cluster.state(0).0, Some(2), "it leads nothing any more");
     cluster.commit(removal::carry_on(&cluster.image, &VOTERS, RULES));
     assert!(cluster.partition(0).moving.is_some());
-    // Another move is none of its business.
+    // A move to the leaving broker is refused.
     cluster.reassign(1, Some(&[2, 1])).unwrap_err();
     set(&mut cluster, 1, LEAVING, None).unwrap();
     assert_eq!(cluster.partition(0).moving, None);

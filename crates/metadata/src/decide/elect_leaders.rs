@@ -53,8 +53,9 @@ pub fn change_leader(
         .ok_or_else(|| of_partition(present, election))
 }
 
-/// Elects preferred replicas that are on the brokers `candidates`, are in sync and do not lead. At
-/// most `partitions_max` at once, so that not all clients look for new leaders at the same time.
+/// Elects the preferred replicas on the brokers `candidates`, if they are in sync and do not lead.
+/// Changes at most `partitions_max` partitions, so that not all clients look for new leaders at the
+/// same time.
 pub fn restore_preferred_leaders(
     image: &MetadataImage,
     candidates: &[BrokerId],

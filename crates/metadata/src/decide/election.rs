@@ -11,11 +11,11 @@
 //! - The leader epoch grows with each change of the leader, also when the partition loses its
 //!   leader, and when a replica is removed. The partition epoch grows with each change.
 //!   [`alter_partition`](super::alter_partition) raises the epochs in two more cases.
-//! - A drained broker leads a partition only if no other replica in sync can.
+//! - A drained broker leads a partition only if no other in-sync replica can.
 //! - A move to other brokers ends when all new replicas are in sync, and at least
-//!   `min.insync.replicas` of them.
+//!   `min.insync.replicas` of the target replicas are in sync.
 //!
-//! Deliberately absent: the choice of the partitions, and of the moment.
+//! The callers choose which partitions to check, and when.
 
 use std::str::FromStr;
 
@@ -55,7 +55,7 @@ impl<'a> Brokers<'a> {
 }
 
 /// The configuration of elections. The caller gives the defaults for values that neither the topic
-/// nor the cluster has; they must be the same on every broker.
+/// nor the cluster sets. The defaults must be the same on every broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ElectionRules {
     /// `min.insync.replicas`, at least 1.
@@ -106,7 +106,7 @@ fn value<T: FromStr>(configs: &ConfigMap, key: &str) -> Option<T> {
 /// An event that may change the state of a partition.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Event<'a> {
-    /// The state of brokers has changed, or the configuration.
+    /// The state of brokers or the configuration has changed.
     Review,
     /// Elect the first replica, if it is active and in sync.
     PreferFirst,
@@ -115,7 +115,7 @@ pub(super) enum Event<'a> {
         isr: &'a [BrokerId],
         is_recovering: bool,
     },
-    /// This replica lost records: the last ones it had not flushed, or everything.
+    /// This replica has lost records: either its unflushed records, or all of them.
     Lost { broker: BrokerId, everything: bool },
 }
 
@@ -207,7 +207,7 @@ fn follow_up(
     Some(next)
 }
 
-/// Ends the move of a partition, if it may end: the replicas that it shall have remain.
+/// Completes the move of a partition, if possible. Only the target replicas remain.
 fn arrive(partition: &mut PartitionImage, brokers: &Brokers<'_>, rules: ElectionRules) {
     let Some(moving) = &partition.moving else {
         return;
@@ -280,8 +280,9 @@ fn in_sync_leader(
     leaders.next().or_else(|| in_order.clone().next())
 }
 
-/// Finds a leader where nobody is in sync. It is then alone in sync. A replica that the partition
-/// is just moving to is no candidate: the move would end with the little that it has.
+/// Elects a leader when no replica is in sync. The leader is then the only in-sync replica. An
+/// unclean election skips replicas that a move is adding, because the move would end with their
+/// incomplete log.
 fn elect(
     partition: &PartitionImage,
     complete: &[BrokerId],
@@ -292,10 +293,11 @@ fn elect(
     let eligible = complete.iter().copied().find(|id| brokers.is_active(*id));
     let unclean = || {
         let last_leader = last_leader.filter(|id| complete.is_empty() && brokers.is_active(*id));
-        // Those to which the partition is moving may have next to nothing.
+        // Replicas that a move is adding may be almost empty.
         let moving = partition.moving.as_deref();
         let settled = moving.map_or(&partition.replicas, |moving| &moving.from);
-        // A person chooses the leader with a reassignment, which cannot end without a leader.
+        // Prefer the move's targets: an operator can choose the leader with a reassignment, which
+        // cannot complete without a leader.
         let wanted = moving.iter().flat_map(|moving| &moving.to);
         let mut in_order = wanted.chain(settled).copied();
         let anyone = in_order.find(|id| settled.contains(id) && brokers.is_active(*id));

@@ -1,11 +1,12 @@
-//! `min.insync.replicas`, `unclean.leader.election.enable` or the duty of a broker changes:
-//! partitions get the state that follows from the new value, in the same entry of the metadata log.
+//! Updates partitions when `min.insync.replicas`, `unclean.leader.election.enable` or the duty of a
+//! broker changes. The updates are in the same entry of the metadata log as the new value.
 //!
-//! A lower minimum may let a leader commit what its eligible replicas lack, so these are forgotten
-//! in the moment in which it takes effect. They stay where still too few replicas are in sync.
+//! With a lower minimum, a leader may commit records that its eligible leader replicas (ELR) lack.
+//! So the ELR is cleared when the new minimum takes effect, unless too few replicas are still in
+//! sync.
 //!
-//! What a configuration file says may differ from one controller to the next. So each controller
-//! begins with [`review_all`].
+//! Controllers may have different configuration files. So each controller begins with
+//! [`review_all`].
 
 use super::election::{Brokers, ElectionRules, Event, next_state};
 use crate::{
@@ -14,8 +15,8 @@ use crate::{
     records::Record,
 };
 
-/// The records of partitions whose state does not follow from `rules`: another controller had
-/// others in its configuration file.
+/// The records for partitions whose state does not match `rules`, because the previous controller
+/// had a different configuration file.
 pub fn review_all(image: &MetadataImage, rules: ElectionRules) -> Vec<Record> {
     let brokers = Brokers::of(image);
     let topics = image.topics.iter();
@@ -26,8 +27,8 @@ pub fn review_all(image: &MetadataImage, rules: ElectionRules) -> Vec<Record> {
     records.collect()
 }
 
-/// The records of changed partitions. They belong into the same entry as `changes`, which has the
-/// new configs.
+/// The records of changed partitions. They belong in the same entry as `changes`, which has the new
+/// configs.
 pub fn review_partitions(
     image: &MetadataImage,
     changes: &[Record],
@@ -62,7 +63,7 @@ pub fn review_partitions(
     records
 }
 
-/// The partitions of one topic that get another state; `rules` are those of the topic.
+/// The records for the partitions of one topic whose state changes. `rules` are the topic's rules.
 fn review(topic: &TopicImage, brokers: &Brokers<'_>, rules: ElectionRules) -> Vec<Record> {
     let partitions = (0..).zip(&topic.partitions);
     let changed = partitions.filter_map(|(index, partition)| {

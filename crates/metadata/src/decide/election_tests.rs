@@ -19,7 +19,7 @@ const BROKERS: i32 = 4;
 
 const PARTITIONS: [&[i32]; 5] = [&[1, 2, 3], &[2, 3, 4], &[3, 1], &[4], &[4, 3, 2, 1]];
 
-/// Something that happens to the cluster. What makes no sense at the moment does nothing.
+/// An event in the cluster. An event that is not possible in the current state does nothing.
 #[derive(Debug, Clone, Copy)]
 enum Step {
     Fence(i32),
@@ -34,7 +34,7 @@ enum Step {
     Leave(i32, i32),
     RestorePreferredLeaders,
     ElectUncleanly(i32),
-    /// To the brokers from that one on, as many as the number says.
+    /// Moves a partition to consecutive brokers: the partition, the first broker and the count.
     Reassign(i32, i32, i32),
     CallOffMove(i32),
     SetMinInsyncReplicas(u8),
@@ -111,7 +111,7 @@ fn take(cluster: &mut Cluster, step: Step) {
             let replicas = (0..count).map(|next| (first + next - 1) % BROKERS + 1);
             let replicas: Vec<_> = replicas.collect();
             let had_enough = has_enough(cluster, partition);
-            // Refused if one of them is away.
+            // Refused if one of the new brokers is not active.
             let _ = cluster.reassign(partition, Some(&replicas));
             assert!(!had_enough || has_enough(cluster, partition));
         }
@@ -129,32 +129,32 @@ fn take(cluster: &mut Cluster, step: Step) {
     }
 }
 
-/// Whether as many replicas are in sync as a produce needs.
+/// Whether enough replicas are in sync for a produce request.
 fn has_enough(cluster: &Cluster, index: i32) -> bool {
     let partition = cluster.partition(index);
     let min_isr = RULES.of_topic(&cluster.image, "t").min_insync_replicas;
     min_isr.min(partition.replication_factor()) <= partition.isr.len()
 }
 
-/// What an observer knows of one partition that sees every state and every record.
+/// A model of one partition. It sees every state and every record.
 #[derive(Debug, Default)]
 struct Observer {
-    /// Who has every committed record.
+    /// The replicas that have every committed record.
     complete: BTreeSet<BrokerId>,
-    /// Who led in each epoch, in which registration.
+    /// The leader of each leader epoch, with its broker epoch.
     leaders: BTreeMap<LeaderEpoch, (BrokerId, u64)>,
     last: Option<PartitionImage>,
 }
 
 impl Observer {
-    /// Compares the new state with what was, and commits a record if that is possible.
+    /// Compares the new state with the previous one, and commits a record if possible.
     fn observe(&mut self, partition: &PartitionImage, step: Step, image: &MetadataImage) {
         let min_isr = RULES.of_topic(image, "t").min_insync_replicas;
         self.lose_records(step);
         if let Step::Join(_, replica) = step
             && partition.isr.contains(&BrokerId(replica))
         {
-            // The leader let it in because it had caught up. A move may have ended with that.
+            // The leader added the replica because it had caught up. This may have ended a move.
             self.complete.insert(BrokerId(replica));
         }
         self.check_epochs(partition);
@@ -193,10 +193,10 @@ impl Observer {
                 partition.is_recovering,
                 "a leader lacks records, and nobody says so"
             );
-            // From now on its log is what counts.
+            // From now on, the new leader's log defines the committed records.
             self.complete = BTreeSet::from([leader]);
         }
-        // Whoever is in sync has caught up; all others lack what is committed now.
+        // In-sync replicas have caught up. All others lack the record that is committed now.
         self.complete.extend(isr);
         if min_isr.min(partition.replication_factor()) <= isr.len() {
             self.complete = isr.iter().copied().collect();

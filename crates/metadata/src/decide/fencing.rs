@@ -16,8 +16,8 @@ use crate::{
     records::{Record, RegisterBrokerRecord},
 };
 
-/// Fences brokers. Each is named with the epoch of its registration. Returns no records for a
-/// broker that is fenced already or has registered again: then the dead process was an earlier one.
+/// Fences brokers, each given with its broker epoch. Returns no records for a broker that is
+/// already fenced, or that has registered again with a new process.
 ///
 /// Brokers that died together must be fenced together. If they were fenced one after the other, the
 /// first one would seem to lack the records of the others, and could no longer be elected, although
@@ -30,7 +30,7 @@ pub fn fence(
     change_brokers(image, as_fenced(image, brokers), Event::Review, rules)
 }
 
-/// Gives some partitions the state that [`fence`] would give them, without fencing anybody. The
+/// Gives some partitions the state that [`fence`] would give them, without fencing the brokers. The
 /// cost does not depend on the number of other partitions.
 ///
 /// Only partitions that keep an in-sync replica change. So the result is also valid if the brokers
@@ -109,7 +109,7 @@ mod tests {
         assert_eq!(cluster.state(0), (Some(2), vec![2, 3], vec![]));
         assert_eq!(cluster.state(1), (Some(2), vec![2, 3], vec![]));
         assert_eq!(cluster.partition(0).leader_epoch, LeaderEpoch(1));
-        // It only followed here, so the leader goes on in its epoch.
+        // The fenced broker was only a follower here, so the leader epoch stays the same.
         assert_eq!(cluster.partition(1).leader_epoch, LeaderEpoch(0));
     }
 
@@ -132,8 +132,9 @@ mod tests {
         }
     }
 
-    /// Brokers 2 and 3 lost power, broker 1 only its process. Fenced one after the other, broker 1
-    /// would be out, and broker 3 would lead with what it has left.
+    /// Brokers 2 and 3 lost power, and on broker 1 only the process died. If they were fenced one
+    /// after the other, broker 1 would not be eligible, and broker 3 would lead with an incomplete
+    /// log.
     #[test]
     fn of_brokers_that_went_together_the_one_that_lost_nothing_leads() {
         let mut cluster = Cluster::new(3, &[&[3, 2, 1]]);

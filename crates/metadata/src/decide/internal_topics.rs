@@ -4,8 +4,8 @@
 //! grown to three would lose all committed offsets with the disk of its first broker.
 //!
 //! Only the first registration of a broker adds replicas. So an administrator can still lower the
-//! number of replicas, for example to shrink the cluster. A broker that registers with a cordon
-//! gets them when the cordon ends.
+//! number of replicas, for example to shrink the cluster. A broker that is cordoned when it
+//! registers gets its replicas when the cordon ends.
 
 use odradek_protocol::BrokerId;
 
@@ -30,8 +30,9 @@ pub struct InternalTopic {
     pub replicas: usize,
 }
 
-/// Starts a move to `broker` for each partition that lacks replicas although it is on all brokers.
-/// `image` is the metadata before the registration; the records belong behind its records.
+/// Adds a replica on `broker` to each partition that has too few replicas although it is on all
+/// other brokers. `image` is the metadata before the registration. Commit the returned records
+/// after those of the registration.
 pub fn extend_to(
     image: &MetadataImage,
     broker: BrokerId,
@@ -44,8 +45,8 @@ pub fn extend_to(
     moves_to(image, broker, topics, rules)
 }
 
-/// The same for each broker without replicas whose cordon ends by the records in `changes`. `image`
-/// is the metadata before these records.
+/// Like `extend_to`, for each broker without replicas whose cordon `changes` end. `image` is the
+/// metadata before `changes`.
 pub fn extend_after_cordon(
     image: &MetadataImage,
     changes: &[Record],
@@ -115,7 +116,7 @@ mod tests {
         image::{ConfigResource, config_record},
     };
 
-    /// Registers a broker, and returns the replicas that partition 0 then has or gets.
+    /// Registers a broker, and returns the current or target replicas of partition 0.
     fn register(cluster: &mut Cluster, broker: i32) -> Vec<i32> {
         let topics = [InternalTopic {
             name: "t",

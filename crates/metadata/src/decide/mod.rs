@@ -8,27 +8,27 @@
 //! - [`create_topics`], [`create_partitions`], [`delete_topics`]: create, extend and delete topics
 //! - `placement`: chooses the brokers of new partitions
 //! - [`producer_ids`]: blocks of ids for idempotent producers
-//! - [`acls`], [`scram`]: access rules, and what users log in with
+//! - [`acls`], [`scram`]: ACLs and SCRAM credentials
 //! - [`quotas`]: the limits of users, client ids and addresses
-//! - [`update_features`]: what the whole cluster agrees to use
+//! - [`update_features`]: the feature levels of the cluster
 //!
-//! A broker's life:
-//! - [`registration`]: it starts
+//! The lifecycle of a broker:
+//! - [`registration`]: a broker starts
 //! - [`internal_topics`]: a new broker gets the replicas that internal topics lack
-//! - [`fencing`]: it is taken for dead, or shows that it lives
-//! - [`controlled_shutdown`]: it wants to stop
-//! - [`duties`]: an operator takes new replicas, leaders or everything from it
-//! - [`removal`]: its replicas move away for good
-//! - [`unregistration`]: it is gone for good
-//! - `broker_change`: what these have in common
+//! - [`fencing`]: fences a broker that seems dead, and unfences it when it is alive
+//! - [`controlled_shutdown`]: a broker wants to stop
+//! - [`duties`]: an operator cordons, drains or removes a broker
+//! - [`removal`]: moves all replicas away from a leaving broker
+//! - [`unregistration`]: removes a broker from the metadata
+//! - `broker_change`: the code that these modules share
 //!
 //! Leaders and in-sync sets:
 //! - [`election`]: the rules, for every change of a partition
 //! - [`alter_partition`]: a leader proposes an in-sync set
 //! - [`elect_leaders`], [`reassign_partitions`]: an operator asks for another leader, or for other
 //!   replicas
-//! - [`election_configs`]: the configuration that elections depend on changes
-//! - [`shortage`]: which partitions are left with too few replicas in sync
+//! - [`election_configs`]: updates partitions when the configuration of elections changes
+//! - [`shortage`]: finds the partitions that fall below `min.insync.replicas`
 
 pub mod acls;
 pub mod alter_configs;

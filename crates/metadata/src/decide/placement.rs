@@ -73,7 +73,7 @@ pub(super) fn is_cordoned(image: &MetadataImage, broker: BrokerId) -> bool {
     Duty::Cordoned <= image.duty(broker)
 }
 
-/// All brokers that may get replicas, with what they hold now.
+/// All brokers that may get replicas, with their current numbers of leaders and replicas.
 pub(super) fn brokers(image: &MetadataImage) -> impl Iterator<Item = Broker> {
     let mut leaders = HashMap::<BrokerId, usize>::new();
     let mut replicas = HashMap::<BrokerId, usize>::new();
@@ -157,7 +157,7 @@ pub(super) fn first_state(
     let registered = |id: &BrokerId| image.brokers.get(id);
     let active = brokers.iter().filter(|id| image.is_active(**id));
     let isr: Vec<i32> = active.map(|id| id.0).collect();
-    // A broker with several log directories chooses by itself.
+    // A broker with several log directories chooses the directory itself.
     let directory = |id| match registered(id).map(|broker| broker.directories.as_slice()) {
         Some([only]) => *only,
         _ => Uuid::nil(),
@@ -225,7 +225,7 @@ mod tests {
         image.apply(stopping.into(), 2).unwrap();
         let placed = Placer::new(&image).place(&[], 8, 2).unwrap();
         assert!(!placed.iter().flatten().any(|id| *id == BrokerId(2)));
-        // A request may name it all the same; it joins when it is back and has caught up.
+        // A request may still name it. It joins the ISR when it is back and has caught up.
         let named = first_state(&image, Uuid::nil(), 0, &[2, 1].map(BrokerId));
         assert_eq!((named.leader, named.isr), (1, vec![1]));
     }
@@ -251,7 +251,7 @@ mod tests {
             !two.iter().flatten().any(|id| *id == BrokerId(1)),
             "{two:?}"
         );
-        // With fewer brokers than replicas it gets its share, and is in sync when it is back.
+        // With too few active brokers it gets a replica too, which joins the ISR when it is back.
         let three = placer.place(&[], 1, 3).unwrap().remove(0);
         assert_eq!(three[2], BrokerId(1));
         let partition = first_state(&image, Uuid::nil(), 0, &three);

@@ -3,7 +3,7 @@
 //!
 //! The controller does not drive a move. It adds the new replicas, and they catch up like all
 //! followers. When the last one joins the in-sync set, the old ones are removed (`election`). So a
-//! move continues under a new controller. To cancel a move is to move back.
+//! move continues under a new controller. Cancelling a move starts a move back to the old replicas.
 
 use odradek_protocol::{BrokerId, ErrorCode};
 
@@ -29,8 +29,8 @@ pub struct Reassignment {
     pub replicas: Option<Vec<BrokerId>>,
 }
 
-/// Decides for each partition, in order. The records of all successes belong into one batch.
-/// Without `may_change_factor` a partition keeps its number of replicas (KIP-860).
+/// Decides for each partition, in order. The records of all successes belong in one batch. Without
+/// `may_change_factor` a partition keeps its number of replicas (KIP-860).
 pub fn reassign_partitions(
     image: &MetadataImage,
     wanted: &[Reassignment],
@@ -92,8 +92,8 @@ fn reassign(
 }
 
 /// The partition with its old and its new replicas. Replicas that an earlier move has added are
-/// removed, unless they may have records that no other replica has. Those are removed when this
-/// move ends.
+/// removed. If such a replica may have records that no other replica has, it stays until this move
+/// ends.
 pub(super) fn on_the_way(
     present: &PartitionImage,
     from: &[BrokerId],

@@ -34,7 +34,7 @@ fn old_replicas_go_when_all_new_ones_are_in_sync() {
     assert_eq!(BrokerId::list_to_wire(&partition.replicas), [4, 5, 1]);
     assert_eq!(partition.moving, None);
     assert_eq!(partition.directories.len(), 3);
-    // The leader stays as long as it may: clients need not look for another one.
+    // The leader is kept if possible, so that clients need not look for another one.
     assert_eq!(cluster.state(0), (Some(1), vec![4, 5, 1], vec![]));
     // Fetches of the removed replicas must not count if they are added again.
     assert_eq!(partition.leader_epoch.0, 1);
@@ -83,7 +83,7 @@ fn a_move_that_is_called_off_leaves_nobody_behind_who_alone_has_the_records() {
     cluster.reassign(0, Some(&[2, 3])).unwrap();
     cluster.join(0, 2);
     cluster.fence(1);
-    // Broker 2 goes on alone, and then it goes, too.
+    // Broker 2 continues alone, and then is fenced too.
     cluster.fence(2);
     cluster.reassign(0, None).unwrap();
     cluster.unfence(1);
@@ -126,9 +126,9 @@ fn what_cannot_be_is_refused_and_changes_nothing() {
         (0, Some(&[1, 9][..]), ErrorCode::InvalidReplicaAssignment),
         (0, Some(&[1, 1]), ErrorCode::InvalidReplicaAssignment),
         (0, Some(&[]), ErrorCode::InvalidReplicaAssignment),
-        // It does not serve.
+        // Broker 4 is not active.
         (0, Some(&[1, 4]), ErrorCode::InvalidReplicaAssignment),
-        // Two have to be in sync.
+        // `min.insync.replicas` is 2.
         (0, Some(&[1]), ErrorCode::InvalidReplicaAssignment),
         (0, None, ErrorCode::NoReassignmentInProgress),
         (1, Some(&[1]), ErrorCode::UnknownTopicOrPartition),

@@ -1,4 +1,4 @@
-//! A broker starts: it says who it is, and is known from then on.
+//! Registers a broker when it starts.
 
 use std::iter;
 
@@ -56,7 +56,7 @@ pub enum Predecessor {
 ///
 /// Each partition that the last process led gets another leader, or none, and so a new leader
 /// epoch. A replica that may have lost records is neither in sync nor eligible (ELR). If no other
-/// replica is eligible, the last known leader leads all the same, unless it has a new disk.
+/// replica is eligible, the last known leader still leads, unless it has a new disk.
 ///
 /// Returns no records if this start is registered already.
 pub fn register(
@@ -90,8 +90,8 @@ pub fn register(
     Ok(records)
 }
 
-/// The broker asks again. The process that asked first may have ended before it opened its logs,
-/// and this one may listen elsewhere.
+/// Handles a repeated registration with the same incarnation id. The first process may have ended
+/// before it opened its logs, and this one may have other listeners.
 fn register_again(
     image: &MetadataImage,
     known: &BrokerImage,
@@ -136,8 +136,8 @@ fn check_predecessor(
     ))
 }
 
-/// Checks that a broker belongs to this cluster, and can read what the others write. The first one
-/// founds the cluster, at the highest levels that it knows.
+/// Checks that a broker belongs to this cluster and supports its feature levels. The first broker
+/// creates the cluster, at the highest levels that it supports.
 fn found_cluster(
     image: &MetadataImage,
     registration: &Registration,
@@ -281,7 +281,7 @@ mod tests {
         );
     }
 
-    /// The process before it ended without opening its logs.
+    /// The previous process ended without opening its logs.
     #[test]
     fn a_start_that_goes_on_elsewhere_keeps_its_epoch() {
         let mut cluster = Cluster::new(2, &[&[1, 2]]);

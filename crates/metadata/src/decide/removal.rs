@@ -4,7 +4,8 @@
 //! The next step follows from the metadata: the duty of the broker, the places of its replicas, and
 //! whether it runs. So each new controller can continue a removal.
 //!
-//! Deliberately absent: the broker's vote in the metadata quorum, which is taken away in between.
+//! This module does not remove the broker's vote in the metadata quorum. That happens between the
+//! two steps.
 
 use std::sync::Arc;
 
@@ -23,7 +24,7 @@ use crate::{
     records::Record,
 };
 
-/// So many partitions move away from leaving brokers at the same time. With more of them, each
+/// The most partitions that move away from leaving brokers at the same time. With more, each move
 /// would take longer, and the removal would not end sooner.
 const MOVES_MAX: usize = 64;
 
@@ -39,7 +40,7 @@ pub fn carry_on(image: &MetadataImage, members: &[BrokerId], rules: ElectionRule
     // A refused move may be possible when another broker is back.
     let mut records: Vec<_> = moves.into_iter().flatten().flatten().collect();
     for broker in leaving.iter().filter(|id| !members.contains(id)) {
-        // Refused while it runs or has replicas.
+        // Refused while the broker runs or has replicas.
         records.extend(unregistration::unregister(image, *broker).unwrap_or_default());
     }
     records

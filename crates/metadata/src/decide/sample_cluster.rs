@@ -1,5 +1,4 @@
-//! A small cluster for the tests of decisions: every change goes through the decision that makes
-//! it.
+//! A small cluster for the tests of decisions. Every change is made by the real decision function.
 
 use odradek_protocol::{
     BrokerId, ErrorCode,
@@ -38,7 +37,7 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Active brokers from 1 on, and a topic with partitions on these replicas.
+    /// Active brokers with ids from 1, and a topic with partitions on these replicas.
     pub(crate) fn new(brokers: i32, partitions: &[&[i32]]) -> Self {
         let mut cluster = Self {
             image: MetadataImage::default(),
@@ -120,7 +119,7 @@ impl Cluster {
         self.commit(records.expect("the broker is registered"));
     }
 
-    /// An operator wants a partition on these brokers, or calls off its move.
+    /// Reassigns a partition to these brokers. `None` cancels its move.
     pub(crate) fn reassign(
         &mut self,
         partition: i32,
@@ -145,7 +144,7 @@ impl Cluster {
         self.report(partition, &isr);
     }
 
-    /// The leader says who is in sync with it.
+    /// The leader reports this in-sync set.
     pub(crate) fn report(&mut self, partition: i32, isr: &[i32]) {
         let present = self.partition(partition);
         let leader = present.leader.expect("only a leader reports").0;
@@ -173,7 +172,8 @@ impl Cluster {
         self.commit(records);
     }
 
-    /// What a broker sends that has lost nothing. Its directory has its own number.
+    /// The registration of a broker that has lost no records. Its directory id equals its broker
+    /// id.
     pub(crate) fn registration(&self, broker: i32) -> Registration {
         let known = self.image.brokers.get(&BrokerId(broker));
         Registration {

@@ -1,4 +1,4 @@
-//! What users log in with by SCRAM is set and removed (KIP-554).
+//! Sets and removes the SCRAM credentials of users (KIP-554).
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::{
     records::{Record, RemoveScramCredentialRecord, ScramCredentialRecord, ScramDecoyKeyRecord},
 };
 
-/// How often a password has to be hashed.
+/// The allowed numbers of hash iterations.
 const ITERATIONS: std::ops::RangeInclusive<u32> = 4096..=16384;
 
 /// A change of one credential.
@@ -21,16 +21,16 @@ pub struct ScramChange {
     pub user: String,
     /// Kafka's number: 1 for SHA-256, 2 for SHA-512.
     pub mechanism: i8,
-    /// The new credential; `None` removes the one there is.
+    /// The new credential. `None` removes the existing one.
     pub credential: Option<ScramCredential>,
 }
 
-/// What became of the changes of each user.
+/// The result for each user.
 pub type Outcomes = Vec<(String, Result<(), Refusal>)>;
 
-/// Changes the credentials of users. Each user has one outcome for all changes that name it: all
-/// are made, or none. `drawn` is a new secret, for the case that the cluster has none yet, see
-/// [`ScramImage::decoy_key`](crate::image::ScramImage::decoy_key).
+/// Changes the credentials of users. Each user has one result: all of its changes are made, or
+/// none. `drawn` is a new random secret. It is used if the cluster has no
+/// [`ScramImage::decoy_key`](crate::image::ScramImage::decoy_key) yet.
 pub fn alter_credentials(
     image: &MetadataImage,
     changes: &[ScramChange],
@@ -134,7 +134,7 @@ mod tests {
         }
     }
 
-    /// Makes the changes; gives the error code of each user.
+    /// Makes the changes, and returns the error code of each user.
     fn alter(image: &mut MetadataImage, changes: &[ScramChange]) -> Vec<(String, ErrorCode)> {
         let drawn = Bytes::from(format!("key {}", image.applied_index));
         let (records, outcome) = alter_credentials(image, changes, &drawn);

@@ -1,5 +1,5 @@
-//! Partitions that no longer have as many replicas in sync as `min.insync.replicas` asks for:
-//! writes with `acks=all` are refused there until some are back.
+//! Finds the partitions whose in-sync set falls below `min.insync.replicas`. They refuse writes
+//! with `acks=all` until enough replicas are in sync again.
 
 use std::sync::Arc;
 

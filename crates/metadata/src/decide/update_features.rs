@@ -1,8 +1,8 @@
 //! UpdateFeatures: changes the level of a feature (KIP-584, KIP-778).
 //!
-//! A level goes up only if every registered broker knows it, also one that is away: it could not
-//! read what is written meanwhile. `metadata.version` never goes down, because the log keeps the
-//! records of the higher level; others may.
+//! A level goes up only if every registered broker supports it. This includes inactive brokers,
+//! which could otherwise not read the new records. `metadata.version` never goes down, because the
+//! log keeps the records of the higher level. Other features may go down.
 
 use odradek_protocol::ErrorCode;
 
@@ -107,7 +107,7 @@ mod tests {
         }]
     }
 
-    /// Two brokers of a cluster that an earlier program has begun.
+    /// Two brokers of a cluster that an older version has created.
     fn old_cluster() -> Cluster {
         let mut cluster = Cluster::new(2, &[]);
         cluster.image.features.remove(TRANSACTION_VERSION);

@@ -1,4 +1,4 @@
-//! Access rules: who may do what, by the resource they are about.
+//! The ACLs, indexed by resource pattern.
 
 use std::sync::Arc;
 
@@ -10,23 +10,23 @@ pub struct AclsImage {
     by_resource: OrdMap<ResourcePattern, OrdSet<AccessRule>>,
 }
 
-/// What a rule is about: one resource, or all whose names begin alike.
+/// The resources that a rule applies to: one name, or all names with a prefix.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ResourcePattern {
     /// Kafka's number, such as 2 for a topic.
     pub resource_type: i8,
-    /// Kafka's number: 3 for the name itself, 4 for the beginning of names.
+    /// Kafka's number: 3 for a literal name, 4 for a prefix.
     pub pattern_type: i8,
-    /// The name, or how names begin. A literal `*` stands for all names.
+    /// The name or the prefix. A literal `*` matches all names.
     pub name: Arc<str>,
 }
 
 /// One rule about a resource.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AccessRule {
-    /// Whom it is about, such as `User:alice`; `User:*` for everybody.
+    /// The principal, such as `User:alice`. `User:*` matches every user.
     pub principal: Arc<str>,
-    /// Where the principal comes from: an address, a range of addresses, or `*`.
+    /// The client's host: an address, a range of addresses, or `*`.
     pub host: Arc<str>,
     /// Kafka's number of the operation; 2 for all of them.
     pub operation: i8,
@@ -35,7 +35,7 @@ pub struct AccessRule {
 }
 
 impl AclsImage {
-    /// All rules with what they are about, in the order of resources.
+    /// All rules with their resource patterns, sorted by pattern.
     pub fn iter(&self) -> impl Iterator<Item = (&ResourcePattern, &AccessRule)> {
         let all = self.by_resource.iter();
         all.flat_map(|(pattern, rules)| rules.iter().map(move |rule| (pattern, rule)))
@@ -47,7 +47,7 @@ impl AclsImage {
         rules.is_some_and(|rules| rules.contains(rule))
     }
 
-    /// Whether these are the very same rules. A no may be wrong.
+    /// Whether both images share the same rules in memory. It may return false for equal rules.
     pub fn is_same(&self, other: &Self) -> bool {
         self.by_resource.ptr_eq(&other.by_resource)
     }

@@ -26,17 +26,17 @@ pub enum ApplyError {
     /// A partition or a removal names a topic that is not there.
     #[error("topic {0} is unknown")]
     UnknownTopic(Uuid),
-    /// Partitions are added one after the other.
+    /// A record skips a partition number. Partitions must be added in order.
     #[error("topic {topic_id} has {partitions} partitions, a record is for number {partition}")]
     PartitionOutOfOrder {
         /// The topic.
         topic_id: Uuid,
-        /// Partitions it has.
+        /// The topic's number of partitions.
         partitions: usize,
-        /// The record's.
+        /// The partition number in the record.
         partition: i32,
     },
-    /// Name and id of a topic are unique.
+    /// A topic with this name or this id already exists.
     #[error("topic {name} exists already")]
     TopicExists {
         /// Its name.

@@ -8,7 +8,7 @@ use crate::{
     records::{RemoveTopicRecord, decode_batch, encode_batch},
 };
 
-/// A change to the cluster, with small numbers so that changes meet each other.
+/// A change to the cluster. The numbers are small, so that changes often hit the same objects.
 #[derive(Debug, Clone)]
 enum Change {
     AddTopic {
@@ -61,7 +61,7 @@ fn topic_name(topic: u8) -> String {
     format!("topic-{topic}")
 }
 
-/// The records that make this change, none where it makes no sense.
+/// The records that make this change. Empty if the change is not possible.
 fn records(image: &MetadataImage, change: &Change, nth: u128) -> Vec<Record> {
     match *change {
         Change::AddTopic { topic, partitions } => match image.topic(&topic_name(topic)) {
@@ -155,7 +155,7 @@ fn apply_all(image: &mut MetadataImage, records: Vec<Record>, index: u64) {
     image.applied_index = index;
 }
 
-/// Acts on a delta as a reader does that keeps only topic names and partition leaders.
+/// Applies a delta like a reader that keeps only topic names and partition leaders.
 fn act(
     known: &mut std::collections::BTreeMap<Uuid, (Arc<str>, Vec<Option<BrokerId>>)>,
     delta: &Delta,

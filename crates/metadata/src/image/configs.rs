@@ -5,7 +5,7 @@ use std::sync::Arc;
 use imbl::OrdMap;
 use odradek_protocol::BrokerId;
 
-/// What a config belongs to.
+/// The kind of resource that a config belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ResourceKind {
     /// A topic, by name.
@@ -88,9 +88,9 @@ impl ConfigsImage {
         self.of(&ConfigResource::topic(name))
     }
 
-    /// The configs of single brokers and those of all brokers, where there are any.
+    /// The configs of single brokers and the defaults of all brokers, if they are set.
     pub(crate) fn of_brokers(&self) -> impl Iterator<Item = &ConfigMap> {
-        // The name of all brokers is empty, and brokers are the last kind.
+        // The defaults have the empty name, which sorts first, and brokers are the last kind.
         let brokers = self.by_resource.range(ConfigResource::all_brokers()..);
         brokers.map(|(_, configs)| configs)
     }
@@ -103,7 +103,7 @@ impl ConfigsImage {
         })
     }
 
-    /// Every resource that has configs, with them.
+    /// Every resource that has configs, with its configs.
     pub fn iter(&self) -> impl Iterator<Item = (&ConfigResource, &ConfigMap)> {
         self.by_resource.iter()
     }

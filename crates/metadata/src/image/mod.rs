@@ -8,7 +8,7 @@
 //! topic's partitions are numbered 0..n without holes; every config belongs to a resource that
 //! exists or to a broker id that may register later.
 //!
-//! Deliberately absent: how a change is decided (`decide`), how records become bytes (`records`).
+//! `decide` decides the changes, and `records` encodes the records.
 
 mod acls;
 mod apply;
@@ -36,8 +36,8 @@ pub use topics::{Move, PartitionImage, TopicImage, TopicsImage};
 /// A consistent view of the whole cluster's metadata, as of one log position.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct MetadataImage {
-    /// Index of the last entry of the metadata log that this image contains; 0 before the first,
-    /// because entry 0 is never one with records.
+    /// The index of the last entry of the metadata log that this image contains. It is 0 for the
+    /// empty image, because entry 0 never has records.
     pub applied_index: u64,
     /// Epoch of the controller that wrote that entry; Kafka's controller epoch.
     pub applied_epoch: u64,
@@ -53,9 +53,9 @@ pub struct MetadataImage {
     pub configs: ConfigsImage,
     /// The first producer id that no broker was given yet.
     pub next_producer_id: i64,
-    /// What users log in with.
+    /// The SCRAM credentials of users.
     pub scram: ScramImage,
-    /// Who may do what.
+    /// The ACLs.
     pub acls: AclsImage,
     /// The limits of users, client ids and addresses.
     pub quotas: QuotasImage,

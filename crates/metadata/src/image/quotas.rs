@@ -51,7 +51,7 @@ pub enum EntityError {
     /// A name is empty.
     #[error("the name of an entity must not be empty")]
     EmptyName,
-    /// The name of an `ip` entity is no address.
+    /// The name of an `ip` entity is not an IP address.
     #[error("{0:.255} is not an IP address")]
     NoAddress(String),
 }
@@ -61,9 +61,9 @@ pub enum EntityError {
 pub struct ClientQuota {
     /// The limit, in the unit of the kind.
     pub limit: f64,
-    /// Whether each user has the limit for itself. Otherwise all users share it.
+    /// Whether each user has its own limit. Otherwise all users share it.
     pub is_per_user: bool,
-    /// Whether each client id has the limit for itself. Otherwise all client ids share it.
+    /// Whether each client id has its own limit. Otherwise all client ids share it.
     pub is_per_client_id: bool,
 }
 
@@ -83,8 +83,8 @@ impl QuotasImage {
         self.by_entity.get(entity)?.get(&kind).copied()
     }
 
-    /// The most specific quota of each kind (KIP-55). A name comes before the default, and the
-    /// default before an entity without that part; the user counts more than the client id.
+    /// The most specific quota of each kind (KIP-55). A name wins over the default, and the default
+    /// wins over an entity without that part. The user is compared before the client id.
     pub fn of_client(&self, user: &str, client_id: &str) -> BTreeMap<QuotaKind, ClientQuota> {
         let choices = |name: &str| {
             let named = EntityName::Named(name.into());
@@ -175,7 +175,7 @@ impl QuotaEntity {
         Ok(Self::Client { user, client_id })
     }
 
-    /// The entity as responses and records have it.
+    /// The entity in the form that responses and records use.
     pub fn to_parts(&self) -> Vec<EntityData> {
         let part = |entity_type: &str, entity_name| EntityData {
             entity_type: entity_type.to_owned(),

@@ -1,4 +1,4 @@
-//! What users log in with by SCRAM.
+//! The SCRAM credentials of users.
 
 use std::{fmt, sync::Arc};
 
@@ -14,7 +14,7 @@ pub struct ScramImage {
     decoy_key: Bytes,
 }
 
-/// What is stored of one password.
+/// The stored form of one password.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ScramCredential {
     /// Makes the hashes of equal passwords differ.
@@ -23,12 +23,12 @@ pub struct ScramCredential {
     pub stored_key: Bytes,
     /// Makes the server's proof.
     pub server_key: Bytes,
-    /// How often the password was hashed.
+    /// The number of hash iterations.
     pub iterations: u32,
 }
 
 impl fmt::Debug for ScramCredential {
-    /// Without anything by which the password could be guessed.
+    /// Hides everything that could help to guess the password.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
@@ -39,20 +39,20 @@ impl fmt::Debug for ScramCredential {
 }
 
 impl ScramImage {
-    /// What that user has for that mechanism.
+    /// The credential of this user for this mechanism.
     pub fn credential(&self, user: &str, mechanism: i8) -> Option<&ScramCredential> {
         let found = self.credentials.get(&(user.into(), mechanism));
         found.map(|credential| &**credential)
     }
 
-    /// All credentials with user and mechanism, in this order.
+    /// All credentials, sorted by user and mechanism.
     pub fn iter(&self) -> impl Iterator<Item = (&str, i8, &ScramCredential)> {
         let all = self.credentials.iter();
         all.map(|((user, mechanism), credential)| (&**user, *mechanism, &**credential))
     }
 
-    /// The secret from which the answers to users who do not exist are made, so that all brokers
-    /// give the same ones. Empty as long as there has never been a user.
+    /// The secret for making fake responses to unknown users, so that all brokers give the same
+    /// ones. Empty until the first user is created.
     pub fn decoy_key(&self) -> &Bytes {
         &self.decoy_key
     }

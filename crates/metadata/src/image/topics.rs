@@ -58,7 +58,7 @@ impl TopicsImage {
         Some(topic)
     }
 
-    /// The entry of a topic, for change; copied first when an older image still shares it.
+    /// A mutable reference to a topic. The topic is copied first if an older image still shares it.
     pub(crate) fn get_mut(&mut self, id: Uuid) -> Option<&mut TopicImage> {
         self.topics.get_mut(&id).map(Arc::make_mut)
     }
@@ -150,13 +150,13 @@ pub struct Move {
 }
 
 impl PartitionImage {
-    /// The replicas that the partition has once it has arrived, preferred leader first.
+    /// The replicas after the current move, if any, preferred leader first.
     pub fn replicas_to_be(&self) -> &[BrokerId] {
         let moving = self.moving.as_deref();
         moving.map_or(&self.replicas, |moving| &moving.to)
     }
 
-    /// How many replicas the partition should have: while it moves, as many as before.
+    /// The replication factor. During a move, it is the number of replicas before the move.
     pub fn replication_factor(&self) -> usize {
         let moving = self.moving.as_deref();
         moving.map_or(&self.replicas, |moving| &moving.from).len()

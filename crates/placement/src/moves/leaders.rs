@@ -1,10 +1,9 @@
-//! Which of its brokers leads each partition.
+//! Balances the preferred leaders of partitions.
 //!
-//! Only the order of a partition's brokers changes, so nothing is copied. Often the broker that
-//! leads most shares no partition with the broker that leads least. Then it gives one partition to
-//! a third broker, and the third broker gives another one away. The shortest such path is taken.
-//! When there is no path left, no other order is more even (augmenting paths, as for flows of least
-//! cost).
+//! Only the order of a partition's brokers changes, so nothing is copied. Often the broker with the
+//! most leaders shares no partition with the broker with the fewest. Then it gives one partition to
+//! a third broker, which gives another one away. The shortest such path is taken. When no path is
+//! left, the balance is optimal (augmenting paths, as in minimum-cost flow).
 
 use std::{
     cmp::Reverse,
@@ -13,10 +12,11 @@ use std::{
 
 use super::spread::{Scope, Spread};
 
-/// By leader and one of its followers: a partition that the follower could lead instead.
+/// Maps a leader and one of its followers to a partition that the follower could lead instead.
 type Exchanges = BTreeMap<(usize, usize), usize>;
 
-/// Changes leaders until the open brokers lead about as much of each topic, and of all.
+/// Changes leaders until the open brokers lead about equally many partitions, of each topic and in
+/// total.
 pub(super) fn even_out(spread: &mut Spread<'_>) {
     for topic in 0..spread.topics() {
         while hand_on(spread, Scope::Topic(topic)) {}
@@ -24,7 +24,7 @@ pub(super) fn even_out(spread: &mut Spread<'_>) {
     while hand_on(spread, Scope::All) {}
 }
 
-/// Lets one broker lead one partition less and another one more, if that is more even.
+/// Moves one leadership from one broker to another, if that improves the balance.
 fn hand_on(spread: &mut Spread<'_>, scope: Scope) -> bool {
     let mut hosts: Vec<usize> = spread.open_hosts().collect();
     hosts.sort_by_key(|host| (Reverse(spread.share(scope, *host).leaders), *host));
@@ -45,12 +45,12 @@ fn hand_on(spread: &mut Spread<'_>, scope: Scope) -> bool {
     has_path
 }
 
-/// Whether the first broker leads at least two partitions less than the second.
+/// Whether `host` leads at least two partitions fewer than `than`.
 fn leads_less(spread: &Spread<'_>, scope: Scope, host: usize, than: usize) -> bool {
     spread.share(scope, host).leaders + 2 <= spread.share(scope, than).leaders
 }
 
-/// The exchanges between open brokers that make no single topic less even.
+/// The exchanges between open brokers that do not worsen the balance of any topic.
 fn exchanges(spread: &Spread<'_>, scope: Scope) -> Exchanges {
     let mut exchanges = Exchanges::new();
     for at in spread.within(scope) {
@@ -71,15 +71,15 @@ fn exchanges(spread: &Spread<'_>, scope: Scope) -> Exchanges {
     exchanges
 }
 
-/// Which partitions get which leaders so that `from` leads one less, and a broker that leads at
-/// least two less leads one more.
+/// Finds the leader changes that move one leadership from `from` to a broker that leads at least
+/// two partitions fewer.
 fn shortest_path(
     spread: &Spread<'_>,
     scope: Scope,
     exchanges: &Exchanges,
     from: usize,
 ) -> Option<Vec<(usize, usize)>> {
-    // For each broker that was reached: by which partition, and from whom.
+    // For each broker that was reached: the partition and the previous broker on the path.
     let mut reached = BTreeMap::from([(from, None)]);
     let mut next = VecDeque::from([from]);
     while let Some(leader) = next.pop_front() {

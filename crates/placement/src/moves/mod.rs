@@ -1,23 +1,23 @@
-//! Moves: which partitions have to change their brokers so that a broker becomes empty, a topic
-//! gets more or fewer replicas, or everything is spread evenly.
+//! Plans the moves of partitions that empty a broker, change the replication factor of a topic, or
+//! balance the cluster.
 //!
-//! - `spread`: who holds and leads what, while a plan is being made
-//! - `replicas`: which brokers hold each partition
-//! - `leaders`: which of them leads it
-//! - `pace`: how many partitions move at a time
+//! - `spread`: the replicas and leaders of each broker, while a plan is being made
+//! - `replicas`: chooses the brokers of each partition
+//! - `leaders`: chooses the leader of each partition
+//! - `pace`: limits how many partitions move at a time
 //!
-//! The rules, the strongest first:
-//! 1. Every partition gets the number of replicas that it shall have, on different brokers.
+//! The rules, in order of priority:
+//! 1. Every partition gets its target number of replicas, on different brokers.
 //! 2. Replicas stay on as many racks as possible, evenly.
 //! 3. Within a topic, all brokers hold and lead about the same number of partitions.
-//! 4. The same over all topics.
-//! 5. Nothing moves that does not have to. Where several partitions could move, the one is taken
-//!    whose size makes the disks most alike.
+//! 4. Rule 3 also holds for all topics together.
+//! 5. Nothing moves unless it must. If several partitions could move, the plan takes the one whose
+//!    size best balances the disk usage.
 //!
-//! The plan for a cluster in which a plan was carried out is empty. So whoever carries one out
-//! needs no memory: after a crash, the next plan holds what is left.
+//! After a plan is carried out, the next plan is empty. So the caller needs no state: after a
+//! crash, the next plan contains the remaining moves.
 //!
-//! Deliberately absent: I/O and randomness.
+//! This module has no I/O and no randomness.
 
 mod leaders;
 mod pace;
@@ -29,41 +29,41 @@ use thiserror::Error;
 pub use pace::take_next;
 use spread::Spread;
 
-/// A broker that shall hold replicas from now on. Those that are on any other broker move away.
+/// A broker that may hold replicas. Replicas on all other brokers move away.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Host {
     /// `node.id`.
     pub id: i32,
     /// `broker.rack`. All brokers without one count as one rack.
     pub rack: Option<String>,
-    /// Whether it gets its share. A broker that is cordoned, or away for a while, is not open: it
-    /// keeps what it has and gets no more.
+    /// Whether it may get new replicas. A broker that is cordoned or temporarily down is not open:
+    /// it keeps its replicas and gets no more.
     pub is_open: bool,
 }
 
-/// A partition as it is, and how many replicas it shall have.
+/// The current state of a partition, and its target number of replicas.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Partition<'a> {
     /// The topic's name.
     pub topic: &'a str,
     /// The partition's number.
     pub index: i32,
-    /// Its brokers, preferred leader first. If it moves already: those that it will have then.
+    /// Its brokers, preferred leader first. During a move, these are the target brokers.
     pub replicas: Vec<i32>,
     /// The size of one replica, 0 if unknown.
     pub bytes: u64,
-    /// How many replicas it shall have, at least 1. `None` if it stays as it is, whatever the plan
-    /// is for: then it only counts as a load of its brokers.
+    /// The target number of replicas, at least 1. With `None` the partition never changes, and only
+    /// counts as load of its brokers.
     pub wanted: Option<usize>,
 }
 
-/// What a plan is for.
+/// The goal of a plan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Goal {
-    /// Every partition has as many replicas as it shall have, all of them on the given brokers.
-    /// Nothing else moves.
+    /// Every partition has its target number of replicas, all on the given brokers. Nothing else
+    /// moves.
     Complete,
-    /// In addition, all open brokers hold and lead about as much.
+    /// In addition, all open brokers have about the same number of replicas and of leaders.
     Even,
 }
 
@@ -74,9 +74,9 @@ pub struct Move<'a> {
     pub topic: &'a str,
     /// The partition's number.
     pub index: i32,
-    /// The brokers that it has, preferred leader first.
+    /// The current brokers, preferred leader first.
     pub from: Vec<i32>,
-    /// The brokers that it shall have, preferred leader first.
+    /// The target brokers, preferred leader first.
     pub to: Vec<i32>,
     /// The size of one replica, 0 if unknown.
     pub bytes: u64,
@@ -88,13 +88,13 @@ impl Move<'_> {
         self.to.iter().filter(|id| !self.from.contains(id))
     }
 
-    /// How much is copied, over all brokers: 0 if only their order changes.
+    /// The total bytes to copy. It is 0 if only the order of the brokers changes.
     pub fn copied_bytes(&self) -> u64 {
         self.bytes * self.new_brokers().count() as u64
     }
 }
 
-/// A partition cannot have as many replicas as it shall have.
+/// There are too few brokers for a partition's target number of replicas.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 #[error(
     "{topic}-{index} shall have {wanted} replica(s), but only {brokers} broker(s) may hold them"
@@ -104,13 +104,13 @@ pub struct NoRoom {
     pub topic: String,
     /// The partition's number.
     pub index: i32,
-    /// How many replicas it shall have.
+    /// The target number of replicas.
     pub wanted: usize,
-    /// Brokers that hold it and may keep it, and open ones.
+    /// The number of usable brokers: the open ones, and others that may keep their replica.
     pub brokers: usize,
 }
 
-/// Which partitions have to move, by topic and number. The order of the arguments changes nothing.
+/// Returns the moves, sorted by topic and partition. The order of the input does not matter.
 pub fn plan<'a>(
     hosts: &[Host],
     partitions: &[Partition<'a>],

@@ -14,7 +14,7 @@ fn hosts(racks: &[Option<&str>]) -> Vec<Host> {
     (1..).zip(racks.iter().copied()).map(host).collect()
 }
 
-/// The partitions of one topic, each of which shall keep its number of replicas.
+/// The partitions of one topic. Each keeps its number of replicas.
 fn topic<'a>(name: &'a str, replicas: &[&[i32]]) -> Vec<Partition<'a>> {
     let partition = |(index, replicas): (i32, &&[i32])| Partition {
         topic: name,
@@ -26,7 +26,7 @@ fn topic<'a>(name: &'a str, replicas: &[&[i32]]) -> Vec<Partition<'a>> {
     (0..).zip(replicas).map(partition).collect()
 }
 
-/// The partitions as they are when a plan has been carried out.
+/// The partitions after a plan has been carried out.
 fn applied<'a>(partitions: &[Partition<'a>], moves: &[Move<'a>]) -> Vec<Partition<'a>> {
     let mut partitions = partitions.to_vec();
     for it in moves {
@@ -67,7 +67,8 @@ fn a_broker_that_is_to_go_gives_away_what_it_has_and_nothing_else_moves() {
     let left: Vec<Host> = hosts(&[None; 4]).into_iter().skip(1).collect();
     let moves = plan(&left, &partitions, Goal::Complete).unwrap();
     let moves: Vec<_> = moves.into_iter().map(|it| (it.index, it.to)).collect();
-    // Broker 4 had nothing, so it gets most. Broker 1 led twice: others lead there, and 3 goes on.
+    // Broker 4 was empty, so it gets the most. Broker 1 led two partitions, which get new leaders.
+    // Broker 3 keeps its leadership.
     assert_eq!(moves, [(0, vec![4, 2]), (2, vec![3, 4]), (3, vec![2, 3])]);
 }
 
@@ -137,7 +138,7 @@ fn a_partition_without_enough_brokers_is_named() {
     assert!(plan(&[], &partitions, Goal::Even).is_err());
 }
 
-/// Topics as the controller places them need no moves.
+/// Topics that the controller has placed need no moves.
 #[test]
 fn new_topics_are_even_from_the_start() {
     for (brokers, count, replication_factor) in [(3, 12, 3), (4, 6, 2), (5, 1, 3), (6, 50, 3)] {

@@ -1,15 +1,15 @@
-//! How many partitions move at a time.
+//! Limits how many partitions move at a time.
 //!
-//! If all partitions moved at once, they would all arrive at the end. Until then the old replicas
-//! need disk space, too, and a failure would interrupt all copies.
+//! If all partitions moved at once, all moves would finish late. Until then the old replicas need
+//! disk space too, and a failure would interrupt all copies.
 
 use std::collections::BTreeMap;
 
 use super::Move;
 
-/// Takes the moves out of `left` that may begin now, in their order: no broker shall copy more than
-/// `most` partitions at a time, at least 1. `receiving` names each broker once for every partition
-/// that it copies already. A move that copies nothing always begins.
+/// Removes from `left` the moves that may begin now, and returns them in order. No broker copies
+/// more than `most` partitions at a time (0 counts as 1). `receiving` names a broker once for each
+/// partition that it is already copying. A move that copies nothing always begins.
 pub fn take_next<'a>(
     left: &mut Vec<Move<'a>>,
     receiving: impl IntoIterator<Item = i32>,
@@ -64,7 +64,7 @@ mod tests {
         assert_eq!(begin(&mut left, &[4], 1), [0; 0]);
         assert_eq!(begin(&mut left, &[4], 2), [1]);
         assert!(left.is_empty());
-        // 0 would mean never.
+        // A limit of 0 counts as 1, or no copy would ever begin.
         assert_eq!(begin(&mut all.to_vec(), &[], 0), [0, 2, 3]);
     }
 }

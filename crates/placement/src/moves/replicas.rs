@@ -1,16 +1,16 @@
-//! Which brokers hold each partition.
+//! Chooses the brokers that hold each partition.
 //!
-//! A replica moves from one broker to another that has at least two replicas less. A move never
-//! makes a partition use its racks less evenly. A move that evens out the sum of all topics never
-//! makes one topic less even. So each move improves one goal, and harms no goal that is more
-//! important. That is why the search ends.
+//! A replica moves from one broker to another that has at least two replicas fewer. A move never
+//! worsens a partition's balance across racks. A move that balances all topics together never
+//! worsens the balance of one topic. So each move improves one goal and harms no more important
+//! goal, and the search ends.
 
 use super::{
     NoRoom,
     spread::{Scope, Spread},
 };
 
-/// Gives each partition as many replicas as it shall have.
+/// Gives each partition its target number of replicas.
 pub(super) fn complete(spread: &mut Spread<'_>) -> Result<(), NoRoom> {
     for at in 0..spread.spots.len() {
         let Some(wanted) = spread.spots[at].wanted() else {
@@ -41,7 +41,8 @@ pub(super) fn complete(spread: &mut Spread<'_>) -> Result<(), NoRoom> {
     Ok(())
 }
 
-/// Orders brokers by what they lead beside this partition: the smallest leads it.
+/// The sort key for choosing a leader, based on the other partitions that the broker leads. The
+/// smallest wins.
 fn burden_of_leader(spread: &Spread<'_>, at: usize, host: usize) -> impl Ord + use<> {
     let leads_it = i64::from(spread.spots[at].hosts.first() == Some(&host));
     let of_topic = spread.share_of_topic(at, host).leaders - leads_it;
@@ -49,7 +50,8 @@ fn burden_of_leader(spread: &Spread<'_>, at: usize, host: usize) -> impl Ord + u
     (!spread.is_open(host), of_topic, of_all, host)
 }
 
-/// Orders brokers: the smallest holds one more replica of this partition, the largest one less.
+/// The sort key for the replicas of this partition. The smallest broker is added first, and the
+/// largest is removed first.
 fn burden(spread: &Spread<'_>, at: usize, host: usize) -> impl Ord + use<> {
     let of_topic = spread.share_of_topic(at, host).replicas;
     let of_all = spread.share(Scope::All, host);
@@ -64,8 +66,8 @@ fn most_suitable(spread: &Spread<'_>, at: usize) -> Option<usize> {
     free.min_by_key(|host| burden(spread, at, *host))
 }
 
-/// The broker of a partition that should hold it no more. Of those on the fullest rack, that is one
-/// that is not open, or else a follower.
+/// Chooses the replica to remove from a partition. On the fullest rack, it prefers a broker that is
+/// not open, and then a follower.
 fn most_dispensable(spread: &Spread<'_>, at: usize) -> usize {
     let hosts = spread.spots[at].hosts.iter().enumerate();
     let dispensable = hosts.max_by_key(|(place, host)| {
@@ -77,7 +79,7 @@ fn most_dispensable(spread: &Spread<'_>, at: usize) -> usize {
     *host
 }
 
-/// Moves replicas until the open brokers hold about as much of each topic, and of all.
+/// Moves replicas until the open brokers hold about equally many, of each topic and in total.
 pub(super) fn even_out(spread: &mut Spread<'_>) {
     loop {
         let mut has_moved = use_racks(spread);
@@ -91,7 +93,7 @@ pub(super) fn even_out(spread: &mut Spread<'_>) {
     }
 }
 
-/// Moves replicas from racks that hold several of a partition to those that hold fewer.
+/// Moves replicas from racks that hold several replicas of a partition to racks that hold fewer.
 fn use_racks(spread: &mut Spread<'_>) -> bool {
     let mut has_moved = false;
     for at in 0..spread.spots.len() {
@@ -115,7 +117,7 @@ fn across_racks(spread: &Spread<'_>, at: usize) -> Option<(usize, usize)> {
     is_better.then_some((from, to))
 }
 
-/// Moves replicas until no open broker has two more than another that could have one of them.
+/// Moves replicas between open brokers whose counts differ by two or more, as long as possible.
 fn level(spread: &mut Spread<'_>, scope: Scope) -> bool {
     let mut has_moved = false;
     while let Some((at, from, to)) = next_move(spread, scope) {
@@ -125,7 +127,7 @@ fn level(spread: &mut Spread<'_>, scope: Scope) -> bool {
     has_moved
 }
 
-/// A partition, a broker that it leaves, and the one to which it goes.
+/// The next move: the partition, the source broker and the target broker.
 fn next_move(spread: &Spread<'_>, scope: Scope) -> Option<(usize, usize, usize)> {
     let replicas = |host: usize| spread.share(scope, host).replicas;
     let mut hosts: Vec<usize> = spread.open_hosts().collect();
@@ -149,10 +151,10 @@ fn next_move(spread: &Spread<'_>, scope: Scope) -> Option<(usize, usize, usize)>
     None
 }
 
-/// The partition that may go from one broker to another and makes their disks most alike.
+/// The partition that may move from `from` to `to` and best balances their disk usage.
 fn partition_to_move(spread: &Spread<'_>, scope: Scope, from: usize, to: usize) -> Option<usize> {
     let (more, less) = (spread.share(scope, from), spread.share(scope, to));
-    // With partitions of this size, brokers that have as many replicas have as many bytes.
+    // The partition size that makes the bytes equal when the replica counts are equal.
     let fair = more.bytes.saturating_sub(less.bytes) / (more.replicas - less.replicas);
     let candidates = spread.within(scope).filter(|at| {
         let spot = &spread.spots[*at];

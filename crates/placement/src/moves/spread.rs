@@ -1,7 +1,7 @@
-//! Who holds and leads what, while a plan is being made.
+//! The replicas and leaders of each broker, while a plan is being made.
 //!
-//! Brokers and partitions go by their positions here. Partitions are sorted, so those of one topic
-//! are neighbours.
+//! Brokers and partitions are identified by their positions here. Partitions are sorted, so the
+//! partitions of one topic are adjacent.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -10,7 +10,7 @@ use std::{
 
 use super::{Host, Move, Partition};
 
-/// What one broker has, of one topic or of all. Signed, since differences are what counts.
+/// One broker's share of one topic or of all topics. The numbers are signed, for subtraction.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Share {
     pub(super) replicas: i64,
@@ -18,10 +18,10 @@ pub(super) struct Share {
     pub(super) bytes: i64,
 }
 
-/// Over which partitions brokers are compared.
+/// The partitions over which brokers are compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Scope {
-    /// Those of one topic, by its position.
+    /// The partitions of the topic at this position.
     Topic(usize),
     All,
 }
@@ -33,12 +33,12 @@ pub(super) struct Spot<'a> {
     topic: usize,
     /// Preferred leader first.
     pub(super) hosts: Vec<usize>,
-    /// Whether its preferred leader shall hold no replicas any more.
+    /// Whether its preferred leader is on a broker that must be emptied.
     pub(super) needs_leader: bool,
 }
 
 impl Spot<'_> {
-    /// How many replicas it shall have; `None` if it stays as it is.
+    /// The target number of replicas. `None` if the partition must not change.
     pub(super) fn wanted(&self) -> Option<usize> {
         self.partition.wanted.map(|wanted| wanted.max(1))
     }
@@ -47,7 +47,7 @@ impl Spot<'_> {
         (self.partition.topic, self.partition.index)
     }
 
-    /// Its size, as a difference between two brokers.
+    /// Its size in bytes, as a signed number.
     pub(super) fn bytes(&self) -> i64 {
         i64::try_from(self.partition.bytes).unwrap_or(i64::MAX / 2)
     }
@@ -56,7 +56,7 @@ impl Spot<'_> {
 /// See the module's documentation.
 #[derive(Debug)]
 pub(super) struct Spread<'a> {
-    /// By id, so that the order in which they are named changes nothing.
+    /// Sorted by id, so that the order of the input does not change the result.
     hosts: Vec<Host>,
     /// The rack of each host; equal numbers mean the same one.
     racks: Vec<usize>,
@@ -64,7 +64,7 @@ pub(super) struct Spread<'a> {
     /// Where the partitions of each topic are in `spots`.
     topics: Vec<Range<usize>>,
     of_all: Vec<Share>,
-    /// What each host has of the first topic, then of the second, and so on.
+    /// Each host's share of the first topic, then of the second, and so on.
     of_topics: Vec<Share>,
 }
 
@@ -94,7 +94,7 @@ impl<'a> Spread<'a> {
         spread
     }
 
-    /// Adds the next partition, without its replicas on brokers that shall hold none.
+    /// Adds the next partition, without its replicas on brokers that must be emptied.
     fn add(&mut self, partition: Partition<'a>) {
         let at = self.spots.len();
         let last = self.spots.last();
@@ -119,7 +119,7 @@ impl<'a> Spread<'a> {
         }
     }
 
-    /// Brokers that may get more than they have.
+    /// The brokers that may get new replicas.
     pub(super) fn open_hosts(&self) -> impl Iterator<Item = usize> + '_ {
         (0..self.hosts.len()).filter(|host| self.hosts[*host].is_open)
     }
@@ -147,7 +147,7 @@ impl<'a> Spread<'a> {
         }
     }
 
-    /// What a broker has of the topic to which this partition belongs.
+    /// A broker's share of the topic to which this partition belongs.
     pub(super) fn share_of_topic(&self, at: usize, host: usize) -> Share {
         self.share(Scope::Topic(self.spots[at].topic), host)
     }
@@ -159,19 +159,19 @@ impl<'a> Spread<'a> {
         on_same.count()
     }
 
-    /// Whether the racks of a partition are used as evenly as before if this replica moves there.
+    /// Whether moving this replica from `from` to `to` keeps the partition's balance across racks.
     pub(super) fn keeps_racks(&self, at: usize, from: usize, to: usize) -> bool {
         self.racks[from] == self.racks[to] || self.on_rack_of(at, to) < self.on_rack_of(at, from)
     }
 
-    /// Gives a partition one more replica, the last in its order.
+    /// Adds a replica at the end of a partition's list.
     pub(super) fn join(&mut self, at: usize, host: usize) {
         self.spots[at].hosts.push(host);
         let leaders = i64::from(self.spots[at].hosts.len() == 1);
         self.count(at, host, 1, leaders);
     }
 
-    /// Takes a replica away. The next one leads if it was the first.
+    /// Removes a replica. If it was the leader, the next replica leads.
     pub(super) fn leave(&mut self, at: usize, host: usize) {
         let Some(place) = self.spots[at].hosts.iter().position(|it| *it == host) else {
             return;
@@ -183,7 +183,7 @@ impl<'a> Spread<'a> {
         }
     }
 
-    /// Puts one broker into the place of another.
+    /// Replaces one broker of a partition with another, at the same position.
     pub(super) fn replace(&mut self, at: usize, from: usize, to: usize) {
         let Some(place) = self.spots[at].hosts.iter().position(|it| *it == from) else {
             return;
@@ -194,7 +194,7 @@ impl<'a> Spread<'a> {
         self.count(at, to, 1, leaders);
     }
 
-    /// Makes one of its brokers the preferred leader of a partition, in exchange for the present.
+    /// Makes `host` the preferred leader of a partition, by swapping it with the current one.
     pub(super) fn lead(&mut self, at: usize, host: usize) {
         let hosts = &mut self.spots[at].hosts;
         let (Some(place), Some(leader)) = (
@@ -232,7 +232,7 @@ impl<'a> Spread<'a> {
                     || before.first() != now.first()
                     || before.iter().any(|id| !now.contains(id)))
         };
-        // How often each broker is the second of those that each broker leads: its heir.
+        // Counts the partitions for each pair of leader and first follower (its heir).
         let mut heirs = HashMap::<(i32, i32), usize>::new();
         let mut moves = Vec::new();
         for spot in self.spots {

@@ -1,7 +1,7 @@
-//! What has to hold for any bytes: no panic, and what could be read can be written and read again.
+//! Checks for any input: nothing panics, and a decoded value can be encoded and decoded again.
 //!
-//! Each check takes the fuzzer's bytes and panics if its promise is broken. Used by the fuzz
-//! targets, and by `tests/mutation.rs` where there is no cargo-fuzz.
+//! Each check takes the fuzzer's bytes and panics on a violation. The fuzz targets use the checks.
+//! `tests/mutation.rs` also uses them, without cargo-fuzz.
 
 #[path = "../../tests/apis/mod.rs"]
 #[macro_use]
@@ -18,9 +18,9 @@ use odradek_protocol::{
     ApiKey, DecodeError, Decoder, EncodeError, Encoder, Message, RequestHeader, messages,
 };
 
-/// The limit on frames, small so that the fuzzer meets it.
+/// The limit on frames. It is small, so that the fuzzer reaches it.
 const FRAME_LEN_MAX: usize = 1 << 20;
-/// How much decompressed data is worth the fuzzer's time.
+/// The limit on decompressed bytes, to keep the fuzzer fast.
 const DECOMPRESSED_LEN_MAX: u64 = 1 << 20;
 
 /// A connection's bytes: frame, header, body.
@@ -140,7 +140,8 @@ fn can_be_written(result: Result<(), EncodeError>) -> bool {
     }
 }
 
-/// A record set, as it is and then with a first header that leads to its records.
+/// A record set. It is checked as it is, and then with a repaired header so that its records are
+/// read.
 pub fn record_batch(data: &[u8]) {
     let record_set = Bytes::copy_from_slice(data);
     let mut position = 0;
@@ -165,7 +166,7 @@ pub fn record_batch(data: &[u8]) {
     }
 }
 
-/// The bytes as one batch whose header is that of a producer, whatever else they say.
+/// The bytes as one batch, with the header repaired to look like a producer's.
 fn repaired(data: &[u8]) -> Option<RecordBatch> {
     const CONTROL: u8 = 1 << 5;
     let mut bytes = data.to_vec();
@@ -192,7 +193,7 @@ fn checksum_follows_changes(mut batch: RecordBatch) {
     assert_eq!(RecordBatch::parse(&batch.to_bytes()), Ok(batch));
 }
 
-/// The body taken for plain records, and then compressed: the verdict has to be the same.
+/// Validates the body as plain records, and again after compression. The results must be equal.
 fn codecs_agree(batch: &RecordBatch) {
     let with_body = |codec: Compression| {
         let body = codec.compress(batch.body());

@@ -1,4 +1,4 @@
-//! What has to hold for any bytes: see [`checks`] and [`security`]. The targets are in
+//! Checks that must hold for any input: see [`checks`] and [`security`]. The targets are in
 //! `fuzz_targets/`.
 //!
 //! ```text
@@ -6,10 +6,10 @@
 //! cargo +nightly fuzz run record_batch -- -max_total_time=20   one, with the address sanitizer
 //! RUSTC_BOOTSTRAP=1 cargo fuzz run -s none record_batch        one, with the pinned compiler
 //! ```
-//! The last two from `crates/protocol`. `cargo test` runs the same checks on mutants of valid
-//! input, without cargo-fuzz: `tests/mutation.rs` of the protocol crate.
+//! Run the last two in `crates/protocol`. `cargo test` runs the same checks on mutations of valid
+//! input, without cargo-fuzz: see `tests/mutation.rs` of the protocol crate.
 //!
-//! `corpus/TARGET/seed-*` are in version control, what runs add to them is not.
+//! `corpus/TARGET/seed-*` are in version control. The files that fuzz runs add are not.
 
 pub mod checks;
 pub mod security;

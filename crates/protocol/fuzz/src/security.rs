@@ -1,4 +1,5 @@
-//! Logins, tokens, keystores and mapping rules: no bytes cause a panic, or let a stranger in.
+//! Checks of logins, tokens, keystores and mapping rules: no input causes a panic, or logs in an
+//! unknown user.
 //!
 //! Each check returns `Some` if its input was accepted to the end. The integration test
 //! `fuzz_seeds` demands this of every seed.
@@ -83,7 +84,8 @@ impl Accounts for Known {
     }
 }
 
-/// The frames of a login: SaslHandshake, then SaslAuthenticate or, after version 0, bare messages.
+/// The frames of a login: SaslHandshake, then SaslAuthenticate requests. If the handshake has
+/// version 0, raw SASL messages follow instead.
 pub fn sasl_frames(mut data: &[u8]) -> Option<()> {
     let mut frames = std::iter::from_fn(|| {
         let (prefix, rest) = data.split_first_chunk()?;
@@ -124,7 +126,7 @@ fn log_in(mechanism: Mechanism, messages: impl Iterator<Item: AsRef<[u8]>>) -> O
     None
 }
 
-/// Two lines with SCRAM messages: those of a client, or those of a broker.
+/// Two lines with SCRAM messages, either from a client or from a broker.
 pub fn scram(data: &[u8]) -> Option<()> {
     let mut lines = data.split(|byte| *byte == b'\n');
     if !data.starts_with(b"r=") {
@@ -162,7 +164,8 @@ pub fn jwt(data: &[u8]) -> Option<()> {
     Some(())
 }
 
-/// A file, as a truststore and as a keystore. Most seeds have no MAC, which every change breaks.
+/// Reads a file as a truststore and as a keystore. Most seeds have no MAC, because every mutation
+/// would break it.
 pub fn pkcs12(data: &[u8]) -> Option<()> {
     /// The object identifier of scrypt, with which a file may ask for 1 GiB.
     const SCRYPT: &[u8] = b"\x2b\x06\x01\x04\x01\xda\x47\x04\x0b";

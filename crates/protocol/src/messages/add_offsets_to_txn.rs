@@ -1,13 +1,13 @@
-//! AddOffsetsToTxn: positions of a group that a transaction is about to commit (KIP-98).
+//! AddOffsetsToTxn: adds a group to a transaction that will commit the group's offsets (KIP-98).
 //!
-//! Only clients of the older protocol send it; the newer one leaves it to the group's coordinator
-//! (KIP-890).
+//! Only clients of the older protocol send it. In the newer protocol the group coordinator adds the
+//! group (KIP-890).
 
 use crate::ErrorCode;
 use crate::message::message;
 
 message! {
-    /// Whose positions belong to which transaction.
+    /// The transaction, and the group to add to it.
     pub struct AddOffsetsToTxnRequest for AddOffsetsToTxn, versions 0..=4, flexible 3.. {
         /// The transactional id.
         pub transactional_id: String;
@@ -15,15 +15,15 @@ message! {
         pub producer_id: i64;
         /// The producer epoch that the client has.
         pub producer_epoch: i16;
-        /// The group whose positions will be committed.
+        /// The group whose offsets will be committed.
         pub group_id: String;
     }
 
-    /// Whether the transaction includes them.
+    /// Whether the group was added.
     pub struct AddOffsetsToTxnResponse for AddOffsetsToTxn, versions 0..=4, flexible 3.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
-        /// Why not.
+        /// The error code.
         pub error_code: ErrorCode;
     }
 }

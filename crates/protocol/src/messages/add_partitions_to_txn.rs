@@ -1,8 +1,8 @@
 //! AddPartitionsToTxn: partitions that a transaction is about to write to (KIP-98, KIP-890).
 //!
-//! Clients speak versions up to 3 and add partitions to their own transaction. From version 4 on it
-//! is a request between brokers, about several transactions: the leader of a partition adds it, or
-//! only asks whether it belongs to the transaction.
+//! Clients use versions up to 3, and add partitions to their own transaction. From version 4 on it
+//! is a request between brokers, about several transactions: a partition's leader adds the
+//! partition, or only verifies that it belongs to the transaction.
 
 use crate::ErrorCode;
 use crate::message::message;
@@ -30,8 +30,8 @@ message! {
         pub producer_id: i64;
         /// The producer epoch in the records.
         pub producer_epoch: i16;
-        /// Whether nothing is to be added: the answer says whether the partitions belong to the
-        /// transaction.
+        /// Whether to only verify that the partitions belong to the transaction, without adding
+        /// them.
         pub verify_only: bool;
         /// The partitions.
         pub topics: Vec<AddPartitionsToTxnTopic>;
@@ -45,11 +45,11 @@ message! {
         pub partitions: Vec<i32>;
     }
 
-    /// What became of each partition.
+    /// The result for each partition.
     pub struct AddPartitionsToTxnResponse for AddPartitionsToTxn, versions 0..=5, flexible 3.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
-        /// Why the request as a whole was refused.
+        /// The error code for the whole request.
         pub error_code: ErrorCode, in 4..;
         /// One entry for each transaction of the request.
         pub results_by_transaction: Vec<AddPartitionsToTxnResult>, in 4..;
@@ -57,7 +57,7 @@ message! {
         pub results_by_topic_v3_and_below: Vec<AddPartitionsToTxnTopicResult>, in 0..=3;
     }
 
-    /// What became of the partitions of one transaction.
+    /// The results for the partitions of one transaction.
     pub struct AddPartitionsToTxnResult {
         /// The transactional id.
         pub transactional_id: String;
@@ -65,7 +65,7 @@ message! {
         pub topic_results: Vec<AddPartitionsToTxnTopicResult>;
     }
 
-    /// What became of the partitions of one topic.
+    /// The results for the partitions of one topic.
     pub struct AddPartitionsToTxnTopicResult {
         /// The topic's name.
         pub name: String;
@@ -73,11 +73,11 @@ message! {
         pub results_by_partition: Vec<AddPartitionsToTxnPartitionResult>;
     }
 
-    /// What became of one partition.
+    /// The result for one partition.
     pub struct AddPartitionsToTxnPartitionResult {
         /// The partition.
         pub partition_index: i32;
-        /// Whether it belongs to the transaction now.
+        /// The error code. `None` means that the partition belongs to the transaction.
         pub partition_error_code: ErrorCode;
     }
 }

@@ -4,9 +4,9 @@ use crate::message::message;
 use crate::{ErrorCode, Uuid};
 
 message! {
-    /// Who shall vote.
+    /// The voter to add.
     pub struct AddRaftVoterRequest for AddRaftVoter, versions 0..=0, flexible 0.. {
-        /// The cluster that is meant, or null for whichever gets the request.
+        /// The expected cluster id, or null for any cluster.
         pub cluster_id: Option<String>;
         /// How long the new voter may take to receive the metadata log.
         pub timeout_ms: i32;
@@ -14,7 +14,7 @@ message! {
         pub voter_id: i32;
         /// The id of its log directory.
         pub voter_directory_id: Uuid;
-        /// Where other controllers reach it.
+        /// The listeners on which other controllers reach it.
         pub listeners: Vec<Listener>;
     }
 
@@ -32,9 +32,9 @@ message! {
     pub struct AddRaftVoterResponse for AddRaftVoter, versions 0..=0, flexible 0.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
-        /// Whether it votes now.
+        /// The error code.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
     }
 }

@@ -44,7 +44,7 @@ message! {
     pub struct EntryResult {
         /// Whether the quotas were changed.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
         /// The parts of the entity.
         pub entity: Vec<EntityData>;

@@ -1,8 +1,8 @@
-//! AlterConfigs: replace everything that is configured for topics and brokers.
+//! AlterConfigs: replace the whole configuration of topics and brokers.
 //!
-//! Kept for older clients: whoever wants to change one key must know all others. Its successor is
-//! [`incremental_alter_configs`](super::incremental_alter_configs). Resource types are those of
-//! [`describe_configs`](super::describe_configs).
+//! Kept for older clients. To change one key, a client must send all other keys too. Its successor
+//! is [`incremental_alter_configs`](super::incremental_alter_configs). The resource types are
+//! listed in [`describe_configs`](super::describe_configs).
 
 use crate::ErrorCode;
 use crate::message::message;
@@ -16,13 +16,13 @@ message! {
         pub validate_only: bool;
     }
 
-    /// What a resource shall have.
+    /// The new configuration of one resource.
     pub struct AlterConfigsResource {
-        /// What kind of resource it is.
+        /// The resource type.
         pub resource_type: i8;
         /// The topic's name, or the broker id in decimal, or empty for all brokers' defaults.
         pub resource_name: String;
-        /// All its keys; those not named are removed.
+        /// All its keys. Keys that are not listed are removed.
         pub configs: Vec<AlterableConfig>;
     }
 
@@ -30,11 +30,11 @@ message! {
     pub struct AlterableConfig {
         /// The key.
         pub name: String;
-        /// The value; null is not a valid one, but can be sent.
+        /// The value. Null can be sent, but is not valid.
         pub value: Option<String>;
     }
 
-    /// What became of each resource.
+    /// The result for each resource.
     pub struct AlterConfigsResponse for AlterConfigs, versions 0..=2, flexible 2.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
@@ -42,13 +42,13 @@ message! {
         pub responses: Vec<AlterConfigsResourceResponse>;
     }
 
-    /// What became of one resource.
+    /// The result for one resource.
     pub struct AlterConfigsResourceResponse {
-        /// Whether it was changed.
+        /// The error code for this resource.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
-        /// What kind of resource it is.
+        /// The resource type.
         pub resource_type: i8;
         /// Its name, as in the request.
         pub resource_name: String;

@@ -1,4 +1,4 @@
-//! AlterPartition: a leader proposes who is in sync (KIP-497, KIP-704, KIP-841, KIP-903).
+//! AlterPartition: a leader proposes an in-sync set (KIP-497, KIP-704, KIP-841, KIP-903).
 //!
 //! Between brokers: a partition's leader asks the active controller.
 
@@ -7,7 +7,7 @@ use crate::{ErrorCode, Uuid};
 
 /// The leader has all records that were acknowledged.
 pub const RECOVERED: i8 = 0;
-/// The leader was elected uncleanly and has yet to make its log a sound beginning.
+/// The leader was elected uncleanly and has not finished its recovery.
 pub const RECOVERING: i8 = 1;
 
 message! {
@@ -15,7 +15,7 @@ message! {
     pub struct AlterPartitionRequest for AlterPartition, versions 2..=3, flexible 0.. {
         /// The broker that asks: the leader of all partitions named.
         pub broker_id: i32;
-        /// The epoch of its registration.
+        /// The broker epoch.
         pub broker_epoch: i64 = -1;
         /// The topics.
         pub topics: Vec<TopicRequest>;
@@ -29,19 +29,19 @@ message! {
         pub partitions: Vec<PartitionRequest>;
     }
 
-    /// What the leader of one partition wants.
+    /// The proposed state of one partition.
     pub struct PartitionRequest {
         /// The partition.
         pub partition_index: i32;
         /// The epoch in which the broker leads.
         pub leader_epoch: i32;
-        /// Who shall be in sync, the leader included.
+        /// The proposed in-sync replicas, including the leader.
         pub new_isr: Vec<i32>, in ..=2;
-        /// The same, with the registration in which each replica was seen to catch up (KIP-903).
+        /// Like `new_isr`, with the broker epoch in which each replica caught up (KIP-903).
         pub new_isr_with_epochs: Vec<BrokerState>, in 3..;
         /// [`RECOVERED`] or [`RECOVERING`].
         pub leader_recovery_state: i8;
-        /// The epoch of the partition state that the leader started from.
+        /// The partition epoch on which the proposal is based.
         pub partition_epoch: i32;
     }
 
@@ -49,15 +49,15 @@ message! {
     pub struct BrokerState {
         /// The broker.
         pub broker_id: i32;
-        /// The epoch of its registration, or -1 if the leader does not know it.
+        /// The broker epoch, or -1 if the leader does not know it.
         pub broker_epoch: i64 = -1;
     }
 
-    /// What became of it.
+    /// The result for each partition.
     pub struct AlterPartitionResponse for AlterPartition, versions 2..=3, flexible 0.. {
         /// How long the broker should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
-        /// Whether the request could be looked at.
+        /// The error code for the whole request.
         pub error_code: ErrorCode;
         /// One entry for each topic of the request.
         pub topics: Vec<TopicResponse>;
@@ -75,13 +75,13 @@ message! {
     pub struct PartitionResponse {
         /// The partition.
         pub partition_index: i32;
-        /// Whether the change was made. If not, the other fields say nothing.
+        /// The error code. After an error, the fields below have no meaning.
         pub error_code: ErrorCode;
         /// The leader, or -1.
         pub leader_id: i32;
         /// The leader's epoch.
         pub leader_epoch: i32;
-        /// Who is in sync.
+        /// The in-sync replicas.
         pub isr: Vec<i32>;
         /// [`RECOVERED`] or [`RECOVERING`].
         pub leader_recovery_state: i8;

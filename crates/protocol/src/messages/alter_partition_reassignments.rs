@@ -1,10 +1,10 @@
-//! AlterPartitionReassignments: move partitions to other brokers, or call that off (KIP-455).
+//! AlterPartitionReassignments: move partitions to other brokers, or cancel moves (KIP-455).
 
 use crate::ErrorCode;
 use crate::message::message;
 
 message! {
-    /// Where partitions shall live.
+    /// The target replicas of partitions.
     pub struct AlterPartitionReassignmentsRequest for AlterPartitionReassignments,
         versions 0..=1, flexible 0..
     {
@@ -16,7 +16,7 @@ message! {
         pub topics: Vec<ReassignableTopic>;
     }
 
-    /// Where partitions of one topic shall live.
+    /// The target replicas of the partitions of one topic.
     pub struct ReassignableTopic {
         /// The topic's name.
         pub name: String;
@@ -24,31 +24,31 @@ message! {
         pub partitions: Vec<ReassignablePartition>;
     }
 
-    /// Where one partition shall live.
+    /// The target replicas of one partition.
     pub struct ReassignablePartition {
         /// The partition.
         pub partition_index: i32;
-        /// The brokers, preferred leader first, or null to call off a move under way.
+        /// The brokers, preferred leader first, or null to cancel a move in progress.
         pub replicas: Option<Vec<i32>>;
     }
 
-    /// Which moves have begun.
+    /// The result for each partition.
     pub struct AlterPartitionReassignmentsResponse for AlterPartitionReassignments,
         versions 0..=1, flexible 0..
     {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
-        /// What the request said; clients do not look at it.
+        /// The value from the request. Clients ignore it.
         pub allow_replication_factor_change: bool = true, in 1..;
-        /// Whether the request could be carried out at all.
+        /// The error code for the whole request.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
         /// One entry for each topic of the request.
         pub responses: Vec<ReassignableTopicResponse>;
     }
 
-    /// What became of the partitions of one topic.
+    /// The results for the partitions of one topic.
     pub struct ReassignableTopicResponse {
         /// The topic's name.
         pub name: String;
@@ -56,13 +56,13 @@ message! {
         pub partitions: Vec<ReassignablePartitionResponse>;
     }
 
-    /// What became of one partition.
+    /// The result for one partition.
     pub struct ReassignablePartitionResponse {
         /// The partition.
         pub partition_index: i32;
-        /// Whether its move has begun, or was called off.
+        /// Whether its move was started or cancelled.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
     }
 }

@@ -1,4 +1,4 @@
-//! AlterUserScramCredentials: sets and removes what users log in with by SCRAM (KIP-554).
+//! AlterUserScramCredentials: sets and removes the SCRAM credentials of users (KIP-554).
 //!
 //! Passwords are never sent: the client hashes them.
 
@@ -7,7 +7,7 @@ use crate::message::message;
 use bytes::Bytes;
 
 message! {
-    /// What to change.
+    /// The credentials to change.
     pub struct AlterUserScramCredentialsRequest
     for AlterUserScramCredentials, versions 0..=0, flexible 0.. {
         /// The credentials to remove.
@@ -30,15 +30,15 @@ message! {
         pub name: String;
         /// 1 for SCRAM-SHA-256, 2 for SCRAM-SHA-512.
         pub mechanism: i8;
-        /// How often the password was hashed.
+        /// The number of hash iterations.
         pub iterations: i32;
-        /// The salt that the client has drawn.
+        /// The random salt that the client has chosen.
         pub salt: Bytes;
         /// The hash.
         pub salted_password: Bytes;
     }
 
-    /// What became of it.
+    /// The result for each user.
     pub struct AlterUserScramCredentialsResponse
     for AlterUserScramCredentials, versions 0..=0, flexible 0.. {
         /// How long the client should pause because of a quota, in milliseconds.
@@ -47,13 +47,13 @@ message! {
         pub results: Vec<AlterUserScramCredentialsResult>;
     }
 
-    /// What became of the changes of one user.
+    /// The results for the changes of one user.
     pub struct AlterUserScramCredentialsResult {
         /// The user's name.
         pub user: String;
-        /// Whether they were made.
+        /// Whether the changes were made.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
     }
 }

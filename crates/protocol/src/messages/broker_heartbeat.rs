@@ -1,4 +1,4 @@
-//! BrokerHeartbeat: a broker says that it lives, and learns whether it may serve (KIP-631).
+//! BrokerHeartbeat: a broker reports that it is alive, and learns whether it may serve (KIP-631).
 //!
 //! Between brokers: sent to the active controller on a connection without long polls.
 
@@ -6,15 +6,15 @@ use crate::message::message;
 use crate::{ErrorCode, Uuid};
 
 message! {
-    /// A sign of life.
+    /// The heartbeat of one broker.
     pub struct BrokerHeartbeatRequest for BrokerHeartbeat, versions 1..=1, flexible 0.. {
         /// The broker.
         pub broker_id: i32;
-        /// The epoch of its registration.
+        /// The broker epoch.
         pub broker_epoch: i64 = -1;
         /// The last offset of the metadata log that it has applied.
         pub current_metadata_offset: i64;
-        /// Whether it asks to be fenced, or to stay so.
+        /// Whether it asks to be fenced, or to stay fenced.
         pub want_fence: bool;
         /// Whether it wants to stop and asks for its partitions to be led by others.
         pub want_shut_down: bool;
@@ -33,15 +33,15 @@ message! {
         pub partition: i32;
     }
 
-    /// What the controller makes of it.
+    /// The broker's state, as the controller sees it.
     pub struct BrokerHeartbeatResponse for BrokerHeartbeat, versions 1..=1, flexible 0.. {
         /// How long the broker should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
-        /// Whether the heartbeat counted.
+        /// Whether the heartbeat was accepted.
         pub error_code: ErrorCode;
         /// Whether the broker has applied nearly all metadata.
         pub is_caught_up: bool;
-        /// Whether it is fenced: leads nothing and is in sync with nothing.
+        /// Whether it is fenced: it leads no partition and is in no in-sync set.
         pub is_fenced: bool = true;
         /// Whether it may stop now.
         pub should_shut_down: bool;

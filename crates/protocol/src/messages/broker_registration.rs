@@ -1,23 +1,23 @@
 //! BrokerRegistration: a broker that has started joins the cluster (KIP-631, KIP-858, KIP-966).
 //!
-//! Between brokers: every start of a broker registers once at the active controller. The broker is
-//! fenced until its heartbeats say that it has applied its own registration.
+//! Between brokers: at every start, a broker registers once with the active controller. The broker
+//! is fenced until its heartbeats say that it has applied its own registration.
 
 use crate::message::message;
 use crate::{ErrorCode, Uuid};
 
 message! {
-    /// Who wants to join.
+    /// The broker that wants to join.
     pub struct BrokerRegistrationRequest for BrokerRegistration, versions 4..=4, flexible 0.. {
         /// The broker.
         pub broker_id: i32;
-        /// The cluster that it believes to belong to.
+        /// The broker's cluster id.
         pub cluster_id: String;
-        /// Drawn anew at every start.
+        /// Random, and new at every start.
         pub incarnation_id: Uuid;
-        /// Where it listens.
+        /// Its listeners.
         pub listeners: Vec<Listener>;
-        /// What it supports.
+        /// The features that it supports.
         pub features: Vec<Feature>;
         /// Its rack, or null.
         pub rack: Option<String>;
@@ -25,11 +25,11 @@ message! {
         pub is_migrating_zk_broker: bool;
         /// The ids of its log directories; the first one is the `directory.id` of its identity.
         pub log_dirs: Vec<Uuid>;
-        /// The epoch of the last registration whose records the log directories hold without loss,
-        /// or -1 if some may be lost, or there was none.
+        /// The last broker epoch for which the log directories still hold all records. It is -1 if
+        /// records may be lost, or if the broker has never registered.
         ///
-        /// The broker notes each epoch on disk before its first record under it. After a clean
-        /// stop, or when only the process died and the page cache lived on, it sends that epoch.
+        /// The broker stores each epoch on disk before it writes a record in that epoch. It sends
+        /// this epoch after a clean stop, or if only the process died and the page cache survived.
         pub previous_broker_epoch: i64 = -1;
     }
 
@@ -55,11 +55,11 @@ message! {
         pub max_supported_version: i16;
     }
 
-    /// Whether it may.
+    /// The result of the registration.
     pub struct BrokerRegistrationResponse for BrokerRegistration, versions 4..=4, flexible 0.. {
         /// How long the broker should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
-        /// Why it may not join.
+        /// The error code.
         pub error_code: ErrorCode;
         /// The epoch of this registration, or -1.
         pub broker_epoch: i64 = -1;

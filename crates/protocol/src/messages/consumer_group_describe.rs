@@ -1,17 +1,18 @@
-//! ConsumerGroupDescribe: state and members of groups whose coordinator assigns (KIP-848).
+//! ConsumerGroupDescribe: state and members of groups in which the coordinator assigns the
+//! partitions (KIP-848).
 
 use crate::ErrorCode;
 use crate::message::message;
 use uuid::Uuid;
 
 message! {
-    /// Which groups to describe.
+    /// The groups to describe.
     pub struct ConsumerGroupDescribeRequest for ConsumerGroupDescribe,
         versions 0..=1, flexible 0..
     {
         /// The groups.
         pub group_ids: Vec<String>;
-        /// Whether to say what the client may do with each group (KIP-430).
+        /// Whether to return the client's authorized operations for each group (KIP-430).
         pub include_authorized_operations: bool;
     }
 
@@ -27,15 +28,15 @@ message! {
 
     /// One group.
     pub struct DescribedGroup {
-        /// Whether the group could be described. `GroupIdNotFound` also for one of another type.
+        /// The error code. A group of another type also gives `GroupIdNotFound`.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
         /// The group.
         pub group_id: String;
         /// `Empty`, `Assigning`, `Reconciling`, `Stable` or `Dead`.
         pub group_state: String;
-        /// Counts changes of members and of what they subscribe to.
+        /// Counts changes of the members and their subscriptions.
         pub group_epoch: i32;
         /// The group epoch for which the target assignment was made.
         pub assignment_epoch: i32;
@@ -43,8 +44,8 @@ message! {
         pub assignor_name: String;
         /// The members.
         pub members: Vec<Member>;
-        /// What the client may do with the group, one bit for each operation; `i32::MIN` if it did
-        /// not ask.
+        /// The client's authorized operations on the group, one bit for each; `i32::MIN` if they
+        /// were not requested.
         pub authorized_operations: i32 = i32::MIN;
     }
 
@@ -52,32 +53,31 @@ message! {
     pub struct Member {
         /// The member id.
         pub member_id: String;
-        /// The static member's lasting name, or null (KIP-345).
+        /// The `group.instance.id` of a static member, or null (KIP-345).
         pub instance_id: Option<String>;
-        /// Where it is, or null (KIP-881).
+        /// The member's rack, or null (KIP-881).
         pub rack_id: Option<String>;
         /// The assignment epoch that it has reached.
         pub member_epoch: i32;
         /// The client id.
         pub client_id: String;
-        /// The address it comes from, with a leading slash.
+        /// The member's address, with a leading slash.
         pub client_host: String;
         /// The topics that it subscribes to by name.
         pub subscribed_topic_names: Vec<String>;
         /// The pattern that it subscribes to, or null.
         pub subscribed_topic_regex: Option<String>;
-        /// What it reads.
+        /// The current assignment.
         pub assignment: Assignment;
-        /// What it is to read.
+        /// The target assignment.
         pub target_assignment: Assignment;
-        /// 1 for a member of this protocol, 0 for one of the classic protocol in the same group, -1
-        /// for one of which nobody knows.
+        /// 1 if the member uses this protocol, 0 if it uses the classic protocol, -1 if unknown.
         pub member_type: i8 = -1, in 1..;
     }
 
-    /// What a member reads.
+    /// The partitions of a member.
     pub struct Assignment {
-        /// Topic by topic.
+        /// The partitions, by topic.
         pub topic_partitions: Vec<TopicPartitions>;
     }
 

@@ -1,5 +1,5 @@
-//! CreateAcls: adds access control entries. [`describe_acls`](super::describe_acls) has the
-//! numbers.
+//! CreateAcls: adds access control entries. The numbers are explained in
+//! [`describe_acls`](super::describe_acls).
 
 use crate::ErrorCode;
 use crate::message::message;
@@ -15,21 +15,21 @@ message! {
     pub struct AclCreation {
         /// The type of resource.
         pub resource_type: i8;
-        /// The resource's name, or how it begins.
+        /// The resource's name, or a prefix of names.
         pub resource_name: String;
-        /// Which of the two: 3 for the name, 4 for a prefix.
+        /// 3 for a literal name, 4 for a prefix.
         pub resource_pattern_type: i8 = 3;
-        /// Whom it is about, such as `User:alice`.
+        /// The principal, such as `User:alice`.
         pub principal: String;
-        /// The host from which the principal comes; `*` for any.
+        /// The client's host; `*` for any.
         pub host: String;
         /// The operation.
         pub operation: i8;
-        /// Whether it is denied (2) or allowed (3).
+        /// Whether the operation is denied (2) or allowed (3).
         pub permission_type: i8;
     }
 
-    /// What became of the entries.
+    /// The results for the entries.
     pub struct CreateAclsResponse for CreateAcls, versions 1..=3, flexible 2.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
@@ -37,11 +37,11 @@ message! {
         pub results: Vec<AclCreationResult>;
     }
 
-    /// What became of one entry.
+    /// The result for one entry.
     pub struct AclCreationResult {
         /// Whether it was added.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
     }
 }

@@ -4,7 +4,7 @@ use crate::ErrorCode;
 use crate::message::message;
 
 message! {
-    /// Topics that are to grow. Each succeeds or fails by itself.
+    /// The topics that get more partitions. Each succeeds or fails by itself.
     pub struct CreatePartitionsRequest for CreatePartitions, versions 0..=3, flexible 2.. {
         /// The topics.
         pub topics: Vec<CreatePartitionsTopic>;
@@ -14,11 +14,11 @@ message! {
         pub validate_only: bool;
     }
 
-    /// A topic that is to grow.
+    /// A topic that gets more partitions.
     pub struct CreatePartitionsTopic {
         /// The topic's name.
         pub name: String;
-        /// The number of partitions that it is to have in the end.
+        /// The new number of partitions, including the existing ones.
         pub count: i32;
         /// Where to place each new partition, in the order of their numbers; null to let the broker
         /// decide.
@@ -31,7 +31,7 @@ message! {
         pub broker_ids: Vec<i32>;
     }
 
-    /// What became of each topic.
+    /// The result for each topic.
     pub struct CreatePartitionsResponse for CreatePartitions, versions 0..=3, flexible 2.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
@@ -39,13 +39,13 @@ message! {
         pub results: Vec<CreatePartitionsTopicResult>;
     }
 
-    /// What became of one topic.
+    /// The result for one topic.
     pub struct CreatePartitionsTopicResult {
         /// The topic's name.
         pub name: String;
-        /// Whether it grew.
+        /// Whether the partitions were added.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
     }
 }

@@ -41,11 +41,11 @@ message! {
     pub struct CreatableTopicConfig {
         /// The key, such as `retention.ms`.
         pub name: String;
-        /// The value; null is not a valid one, but can be sent.
+        /// The value. Null can be sent, but is not valid.
         pub value: Option<String>;
     }
 
-    /// What became of each topic.
+    /// The result for each topic.
     pub struct CreateTopicsResponse for CreateTopics, versions 2..=7, flexible 5.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
@@ -53,7 +53,7 @@ message! {
         pub topics: Vec<CreatableTopicResult>;
     }
 
-    /// What became of one topic.
+    /// The result for one topic.
     pub struct CreatableTopicResult {
         /// The topic's name.
         pub name: String;
@@ -61,7 +61,7 @@ message! {
         pub topic_id: Uuid, in 7..;
         /// Whether the topic was created.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
         /// Why `configs` is null: the client may create the topic, but not see its configuration.
         pub topic_config_error_code: ErrorCode, tag 0 in 5..;
@@ -81,7 +81,7 @@ message! {
         pub value: Option<String>;
         /// Whether it cannot be changed.
         pub read_only: bool;
-        /// Where the value comes from; the numbers are those of
+        /// The source of the value. The numbers are listed in
         /// [`crate::messages::describe_configs`].
         pub config_source: i8 = -1;
         /// Whether the value is secret.

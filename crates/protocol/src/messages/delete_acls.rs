@@ -1,13 +1,13 @@
-//! DeleteAcls: removes the access control entries that match a filter.
-//! [`describe_acls`](super::describe_acls) has the numbers.
+//! DeleteAcls: removes the access control entries that match a filter. The numbers are explained in
+//! [`describe_acls`](super::describe_acls).
 
 use crate::ErrorCode;
 use crate::message::message;
 
 message! {
-    /// What to remove.
+    /// The filters for the entries to remove.
     pub struct DeleteAclsRequest for DeleteAcls, versions 1..=3, flexible 2.. {
-        /// Each removes every entry that it matches.
+        /// Each filter removes every entry that it matches.
         pub filters: Vec<DeleteAclsFilter>;
     }
 
@@ -17,12 +17,12 @@ message! {
         pub resource_type_filter: i8;
         /// The resource's name.
         pub resource_name_filter: Option<String>;
-        /// How the entry names resources: 3 literally, 4 by prefix; 1 and 2 match several
+        /// The pattern type: 3 literal, 4 prefixed, 1 any, 2 every pattern that matches the name
         /// (KIP-290).
         pub pattern_type_filter: i8 = 3;
-        /// Whom the entry is about.
+        /// The principal.
         pub principal_filter: Option<String>;
-        /// The host from which the principal comes.
+        /// The client's host.
         pub host_filter: Option<String>;
         /// The operation; 1 matches every one.
         pub operation: i8;
@@ -30,7 +30,7 @@ message! {
         pub permission_type: i8;
     }
 
-    /// What was removed.
+    /// The removed entries.
     pub struct DeleteAclsResponse for DeleteAcls, versions 1..=3, flexible 2.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
@@ -38,11 +38,11 @@ message! {
         pub filter_results: Vec<DeleteAclsFilterResult>;
     }
 
-    /// What one filter removed.
+    /// The entries that one filter removed.
     pub struct DeleteAclsFilterResult {
         /// Whether the filter could be applied.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
         /// The entries that matched.
         pub matching_acls: Vec<DeleteAclsMatchingAcl>;
@@ -52,21 +52,21 @@ message! {
     pub struct DeleteAclsMatchingAcl {
         /// Whether it was removed.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
         /// The type of resource.
         pub resource_type: i8;
-        /// The resource's name, or how it begins.
+        /// The resource's name, or a prefix of names.
         pub resource_name: String;
-        /// Which of the two: 3 for the name, 4 for a prefix.
+        /// 3 for a literal name, 4 for a prefix.
         pub pattern_type: i8 = 3;
-        /// Whom it was about.
+        /// The principal.
         pub principal: String;
-        /// The host from which the principal came.
+        /// The client's host.
         pub host: String;
         /// The operation.
         pub operation: i8;
-        /// Whether it was denied (2) or allowed (3).
+        /// Whether the operation was denied (2) or allowed (3).
         pub permission_type: i8;
     }
 }

@@ -1,4 +1,4 @@
-//! DeleteGroups: delete groups that have no members, with their positions.
+//! DeleteGroups: delete groups that have no members, with their committed offsets.
 
 use crate::ErrorCode;
 use crate::message::message;
@@ -10,7 +10,7 @@ message! {
         pub groups_names: Vec<String>;
     }
 
-    /// What became of each group.
+    /// The result for each group.
     pub struct DeleteGroupsResponse for DeleteGroups, versions 0..=2, flexible 2.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
@@ -18,7 +18,7 @@ message! {
         pub results: Vec<DeletableGroupResult>;
     }
 
-    /// What became of one group.
+    /// The result for one group.
     pub struct DeletableGroupResult {
         /// The group.
         pub group_id: String;

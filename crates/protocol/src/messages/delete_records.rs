@@ -3,15 +3,15 @@
 use crate::ErrorCode;
 use crate::message::message;
 
-/// In place of an offset: the high watermark, so that all committed records go.
+/// A special offset for the high watermark. It deletes all committed records.
 pub const TO_HIGH_WATERMARK: i64 = -1;
 
 message! {
-    /// Offsets below which records are to go.
+    /// The offsets below which records are deleted.
     pub struct DeleteRecordsRequest for DeleteRecords, versions 0..=2, flexible 2.. {
         /// The topics.
         pub topics: Vec<DeleteRecordsTopic>;
-        /// How long to wait until every replica has done so, in milliseconds.
+        /// How long to wait until every replica has deleted the records, in milliseconds.
         pub timeout_ms: i32;
     }
 
@@ -27,11 +27,11 @@ message! {
     pub struct DeleteRecordsPartition {
         /// The partition.
         pub partition_index: i32;
-        /// The first offset to stay, or [`TO_HIGH_WATERMARK`].
+        /// The first offset to keep, or [`TO_HIGH_WATERMARK`].
         pub offset: i64;
     }
 
-    /// What became of each partition.
+    /// The result for each partition.
     pub struct DeleteRecordsResponse for DeleteRecords, versions 0..=2, flexible 2.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
@@ -39,7 +39,7 @@ message! {
         pub topics: Vec<DeleteRecordsTopicResult>;
     }
 
-    /// What became of the partitions of one topic.
+    /// The results for the partitions of one topic.
     pub struct DeleteRecordsTopicResult {
         /// The topic's name.
         pub name: String;
@@ -47,13 +47,13 @@ message! {
         pub partitions: Vec<DeleteRecordsPartitionResult>;
     }
 
-    /// What became of one partition.
+    /// The result for one partition.
     pub struct DeleteRecordsPartitionResult {
         /// The partition.
         pub partition_index: i32;
         /// The lowest log start offset of its replicas, or -1 after an error.
         pub low_watermark: i64;
-        /// Whether the records are gone.
+        /// Whether the records were deleted.
         pub error_code: ErrorCode;
     }
 }

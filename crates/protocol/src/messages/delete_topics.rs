@@ -17,13 +17,13 @@ message! {
 
     /// A topic to delete: either the name or the id is given.
     pub struct DeleteTopicState {
-        /// The topic's name, or null to go by the id.
+        /// The topic's name, or null to use the id.
         pub name: Option<String>;
-        /// The topic's id, or all zeros to go by the name (KIP-516).
+        /// The topic's id, or all zeros to use the name (KIP-516).
         pub topic_id: Uuid;
     }
 
-    /// What became of each topic.
+    /// The result for each topic.
     pub struct DeleteTopicsResponse for DeleteTopics, versions 1..=6, flexible 4.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
@@ -31,15 +31,15 @@ message! {
         pub responses: Vec<DeletableTopicResult>;
     }
 
-    /// What became of one topic.
+    /// The result for one topic.
     pub struct DeletableTopicResult {
-        /// The topic's name; null if it was asked for by an unknown id.
+        /// The topic's name; null if the request named an unknown id.
         pub name: Option<String>, null in 6..;
         /// The topic's id (KIP-516).
         pub topic_id: Uuid, in 6..;
         /// Whether the topic was deleted.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>, in 5..;
     }
 }

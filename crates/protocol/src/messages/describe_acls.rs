@@ -1,4 +1,4 @@
-//! DescribeAcls: who may do what, as far as it matches a filter.
+//! DescribeAcls: lists the access control entries that match a filter.
 //!
 //! Numbers stand for Kafka's resource types, pattern types, operations and permissions.
 
@@ -12,12 +12,12 @@ message! {
         pub resource_type_filter: i8;
         /// The resource's name.
         pub resource_name_filter: Option<String>;
-        /// How the entry names resources: 3 literally, 4 by prefix; 1 and 2 match several
+        /// The pattern type: 3 literal, 4 prefixed, 1 any, 2 every pattern that matches the name
         /// (KIP-290).
         pub pattern_type_filter: i8 = 3;
-        /// Whom the entry is about, such as `User:alice`.
+        /// The principal, such as `User:alice`.
         pub principal_filter: Option<String>;
-        /// The host from which the principal comes.
+        /// The client's host.
         pub host_filter: Option<String>;
         /// The operation; 1 matches every one.
         pub operation: i8;
@@ -31,19 +31,19 @@ message! {
         pub throttle_time_ms: i32;
         /// Whether entries could be described.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
         /// The resources that have matching entries.
         pub resources: Vec<DescribeAclsResource>;
     }
 
-    /// One resource, or all whose names begin alike.
+    /// One resource, or all resources whose names have a prefix.
     pub struct DescribeAclsResource {
         /// The type of resource.
         pub resource_type: i8;
-        /// Its name, or how its name begins.
+        /// The name or the prefix.
         pub resource_name: String;
-        /// Which of the two: 3 for the name, 4 for a prefix.
+        /// 3 for a literal name, 4 for a prefix.
         pub pattern_type: i8 = 3;
         /// The entries.
         pub acls: Vec<AclDescription>;
@@ -51,13 +51,13 @@ message! {
 
     /// One entry.
     pub struct AclDescription {
-        /// Whom it is about.
+        /// The principal.
         pub principal: String;
-        /// The host from which the principal comes; `*` for any.
+        /// The client's host; `*` for any.
         pub host: String;
         /// The operation.
         pub operation: i8;
-        /// Whether it is denied (2) or allowed (3).
+        /// Whether the operation is denied (2) or allowed (3).
         pub permission_type: i8;
     }
 }

@@ -5,19 +5,19 @@ use crate::message::message;
 use crate::primitives::Float64;
 
 message! {
-    /// Whose quotas to describe.
+    /// The filter for the entities to describe.
     pub struct DescribeClientQuotasRequest for DescribeClientQuotas, versions 0..=1, flexible 1.. {
-        /// What an entity must be to match; empty for every entity.
+        /// The conditions that an entity must meet; empty for every entity.
         pub components: Vec<ComponentData>;
-        /// Whether an entity with more parts than those named is left out.
+        /// Whether to leave out entities that have more parts than the filter names.
         pub strict: bool;
     }
 
-    /// What one part of an entity must be.
+    /// A condition on one part of an entity.
     pub struct ComponentData {
         /// The part: `user`, `client-id` or `ip`.
         pub entity_type: String;
-        /// Whether it must have this name (0), be the default (1), or only be there (2).
+        /// Whether the part must have this name (0), be the default (1), or only exist (2).
         pub match_type: i8;
         /// The name, or null.
         pub r#match: Option<String>;
@@ -29,7 +29,7 @@ message! {
         pub throttle_time_ms: i32;
         /// Whether quotas could be described.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
         /// The entities that match, or null after an error.
         pub entries: Option<Vec<EntryData>>;

@@ -6,9 +6,9 @@ use crate::ErrorCode;
 use crate::message::message;
 
 message! {
-    /// What to tell of the cluster.
+    /// The options of the description.
     pub struct DescribeClusterRequest for DescribeCluster, versions 0..=2, flexible 0.. {
-        /// Whether to say what the client may do with the cluster (KIP-430).
+        /// Whether to return the client's authorized operations on the cluster (KIP-430).
         pub include_cluster_authorized_operations: bool;
         /// Which endpoints to describe.
         pub endpoint_type: i8 = 1, in 1..;
@@ -22,7 +22,7 @@ message! {
         pub throttle_time_ms: i32;
         /// Whether the cluster could be described.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
         /// Which endpoints are described.
         pub endpoint_type: i8 = 1, in 1..;
@@ -32,8 +32,8 @@ message! {
         pub controller_id: i32 = -1;
         /// The brokers.
         pub brokers: Vec<DescribeClusterBroker>;
-        /// What the client may do with the cluster, one bit for each operation; `i32::MIN` if it
-        /// did not ask.
+        /// The client's authorized operations on the cluster, one bit for each; `i32::MIN` if they
+        /// were not requested.
         pub cluster_authorized_operations: i32 = i32::MIN;
     }
 

@@ -17,7 +17,7 @@ message! {
     pub struct DescribeConfigsRequest for DescribeConfigs, versions 1..=4, flexible 4.. {
         /// The resources.
         pub resources: Vec<DescribeConfigsResource>;
-        /// Whether to list every place that sets a value, not only the one that counts (KIP-226).
+        /// Whether to list every source that sets a value, not only the effective one (KIP-226).
         pub include_synonyms: bool;
         /// Whether to explain each key (KIP-569).
         pub include_documentation: bool, in 3..;
@@ -25,11 +25,11 @@ message! {
 
     /// A resource to describe.
     pub struct DescribeConfigsResource {
-        /// What kind of resource it is.
+        /// The resource type.
         pub resource_type: i8;
         /// The topic's name, or the broker id in decimal, or empty for all brokers' defaults.
         pub resource_name: String;
-        /// The keys wanted; null for all. Kafka takes an empty list for all, too.
+        /// The keys to describe; null for all. In Kafka an empty list also means all.
         pub configuration_keys: Option<Vec<String>>;
     }
 
@@ -45,9 +45,9 @@ message! {
     pub struct DescribeConfigsResult {
         /// Whether the resource could be described.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
-        /// What kind of resource it is.
+        /// The resource type.
         pub resource_type: i8;
         /// Its name, as in the request.
         pub resource_name: String;
@@ -67,22 +67,22 @@ message! {
         pub config_source: i8 = -1;
         /// Whether the value is secret.
         pub is_sensitive: bool;
-        /// All places that set a value, the one that counts first.
+        /// All sources that set a value, the effective one first.
         pub synonyms: Vec<DescribeConfigsSynonym>;
         /// The type of the value (KIP-569).
         pub config_type: i8, in 3..;
-        /// What the key means, or null (KIP-569).
+        /// The documentation of the key, or null (KIP-569).
         pub documentation: Option<String>, in 3..;
     }
 
-    /// One place that sets a value.
+    /// One source that sets a value.
     pub struct DescribeConfigsSynonym {
-        /// The key at that place, which may differ: a topic's `retention.ms` follows the broker's
-        /// `log.retention.ms`.
+        /// The key in that source, which may differ: a topic's `retention.ms` falls back to the
+        /// broker's `log.retention.ms`.
         pub name: String;
         /// The value there, or null if it is sensitive or not set.
         pub value: Option<String>;
-        /// Which place it is.
+        /// The number of the source.
         pub source: i8;
     }
 }

@@ -5,11 +5,11 @@ use crate::message::message;
 use bytes::Bytes;
 
 message! {
-    /// Which groups to describe.
+    /// The groups to describe.
     pub struct DescribeGroupsRequest for DescribeGroups, versions 0..=6, flexible 5.. {
         /// The groups.
         pub groups: Vec<String>;
-        /// Whether to say what the client may do with each group (KIP-430).
+        /// Whether to return the client's authorized operations for each group (KIP-430).
         pub include_authorized_operations: bool, in 3..;
     }
 
@@ -26,21 +26,21 @@ message! {
         /// Whether the group could be described. Version 6 says `GroupIdNotFound` where earlier
         /// versions show a group in state `Dead` (KIP-1043).
         pub error_code: ErrorCode;
-        /// Why not, or null (KIP-1043).
+        /// The error message, or null (KIP-1043).
         pub error_message: Option<String>, in 6..;
         /// The group.
         pub group_id: String;
         /// `Empty`, `PreparingRebalance`, `CompletingRebalance`, `Stable` or `Dead`; empty after
         /// an error.
         pub group_state: String;
-        /// What kind of group it is, such as `consumer`.
+        /// The protocol type, such as `consumer`.
         pub protocol_type: String;
         /// The assignment protocol chosen; empty unless the group is stable.
         pub protocol_data: String;
         /// The members.
         pub members: Vec<DescribedGroupMember>;
-        /// What the client may do with the group, one bit for each operation; `i32::MIN` if it did
-        /// not ask.
+        /// The client's authorized operations on the group, one bit for each; `i32::MIN` if they
+        /// were not requested.
         pub authorized_operations: i32 = i32::MIN, in 3..;
     }
 
@@ -48,11 +48,11 @@ message! {
     pub struct DescribedGroupMember {
         /// The member id.
         pub member_id: String;
-        /// The static member's lasting name, or null (KIP-345).
+        /// The `group.instance.id` of a static member, or null (KIP-345).
         pub group_instance_id: Option<String>, in 4..;
         /// The client id in the member's last JoinGroup request.
         pub client_id: String;
-        /// The address it came from, with a leading slash.
+        /// The member's address, with a leading slash.
         pub client_host: String;
         /// The member's metadata in the protocol chosen; empty unless the group is stable.
         pub member_metadata: Bytes;

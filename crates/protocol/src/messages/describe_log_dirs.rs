@@ -1,4 +1,4 @@
-//! DescribeLogDirs: the log directories of a broker and what lies in them (KIP-113, KIP-827).
+//! DescribeLogDirs: the log directories of a broker and their partitions (KIP-113, KIP-827).
 
 use crate::ErrorCode;
 use crate::message::message;
@@ -38,7 +38,7 @@ message! {
         pub topics: Vec<DescribeLogDirsTopic>;
         /// The size of the file system it is on, in bytes, or -1 if that is not known.
         pub total_bytes: i64 = -1, in 4..;
-        /// What is free of it, in bytes, or -1 if that is not known.
+        /// The free space of that file system, in bytes, or -1 if that is not known.
         pub usable_bytes: i64 = -1, in 4..;
     }
 
@@ -56,10 +56,11 @@ message! {
         pub partition_index: i32;
         /// The size of its segments in bytes.
         pub partition_size: i64;
-        /// How far its log end is behind the high watermark, or for a future replica, behind the
-        /// log end of the current one.
+        /// How far its log end offset is behind the high watermark. For a future replica, how far
+        /// it is behind the log end offset of the current replica.
         pub offset_lag: i64;
-        /// Whether this is a copy on its way to another directory of the broker.
+        /// Whether this is a future replica: a copy that is moving to another directory of the
+        /// broker.
         pub is_future_key: bool;
     }
 }

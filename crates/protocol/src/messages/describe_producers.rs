@@ -1,4 +1,4 @@
-//! DescribeProducers: what a partition remembers of those who write to it (KIP-664).
+//! DescribeProducers: the producer state of partitions (KIP-664).
 
 use crate::ErrorCode;
 use crate::message::message;
@@ -40,9 +40,9 @@ message! {
         pub partition_index: i32;
         /// Whether it could be described.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
-        /// The producers that are remembered.
+        /// The producers whose state the partition has.
         pub active_producers: Vec<ProducerState>;
     }
 
@@ -58,7 +58,7 @@ message! {
         pub last_timestamp: i64 = -1;
         /// The epoch of the coordinator that ended its last transaction, or -1.
         pub coordinator_epoch: i32;
-        /// Where its open transaction began, or -1 if none is open.
+        /// The first offset of its open transaction, or -1 if none is open.
         pub current_txn_start_offset: i64 = -1;
     }
 }

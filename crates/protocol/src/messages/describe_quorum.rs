@@ -1,12 +1,12 @@
-//! DescribeQuorum: the voters of the metadata log, and how far each has come (KIP-595, KIP-836,
-//! KIP-853).
+//! DescribeQuorum: the voters of the metadata log, and their replication progress (KIP-595,
+//! KIP-836, KIP-853).
 //!
-//! The one partition to ask about is number 0 of [`METADATA_TOPIC`].
+//! The only valid partition is partition 0 of [`METADATA_TOPIC`].
 
 use crate::message::message;
 use crate::{ErrorCode, Uuid};
 
-/// The name by which requests mean the metadata log.
+/// The topic name of the metadata log in requests.
 pub const METADATA_TOPIC: &str = "__cluster_metadata";
 
 message! {
@@ -32,13 +32,13 @@ message! {
 
     /// The quorums.
     pub struct DescribeQuorumResponse for DescribeQuorum, versions 0..=2, flexible 0.. {
-        /// Whether the request could be answered at all.
+        /// The error code for the whole request.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>, in 2..;
         /// One entry for each topic of the request.
         pub topics: Vec<TopicResponse>;
-        /// Where the voters listen (KIP-853).
+        /// The listeners of the voters (KIP-853).
         pub nodes: Vec<Node>, in 2..;
     }
 
@@ -56,7 +56,7 @@ message! {
         pub partition_index: i32;
         /// Whether it could be described.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>, in 2..;
         /// The voter that leads, or -1.
         pub leader_id: i32;
@@ -64,27 +64,27 @@ message! {
         pub leader_epoch: i32;
         /// The first offset that is not committed.
         pub high_watermark: i64;
-        /// Who votes.
+        /// The voters.
         pub current_voters: Vec<ReplicaState>;
-        /// Who follows without a vote.
+        /// The observers, which follow the log without a vote.
         pub observers: Vec<ReplicaState>;
     }
 
-    /// How far one replica has come, as the leader sees it.
+    /// The progress of one replica, as the leader sees it.
     pub struct ReplicaState {
         /// The node id.
         pub replica_id: i32;
         /// The id of its log directory, or zero (KIP-853).
         pub replica_directory_id: Uuid, in 2..;
-        /// Where its log ends, or -1 if the leader does not know.
+        /// Its log end offset, or -1 if the leader does not know it.
         pub log_end_offset: i64;
-        /// When it last asked the leader, in ms since the Unix epoch, or -1 (KIP-836).
+        /// When it last fetched from the leader, in ms since the Unix epoch, or -1 (KIP-836).
         pub last_fetch_timestamp: i64 = -1, in 1..;
-        /// When it last had all that the leader had, in ms since the Unix epoch, or -1 (KIP-836).
+        /// When it was last caught up with the leader, in ms since the Unix epoch, or -1 (KIP-836).
         pub last_caught_up_timestamp: i64 = -1, in 1..;
     }
 
-    /// Where one voter listens.
+    /// The listeners of one voter.
     pub struct Node {
         /// The node id.
         pub node_id: i32;

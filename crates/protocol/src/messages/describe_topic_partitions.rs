@@ -1,4 +1,4 @@
-//! DescribeTopicPartitions: topics in pages (KIP-966). It never had another than version 0.
+//! DescribeTopicPartitions: topics in pages (KIP-966). It has only version 0.
 
 use crate::ErrorCode;
 use crate::message::message;
@@ -6,12 +6,12 @@ use crate::primitives::{DecodeError, Decoder, EncodeError, Encoder, Format, Wire
 use uuid::Uuid;
 
 message! {
-    /// The topics to describe, and where to go on.
+    /// The topics to describe, and the start of the page.
     pub struct DescribeTopicPartitionsRequest
     for DescribeTopicPartitions, versions 0..=0, flexible 0.. {
-        /// The topics, or none for all.
+        /// The topics, or empty for all.
         pub topics: Vec<TopicRequest>;
-        /// The most partitions that the client wants in one answer.
+        /// The most partitions that the client wants in one response.
         pub response_partition_limit: i32 = 2000;
         /// Where to begin, or null to begin at the first topic.
         pub cursor: Option<Cursor>;
@@ -50,9 +50,9 @@ message! {
         pub name: Option<String>;
         /// The topic's id (KIP-516).
         pub topic_id: Uuid;
-        /// Whether it belongs to the broker itself.
+        /// Whether it is an internal topic.
         pub is_internal: bool;
-        /// Those of its partitions that are on this page.
+        /// Its partitions on this page.
         pub partitions: Vec<DescribeTopicPartitionsResponsePartition>;
         /// A bit for each operation that the client may do with it (KIP-430).
         pub topic_authorized_operations: i32 = i32::MIN;
@@ -60,7 +60,7 @@ message! {
 
     /// One partition.
     pub struct DescribeTopicPartitionsResponsePartition {
-        /// Whether it can be reached.
+        /// The error code for this partition.
         pub error_code: ErrorCode;
         /// The partition.
         pub partition_index: i32;
@@ -72,16 +72,17 @@ message! {
         pub replica_nodes: Vec<i32>;
         /// The replicas in sync.
         pub isr_nodes: Vec<i32>;
-        /// Replicas out of sync that may lead all the same, or null.
+        /// The eligible leader replicas (ELR): not in sync, but allowed to lead. May be null.
         pub eligible_leader_replicas: Option<Vec<i32>>;
-        /// The last ones that were such, or null.
+        /// The last known eligible leader replicas, or null.
         pub last_known_elr: Option<Vec<i32>>;
         /// The replicas that are down.
         pub offline_replicas: Vec<i32>;
     }
 }
 
-/// A nullable structure begins with a byte of its own: negative for null. No other API has one.
+/// A nullable structure begins with a marker byte, which is negative for null. No other API has a
+/// nullable structure.
 impl Wire for Option<Cursor> {
     fn decode(decoder: &mut Decoder<'_>, format: Format) -> Result<Self, DecodeError> {
         let presence = <i8 as Wire>::decode(decoder, format)?;

@@ -1,4 +1,4 @@
-//! DescribeTransactions: what a coordinator knows of transactional ids (KIP-664).
+//! DescribeTransactions: the coordinator's state of transactional ids (KIP-664).
 
 use crate::ErrorCode;
 use crate::message::message;

@@ -22,9 +22,9 @@ message! {
     for DescribeUserScramCredentials, versions 0..=0, flexible 0.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
-        /// Whether users could be described at all.
+        /// The error code for the whole request.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
         /// One result for each user.
         pub results: Vec<DescribeUserScramCredentialsResult>;
@@ -36,7 +36,7 @@ message! {
         pub user: String;
         /// Whether the user could be described.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
         /// The user's credentials, without their secrets.
         pub credential_infos: Vec<CredentialInfo>;
@@ -46,7 +46,7 @@ message! {
     pub struct CredentialInfo {
         /// 1 for SCRAM-SHA-256, 2 for SCRAM-SHA-512.
         pub mechanism: i8;
-        /// How often the password is hashed.
+        /// The number of hash iterations.
         pub iterations: i32;
     }
 }

@@ -1,21 +1,21 @@
-//! ElectLeaders: choose the leaders of partitions anew (KIP-183, KIP-460).
+//! ElectLeaders: elect leaders for partitions (KIP-183, KIP-460).
 //!
 //! Election types: 0 preferred, 1 unclean.
 
 use crate::ErrorCode;
 use crate::message::message;
 
-/// The first replica of a partition shall lead it again, if it is in sync.
+/// Elects the first replica of a partition, if it is in sync.
 pub const PREFERRED: i8 = 0;
-/// Any living replica shall lead a partition that has no leader, even one that lacks records.
+/// Elects any live replica for a partition that has no leader, even one that lacks records.
 pub const UNCLEAN: i8 = 1;
 
 message! {
-    /// The partitions that shall get a leader.
+    /// The partitions that need an election.
     pub struct ElectLeadersRequest for ElectLeaders, versions 0..=2, flexible 2.. {
-        /// [`PREFERRED`] or [`UNCLEAN`]; before version 1 always the former.
+        /// [`PREFERRED`] or [`UNCLEAN`]. Version 0 always means preferred.
         pub election_type: i8, in 1..;
-        /// The partitions, or null for all of the cluster.
+        /// The partitions, or null for all partitions of the cluster.
         pub topic_partitions: Option<Vec<TopicPartitions>>;
         /// How long to wait until the elections are over, in milliseconds.
         pub timeout_ms: i32 = 60_000;
@@ -29,17 +29,17 @@ message! {
         pub partitions: Vec<i32>;
     }
 
-    /// What became of each partition.
+    /// The result for each partition.
     pub struct ElectLeadersResponse for ElectLeaders, versions 0..=2, flexible 2.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
-        /// Whether elections could be held at all.
+        /// The error code for the whole request.
         pub error_code: ErrorCode, in 1..;
         /// One entry for each topic of the request, or for all topics with an election.
         pub replica_election_results: Vec<ReplicaElectionResult>;
     }
 
-    /// What became of the partitions of one topic.
+    /// The results for the partitions of one topic.
     pub struct ReplicaElectionResult {
         /// The topic's name.
         pub topic: String;
@@ -47,13 +47,13 @@ message! {
         pub partition_result: Vec<PartitionResult>;
     }
 
-    /// What became of one partition.
+    /// The result for one partition.
     pub struct PartitionResult {
         /// The partition.
         pub partition_id: i32;
         /// Whether it has the wanted leader now.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
     }
 }

@@ -4,7 +4,7 @@ use crate::ErrorCode;
 use crate::message::message;
 
 message! {
-    /// How to end which transaction.
+    /// The transaction to commit or abort.
     pub struct EndTxnRequest for EndTxn, versions 0..=5, flexible 3.. {
         /// The transactional id.
         pub transactional_id: String;
@@ -16,11 +16,11 @@ message! {
         pub committed: bool;
     }
 
-    /// Whether the end is decided. The markers in the partitions follow.
+    /// Whether the commit or abort is decided. The markers are written to the partitions later.
     pub struct EndTxnResponse for EndTxn, versions 0..=5, flexible 3.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
-        /// Why not.
+        /// The error code.
         pub error_code: ErrorCode;
         /// The producer id for the next transaction, or -1 after an error (KIP-890).
         pub producer_id: i64 = -1, in 5..;

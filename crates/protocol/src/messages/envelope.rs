@@ -9,7 +9,7 @@ use bytes::Bytes;
 use uuid::Uuid;
 
 message! {
-    /// A request of somebody else.
+    /// A forwarded request.
     pub struct EnvelopeRequest for Envelope, versions 0..=0, flexible 0.. {
         /// The request as the client sent it: header and body, without the length in front.
         pub request_data: Bytes;
@@ -17,19 +17,19 @@ message! {
         pub request_principal: Option<Bytes>;
         /// The client's address: 4 bytes, or 16 for IPv6.
         pub client_host_address: Bytes;
-        /// For CreateTopics: one id for each time the request was sent, the newest last. The first
-        /// new topic gets it, and the others those that follow. By an older one the controller
-        /// recognises a topic whose creation it could not report.
+        /// For CreateTopics: one id for each attempt to send the request, the newest last. The
+        /// first new topic gets the newest id, and the other topics get the following ids. With an
+        /// older id, the controller recognises a topic that an earlier attempt has created.
         pub topic_ids: Vec<Uuid>, tag 0 in 0..;
     }
 
-    /// The controller's answer to the client.
+    /// The controller's response to the client.
     pub struct EnvelopeResponse for Envelope, versions 0..=0, flexible 0.. {
         /// The response with its header, for the client; null if there is an error.
         pub response_data: Option<Bytes>;
         /// Whether the request reached the active controller and was read.
         pub error_code: ErrorCode;
-        /// Index in the metadata log up to which everything is that the request has changed.
+        /// An index in the metadata log. All changes of the request are at or before it.
         pub metadata_index: i64, tag 0 in 0..;
         /// How long the broker has to mute the client because of a quota, in milliseconds.
         pub client_throttle_time_ms: i32, tag 1 in 0..;

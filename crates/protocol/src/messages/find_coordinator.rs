@@ -1,6 +1,6 @@
 //! FindCoordinator: which broker coordinates a group or a transactional id.
 //!
-//! One key a request up to version 3, several from version 4 (KIP-699).
+//! A request has one key up to version 3, and several from version 4 (KIP-699).
 //!
 //! Key types: 0 group, 1 transactional id, 2 share group (KIP-932).
 
@@ -8,11 +8,11 @@ use crate::ErrorCode;
 use crate::message::message;
 
 message! {
-    /// Whose coordinator is wanted.
+    /// The keys whose coordinators to find.
     pub struct FindCoordinatorRequest for FindCoordinator, versions 0..=6, flexible 3.. {
         /// The group id or transactional id.
         pub key: String, in ..=3;
-        /// What the keys are. Before version 1 always groups.
+        /// The type of the keys. In version 0 the key is always a group.
         pub key_type: i8, in 1..;
         /// The group ids or transactional ids.
         pub coordinator_keys: Vec<String>, in 4..;
@@ -24,7 +24,7 @@ message! {
         pub throttle_time_ms: i32, in 1..;
         /// Whether the coordinator was found.
         pub error_code: ErrorCode, in ..=3;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>, in 1..=3;
         /// The coordinator's broker id, or -1 after an error.
         pub node_id: i32, in ..=3;
@@ -48,7 +48,7 @@ message! {
         pub port: i32;
         /// Whether the coordinator was found.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
     }
 }

@@ -4,7 +4,7 @@ use crate::ErrorCode;
 use crate::message::message;
 
 message! {
-    /// A member that is alive.
+    /// The heartbeat of one member.
     pub struct HeartbeatRequest for Heartbeat, versions 0..=4, flexible 4.. {
         /// The group.
         pub group_id: String;
@@ -12,11 +12,11 @@ message! {
         pub generation_id: i32;
         /// The member id.
         pub member_id: String;
-        /// The static member's lasting name, or null (KIP-345).
+        /// The `group.instance.id` of a static member, or null (KIP-345).
         pub group_instance_id: Option<String>, in 3..;
     }
 
-    /// Whether all is well.
+    /// The result of the heartbeat.
     pub struct HeartbeatResponse for Heartbeat, versions 0..=4, flexible 4.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32, in 1..;

@@ -1,6 +1,6 @@
 //! IncrementalAlterConfigs: change single keys of topics and brokers (KIP-339).
 //!
-//! Resource types are those of [`describe_configs`](super::describe_configs).
+//! The resource types are listed in [`describe_configs`](super::describe_configs).
 
 use crate::ErrorCode;
 use crate::message::message;
@@ -16,9 +16,9 @@ message! {
         pub validate_only: bool;
     }
 
-    /// What changes for a resource.
+    /// The changes of one resource.
     pub struct AlterConfigsResource {
-        /// What kind of resource it is.
+        /// The resource type.
         pub resource_type: i8;
         /// The topic's name, or the broker id in decimal, or empty for all brokers' defaults.
         pub resource_name: String;
@@ -32,11 +32,11 @@ message! {
         pub name: String;
         /// 0 set, 1 delete, 2 append to a list, 3 subtract from a list.
         pub config_operation: i8;
-        /// What to set, append or subtract; null to delete.
+        /// The value to set, append or subtract; null to delete.
         pub value: Option<String>;
     }
 
-    /// What became of each resource.
+    /// The result for each resource.
     pub struct IncrementalAlterConfigsResponse for IncrementalAlterConfigs,
         versions 0..=1, flexible 1..
     {
@@ -46,13 +46,13 @@ message! {
         pub responses: Vec<AlterConfigsResourceResponse>;
     }
 
-    /// What became of one resource.
+    /// The result for one resource.
     pub struct AlterConfigsResourceResponse {
-        /// Whether it was changed.
+        /// The error code for this resource.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
-        /// What kind of resource it is.
+        /// The resource type.
         pub resource_type: i8;
         /// Its name, as in the request.
         pub resource_name: String;

@@ -1,17 +1,18 @@
-//! InitProducerId: give a producer the id and epoch by which its batches are told apart.
+//! InitProducerId: give a producer the id and epoch that identify its batches.
 
 use crate::ErrorCode;
 use crate::message::message;
 
 message! {
-    /// Who wants an id.
+    /// A producer's request for a new id or a new epoch.
     pub struct InitProducerIdRequest for InitProducerId, versions 0..=5, flexible 2.. {
         /// The transactional id, or null from a producer that is only idempotent (KIP-98).
         pub transactional_id: Option<String>;
-        /// How long a transaction may stay open, in milliseconds. Without meaning if
-        /// `transactional_id` is null.
+        /// How long a transaction may stay open, in milliseconds. Ignored if `transactional_id` is
+        /// null.
         pub transaction_timeout_ms: i32;
-        /// The id the producer has, or -1 for a new one. With an id, its epoch is raised (KIP-360).
+        /// The producer's current id, or -1 to get a new one. If an id is given, the broker raises
+        /// its epoch (KIP-360).
         pub producer_id: i64 = -1, in 3..;
         /// The epoch the producer has, or -1 if it has none (KIP-360).
         pub producer_epoch: i16 = -1, in 3..;

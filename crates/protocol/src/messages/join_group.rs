@@ -1,7 +1,7 @@
 //! JoinGroup: join a group, or rejoin it, and wait for the next generation.
 //!
-//! The answer comes when all members have joined or the rebalance timeout is over. The member
-//! chosen as leader gets all members' metadata and assigns the partitions; see
+//! The broker responds when all members have joined or the rebalance timeout has expired. The group
+//! leader gets the metadata of all members and assigns the partitions; see
 //! [`crate::messages::sync_group`].
 
 use crate::ErrorCode;
@@ -13,17 +13,17 @@ message! {
     pub struct JoinGroupRequest for JoinGroup, versions 0..=9, flexible 6.. {
         /// The group.
         pub group_id: String;
-        /// After how long without a heartbeat the member is taken for dead, in milliseconds.
+        /// The member counts as dead after this time without a heartbeat, in milliseconds.
         pub session_timeout_ms: i32;
-        /// How long the member may take to rejoin in a rebalance, in milliseconds. -1 means as long
-        /// as the session timeout, which is what version 0 has.
+        /// How long the member may take to rejoin in a rebalance, in milliseconds. -1 means the
+        /// session timeout, as in version 0.
         pub rebalance_timeout_ms: i32 = -1, in 1..;
-        /// The member id that the coordinator gave, or empty at first. From version 4 a first
-        /// request is answered with `MemberIdRequired` and an id to come again with (KIP-394).
+        /// The member id from the coordinator, or empty in the first request. From version 4, the
+        /// first request gets `MemberIdRequired` and an id to use in the retry (KIP-394).
         pub member_id: String;
-        /// A lasting name that makes this a static member, or null (KIP-345).
+        /// The `group.instance.id` that makes this a static member, or null (KIP-345).
         pub group_instance_id: Option<String>, in 5..;
-        /// What kind of group it is: `consumer` for consumers, `connect` for Kafka Connect.
+        /// The kind of group: `consumer` for consumers, `connect` for Kafka Connect.
         pub protocol_type: String;
         /// The assignment protocols the member knows, the preferred one first.
         pub protocols: Vec<JoinGroupRequestProtocol>;
@@ -47,15 +47,16 @@ message! {
         pub error_code: ErrorCode;
         /// The generation, or -1 after an error.
         pub generation_id: i32 = -1;
-        /// What kind of group it is, or null after an error.
+        /// The kind of group, or null after an error.
         pub protocol_type: Option<String>, in 7..;
-        /// The assignment protocol chosen. After an error null, but empty before version 7.
+        /// The chosen assignment protocol. After an error it is null, or empty before version 7.
         pub protocol_name: Option<String>, null in 7..;
         /// The member id of the leader.
         pub leader: String;
-        /// Whether the leader must not assign: the assignment stands (KIP-814).
+        /// Whether the leader must skip the assignment, because the current one stays valid
+        /// (KIP-814).
         pub skip_assignment: bool, in 9..;
-        /// The receiver's member id.
+        /// The id of the member that gets this response.
         pub member_id: String;
         /// All members, for the leader; empty for the others.
         pub members: Vec<JoinGroupResponseMember>;
@@ -65,9 +66,9 @@ message! {
     pub struct JoinGroupResponseMember {
         /// The member id.
         pub member_id: String;
-        /// The static member's lasting name, or null (KIP-345).
+        /// The `group.instance.id` of a static member, or null (KIP-345).
         pub group_instance_id: Option<String>, in 5..;
-        /// Its metadata in the protocol chosen.
+        /// The member's metadata for the chosen protocol.
         pub metadata: Bytes;
     }
 }

@@ -1,5 +1,5 @@
-//! Where the leader went: the hints in Produce and Fetch errors that save the client a Metadata
-//! request (KIP-951).
+//! Hints about the new leader in Produce and Fetch errors. They save the client a Metadata request
+//! (KIP-951).
 
 use crate::message::message;
 
@@ -16,7 +16,7 @@ message! {
     pub struct NodeEndpoint {
         /// The broker id.
         pub node_id: i32;
-        /// The host name of the listener on which the client asked.
+        /// The broker's host name, for the listener that the client used.
         pub host: String;
         /// The port of that listener.
         pub port: i32;

@@ -1,4 +1,4 @@
-//! ListGroups: the groups that the broker asked coordinates.
+//! ListGroups: list the groups that this broker coordinates.
 
 use crate::ErrorCode;
 use crate::message::message;
@@ -26,7 +26,7 @@ message! {
     pub struct ListedGroup {
         /// The group.
         pub group_id: String;
-        /// What kind of group it is, such as `consumer`.
+        /// The kind of group, such as `consumer`.
         pub protocol_type: String;
         /// Its state, such as `Stable` (KIP-518).
         pub group_state: String, in 4..;

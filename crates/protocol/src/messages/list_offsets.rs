@@ -3,7 +3,7 @@
 use crate::ErrorCode;
 use crate::message::message;
 
-/// In place of a timestamp: the end of the log, as far as the isolation level lets one see.
+/// In place of a timestamp: the end of the log that is visible at the isolation level.
 pub const LATEST_TIMESTAMP: i64 = -1;
 /// In place of a timestamp: the first offset of the log.
 pub const EARLIEST_TIMESTAMP: i64 = -2;
@@ -39,7 +39,7 @@ message! {
     pub struct ListOffsetsPartition {
         /// The partition.
         pub partition_index: i32;
-        /// The leader epoch that the client knows, or -1 to have none checked (KIP-320).
+        /// The leader epoch that the client knows, or -1 to skip the epoch check (KIP-320).
         pub current_leader_epoch: i32 = -1, in 4..;
         /// Milliseconds since the epoch, or one of the constants of this module.
         pub timestamp: i64;
@@ -67,9 +67,10 @@ message! {
         pub partition_index: i32;
         /// Whether the lookup was possible. Finding nothing is not an error.
         pub error_code: ErrorCode;
-        /// The timestamp of the record found; -1 if none was found or an end was asked for.
+        /// The timestamp of the record found. -1 if none was found, or if the client asked for the
+        /// start or end of the log.
         pub timestamp: i64 = -1;
-        /// The first offset whose timestamp is not below the one asked for, or -1 if there is none.
+        /// The first offset with a timestamp at or after the requested one, or -1 if there is none.
         pub offset: i64 = -1;
         /// The leader epoch of that offset, or -1 if not known (KIP-320).
         pub leader_epoch: i32 = -1, in 4..;

@@ -1,4 +1,4 @@
-//! ListPartitionReassignments: which partitions are on their way to other brokers (KIP-455).
+//! ListPartitionReassignments: list the partitions that are moving to other brokers (KIP-455).
 
 use crate::ErrorCode;
 use crate::message::message;
@@ -8,9 +8,9 @@ message! {
     pub struct ListPartitionReassignmentsRequest for ListPartitionReassignments,
         versions 0..=0, flexible 0..
     {
-        /// How long the answer may take, in milliseconds.
+        /// The request timeout, in milliseconds.
         pub timeout_ms: i32 = 60_000;
-        /// The topics, or null for all of the cluster.
+        /// The topics, or null for all topics.
         pub topics: Option<Vec<ListPartitionReassignmentsTopics>>;
     }
 
@@ -22,21 +22,21 @@ message! {
         pub partition_indexes: Vec<i32>;
     }
 
-    /// The moves under way.
+    /// The reassignments in progress.
     pub struct ListPartitionReassignmentsResponse for ListPartitionReassignments,
         versions 0..=0, flexible 0..
     {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
-        /// Whether they could be listed.
+        /// Whether the reassignments could be listed.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
         /// Topics with a partition that is moving.
         pub topics: Vec<OngoingTopicReassignment>;
     }
 
-    /// The moves in one topic.
+    /// The reassignments in one topic.
     pub struct OngoingTopicReassignment {
         /// The topic's name.
         pub name: String;
@@ -44,15 +44,15 @@ message! {
         pub partitions: Vec<OngoingPartitionReassignment>;
     }
 
-    /// One move.
+    /// The reassignment of one partition.
     pub struct OngoingPartitionReassignment {
         /// The partition.
         pub partition_index: i32;
-        /// The brokers that have it now, those to come and those to go included.
+        /// All current replicas, including the ones being added and removed.
         pub replicas: Vec<i32>;
-        /// The brokers it moves to.
+        /// The brokers that the partition moves to.
         pub adding_replicas: Vec<i32>;
-        /// The brokers it moves away from.
+        /// The brokers that the partition moves away from.
         pub removing_replicas: Vec<i32>;
     }
 }

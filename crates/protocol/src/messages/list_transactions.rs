@@ -1,4 +1,4 @@
-//! ListTransactions: the transactions that the broker asked coordinates (KIP-664).
+//! ListTransactions: list the transactions that this broker coordinates (KIP-664).
 
 use crate::ErrorCode;
 use crate::message::message;
@@ -10,7 +10,8 @@ message! {
         pub state_filters: Vec<String>;
         /// The producer ids to list; empty for all.
         pub producer_id_filters: Vec<i64>;
-        /// Only those that have run for longer, in milliseconds; negative for all (KIP-994).
+        /// Lists only transactions that have run longer than this, in milliseconds; negative for
+        /// all (KIP-994).
         pub duration_filter: i64 = -1, in 1..;
         /// A regular expression for the whole transactional id; null or empty for all (KIP-1152).
         pub transactional_id_pattern: Option<String>, in 2..;
@@ -22,7 +23,7 @@ message! {
         pub throttle_time_ms: i32;
         /// Whether transactions could be listed.
         pub error_code: ErrorCode;
-        /// Names in the request's filter that are no state.
+        /// The names in the request's `state_filters` that are not valid states.
         pub unknown_state_filters: Vec<String>;
         /// The transactions.
         pub transaction_states: Vec<TransactionState>;

@@ -1,7 +1,7 @@
 //! Metadata: brokers, topics, partitions and their leaders.
 //!
-//! In version 0 an empty list of topics means all of them; from version 1 null does, and an empty
-//! list means none.
+//! In version 0, an empty list of topics means all topics. From version 1, null means all topics
+//! and an empty list means none.
 
 use crate::ErrorCode;
 use crate::message::message;
@@ -10,7 +10,7 @@ use uuid::Uuid;
 message! {
     /// Which topics to describe.
     pub struct MetadataRequest for Metadata, versions 0..=13, flexible 9.. {
-        /// The topics to describe. Null means all; in version 0 an empty list does.
+        /// The topics to describe. Null means all; in version 0 an empty list means all.
         pub topics: Option<Vec<MetadataRequestTopic>>, null in 1..;
         /// Whether a topic that does not exist may be created. True before version 4.
         pub allow_auto_topic_creation: bool = true, in 4..;
@@ -40,8 +40,8 @@ message! {
         pub controller_id: i32 = -1, in 1..;
         /// The topics.
         pub topics: Vec<MetadataResponseTopic>;
-        /// What the client may do with the cluster, one bit for each operation; `i32::MIN` if it
-        /// did not ask.
+        /// The operations that the client may perform on the cluster, one bit for each; `i32::MIN`
+        /// if the client did not ask.
         pub cluster_authorized_operations: i32 = i32::MIN, in 8..=10;
         /// An error of the whole request: `RebootstrapRequired` sends the client back to its
         /// bootstrap servers (KIP-1102).
@@ -52,7 +52,7 @@ message! {
     pub struct MetadataResponseBroker {
         /// The broker id.
         pub node_id: i32;
-        /// The advertised host name of the listener on which the client asked.
+        /// The broker's advertised host name, for the listener that the client used.
         pub host: String;
         /// The advertised port of that listener.
         pub port: i32;
@@ -72,15 +72,15 @@ message! {
         pub is_internal: bool, in 1..;
         /// The partitions.
         pub partitions: Vec<MetadataResponsePartition>;
-        /// What the client may do with the topic, one bit for each operation; `i32::MIN` if it did
-        /// not ask.
+        /// The operations that the client may perform on the topic, one bit for each; `i32::MIN` if
+        /// the client did not ask.
         pub topic_authorized_operations: i32 = i32::MIN, in 8..;
     }
 
     /// One partition.
     pub struct MetadataResponsePartition {
-        /// `LeaderNotAvailable` if there is no leader, `ListenerNotFound` if it has no listener
-        /// of the name on which the client asked.
+        /// `LeaderNotAvailable` if there is no leader. `ListenerNotFound` if the leader lacks the
+        /// listener that the client used.
         pub error_code: ErrorCode;
         /// The partition.
         pub partition_index: i32;

@@ -1,41 +1,42 @@
 //! MetadataLog: a broker that does not vote reads the committed metadata log.
 //!
-//! Between brokers, and not part of Kafka's protocol. Any voter answers. A reader asks for entries
-//! from an index on. If the log does not have that entry any more, the answer is the first part of
-//! the newest snapshot; the reader asks for the other parts, and then for the entries behind it.
+//! This API is used between brokers and is not part of Kafka's protocol. Any voter responds. The
+//! reader asks for the entries from a given index. If the log no longer has that entry, the
+//! response holds the first chunk of the newest snapshot. The reader then asks for the other
+//! chunks, and then for the entries after the snapshot.
 
 use super::quorum_log::{Entry, LogId, SnapshotChunk};
 use crate::ErrorCode;
 use crate::message::message;
 
 message! {
-    /// What the reader lacks.
+    /// A request for entries, or for the next chunk of a snapshot.
     pub struct MetadataLogRequest for MetadataLog, versions 0..=0, flexible 0.. {
         /// The index of the first entry wanted.
         pub start_index: i64;
         /// How long to wait for that entry, in milliseconds.
         pub max_wait_ms: i32;
-        /// How many bytes to answer with; an entry larger than that comes alone.
+        /// The size limit of the response, in bytes. A larger entry is sent alone.
         pub max_bytes: i32;
-        /// The last entry of the snapshot to go on with; none if entries are wanted.
+        /// The last entry of the snapshot that is being read; none if the reader wants entries.
         pub snapshot: LogId, tag 0 in 0..;
-        /// Where in that snapshot to go on, in bytes.
+        /// The position in that snapshot at which to continue, in bytes.
         pub snapshot_position: i64, tag 1 in 0..;
     }
 
     /// Entries, or a part of a snapshot, or nothing new.
     pub struct MetadataLogResponse for MetadataLog, versions 0..=0, flexible 0.. {
-        /// `SNAPSHOT_NOT_FOUND` if there is a newer snapshot: the reader begins anew.
-        /// `NOT_LEADER_OR_FOLLOWER` if this broker does not vote or hears of no leader: the reader
-        /// goes to another one.
+        /// `SNAPSHOT_NOT_FOUND` if there is a newer snapshot: the reader starts again.
+        /// `NOT_LEADER_OR_FOLLOWER` if this broker is not a voter or knows no leader: the reader
+        /// asks another voter.
         pub error_code: ErrorCode;
         /// The active controller as far as the voter knows, or -1.
         pub controller_id: i32 = -1;
         /// The epoch of that controller, or -1.
         pub controller_epoch: i64 = -1;
-        /// The index behind the last committed entry: how far there is to go.
+        /// The index after the last committed entry. The reader has caught up when it gets there.
         pub high_watermark: i64;
-        /// The committed entries from the index asked for, without a hole.
+        /// The committed entries from `start_index` on, without gaps.
         pub entries: Vec<Entry>;
         /// A part of the newest snapshot, if that was asked for or the entries are gone.
         pub snapshot: SnapshotChunk, tag 0 in 0..;

@@ -1,10 +1,10 @@
-//! OffsetCommit: store a group's positions.
+//! OffsetCommit: store a group's committed offsets.
 
 use crate::ErrorCode;
 use crate::message::message;
 
 message! {
-    /// Positions to store.
+    /// The offsets to commit.
     pub struct OffsetCommitRequest for OffsetCommit, versions 2..=9, flexible 8.. {
         /// The group.
         pub group_id: String;
@@ -13,16 +13,16 @@ message! {
         pub generation_id_or_member_epoch: i32 = -1;
         /// The member id, or empty from a consumer that assigns partitions to itself.
         pub member_id: String;
-        /// The static member's lasting name, or null (KIP-345).
+        /// The `group.instance.id` of a static member, or null (KIP-345).
         pub group_instance_id: Option<String>, in 7..;
-        /// How long to keep the positions, in milliseconds, or -1 for the broker's setting. Gone
-        /// since positions live as long as their group (KIP-211).
+        /// How long to keep the offsets, in milliseconds, or -1 for the broker's setting. Later
+        /// versions lack this field, because offsets now live as long as their group (KIP-211).
         pub retention_time_ms: i64 = -1, in ..=4;
         /// The topics.
         pub topics: Vec<OffsetCommitRequestTopic>;
     }
 
-    /// Positions in one topic.
+    /// The offsets to commit in one topic.
     pub struct OffsetCommitRequestTopic {
         /// The topic's name.
         pub name: String;
@@ -30,7 +30,7 @@ message! {
         pub partitions: Vec<OffsetCommitRequestPartition>;
     }
 
-    /// The position in one partition.
+    /// The offset to commit in one partition.
     pub struct OffsetCommitRequestPartition {
         /// The partition.
         pub partition_index: i32;
@@ -38,11 +38,11 @@ message! {
         pub committed_offset: i64;
         /// The leader epoch of the last record read, or -1 (KIP-320).
         pub committed_leader_epoch: i32 = -1, in 6..;
-        /// Whatever the client wants to keep with the position, or null.
+        /// Any text that the client wants to store with the offset, or null.
         pub committed_metadata: Option<String>;
     }
 
-    /// What was stored.
+    /// The result for each offset.
     pub struct OffsetCommitResponse for OffsetCommit, versions 2..=9, flexible 8.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32, in 3..;
@@ -50,7 +50,7 @@ message! {
         pub topics: Vec<OffsetCommitResponseTopic>;
     }
 
-    /// What was stored of one topic.
+    /// The results for one topic.
     pub struct OffsetCommitResponseTopic {
         /// The topic's name.
         pub name: String;
@@ -58,11 +58,11 @@ message! {
         pub partitions: Vec<OffsetCommitResponsePartition>;
     }
 
-    /// Whether one position was stored.
+    /// The result for one partition.
     pub struct OffsetCommitResponsePartition {
         /// The partition.
         pub partition_index: i32;
-        /// Whether the position was stored.
+        /// Whether the offset was committed.
         pub error_code: ErrorCode;
     }
 }

@@ -1,10 +1,11 @@
-//! OffsetDelete: delete single positions of a group (KIP-496). It never became flexible.
+//! OffsetDelete: delete individual committed offsets of a group (KIP-496). This API has no flexible
+//! version.
 
 use crate::ErrorCode;
 use crate::message::message;
 
 message! {
-    /// Positions to delete.
+    /// The committed offsets to delete.
     pub struct OffsetDeleteRequest for OffsetDelete, versions 0..=0 {
         /// The group.
         pub group_id: String;
@@ -12,7 +13,7 @@ message! {
         pub topics: Vec<OffsetDeleteRequestTopic>;
     }
 
-    /// Positions to delete in one topic.
+    /// The offsets to delete in one topic.
     pub struct OffsetDeleteRequestTopic {
         /// The topic's name.
         pub name: String;
@@ -20,24 +21,24 @@ message! {
         pub partitions: Vec<OffsetDeleteRequestPartition>;
     }
 
-    /// The position to delete in one partition.
+    /// A partition whose committed offset is to be deleted.
     pub struct OffsetDeleteRequestPartition {
         /// The partition.
         pub partition_index: i32;
     }
 
-    /// What became of each position.
+    /// The result for each offset.
     pub struct OffsetDeleteResponse for OffsetDelete, versions 0..=0 {
         /// An error of the whole request.
         pub error_code: ErrorCode;
-        /// How long the client should pause because of a quota, in milliseconds. Behind the error
-        /// code, unlike everywhere else.
+        /// How long the client should pause because of a quota, in milliseconds. In this response
+        /// the field comes after the error code, which is unusual.
         pub throttle_time_ms: i32;
         /// One entry for each topic of the request.
         pub topics: Vec<OffsetDeleteResponseTopic>;
     }
 
-    /// What became of the positions in one topic.
+    /// The results for one topic.
     pub struct OffsetDeleteResponseTopic {
         /// The topic's name.
         pub name: String;
@@ -45,11 +46,12 @@ message! {
         pub partitions: Vec<OffsetDeleteResponsePartition>;
     }
 
-    /// What became of one position.
+    /// The result for one partition.
     pub struct OffsetDeleteResponsePartition {
         /// The partition.
         pub partition_index: i32;
-        /// Whether the position was deleted. `GroupSubscribedToTopic` if the group still reads it.
+        /// Whether the offset was deleted. `GroupSubscribedToTopic` if the group still reads the
+        /// topic.
         pub error_code: ErrorCode;
     }
 }

@@ -1,25 +1,25 @@
-//! OffsetFetch: read a group's positions.
+//! OffsetFetch: read a group's committed offsets.
 //!
-//! One group a request up to version 7, several from version 8 (KIP-709).
+//! A request names one group up to version 7, and several from version 8 (KIP-709).
 
 use crate::ErrorCode;
 use crate::message::message;
 
 message! {
-    /// Which positions to read.
+    /// The committed offsets to read.
     pub struct OffsetFetchRequest for OffsetFetch, versions 1..=9, flexible 6.. {
         /// The group.
         pub group_id: String, in ..=7;
-        /// The topics; null for all that have a position.
+        /// The topics; null for all topics that have a committed offset.
         pub topics: Option<Vec<OffsetFetchRequestTopic>>, in ..=7, null in 2..;
         /// The groups.
         pub groups: Vec<OffsetFetchRequestGroup>, in 8..;
-        /// Whether to answer `UnstableOffsetCommit` where a position is part of an open
-        /// transaction, instead of the position before it (KIP-447).
+        /// Whether to return `UnstableOffsetCommit` for an offset that is part of an open
+        /// transaction, instead of the previous committed offset (KIP-447).
         pub require_stable: bool, in 7..;
     }
 
-    /// Which positions to read of one group.
+    /// The offsets to read for one group.
     pub struct OffsetFetchRequestGroup {
         /// The group.
         pub group_id: String;
@@ -27,11 +27,11 @@ message! {
         pub member_id: Option<String>, in 9..;
         /// That member's epoch, or -1 (KIP-848).
         pub member_epoch: i32 = -1, in 9..;
-        /// The topics; null for all that have a position.
+        /// The topics; null for all topics that have a committed offset.
         pub topics: Option<Vec<OffsetFetchRequestTopic>>;
     }
 
-    /// Which positions to read in one topic.
+    /// The offsets to read in one topic.
     pub struct OffsetFetchRequestTopic {
         /// The topic's name.
         pub name: String;
@@ -39,7 +39,7 @@ message! {
         pub partition_indexes: Vec<i32>;
     }
 
-    /// The positions.
+    /// The committed offsets.
     pub struct OffsetFetchResponse for OffsetFetch, versions 1..=9, flexible 6.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32, in 3..;
@@ -51,7 +51,7 @@ message! {
         pub groups: Vec<OffsetFetchResponseGroup>, in 8..;
     }
 
-    /// The positions of one group.
+    /// The committed offsets of one group.
     pub struct OffsetFetchResponseGroup {
         /// The group.
         pub group_id: String;
@@ -61,7 +61,7 @@ message! {
         pub error_code: ErrorCode;
     }
 
-    /// The positions in one topic.
+    /// The committed offsets in one topic.
     pub struct OffsetFetchResponseTopic {
         /// The topic's name.
         pub name: String;
@@ -69,17 +69,17 @@ message! {
         pub partitions: Vec<OffsetFetchResponsePartition>;
     }
 
-    /// The position in one partition.
+    /// The committed offset in one partition.
     pub struct OffsetFetchResponsePartition {
         /// The partition.
         pub partition_index: i32;
-        /// The offset of the next record to read, or -1 if there is no position.
+        /// The offset of the next record to read, or -1 if there is no committed offset.
         pub committed_offset: i64;
         /// The leader epoch of the last record read, or -1 (KIP-320).
         pub committed_leader_epoch: i32 = -1, in 5..;
-        /// What the client kept with the position, or null.
+        /// The text that the client stored with the offset, or null.
         pub metadata: Option<String>;
-        /// Whether the position could be read. Having none is not an error.
+        /// Whether the offset could be read. A missing offset is not an error.
         pub error_code: ErrorCode;
     }
 }

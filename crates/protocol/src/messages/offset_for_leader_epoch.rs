@@ -1,7 +1,7 @@
 //! OffsetForLeaderEpoch: where a leader epoch ends in the leader's log.
 //!
-//! By this a follower finds out how much to truncate (KIP-101), and a consumer whether the log was
-//! truncated below its position (KIP-320).
+//! A follower uses it to find out where to truncate its log (KIP-101). A consumer uses it to find
+//! out whether the log was truncated below its position (KIP-320).
 
 use crate::ErrorCode;
 use crate::message::message;
@@ -10,8 +10,8 @@ message! {
     /// Epochs to look up.
     pub struct OffsetForLeaderEpochRequest
         for OffsetForLeaderEpoch, versions 2..=4, flexible 4.. {
-        /// The broker id of a follower, or -1 from a consumer. Before version 3 it is unknown
-        /// who asks, which reads as -2.
+        /// The broker id of a follower, or -1 from a consumer. Before version 3 the sender is
+        /// unknown, and the value is -2.
         pub replica_id: i32 = -2, in 3..;
         /// The topics to look into.
         pub topics: Vec<OffsetForLeaderTopic>;
@@ -29,8 +29,8 @@ message! {
     pub struct OffsetForLeaderPartition {
         /// The partition.
         pub partition: i32;
-        /// The leader epoch that the client knows, or -1 to have none checked. Older than the
-        /// broker's is `FencedLeaderEpoch`, newer `UnknownLeaderEpoch`.
+        /// The leader epoch that the client knows, or -1 to skip the epoch check. An epoch older
+        /// than the broker's gives `FencedLeaderEpoch`; a newer one gives `UnknownLeaderEpoch`.
         pub current_leader_epoch: i32 = -1;
         /// The epoch to look up.
         pub leader_epoch: i32;

@@ -1,8 +1,8 @@
 //! Produce: append record sets to partitions.
 //!
-//! A request with `acks` 0 has no response at all; an error then can only close the connection.
-//! Versions 0 to 2 carry older record formats and are gone (KIP-896), but a broker still advertises
-//! from 0; see [`crate::api_key::PRODUCE_ADVERTISED_VERSION_MIN`].
+//! A request with `acks` 0 gets no response, so the broker can report an error only by closing the
+//! connection. Versions 0 to 2 carry older record formats and were removed (KIP-896), but a broker
+//! still advertises versions from 0; see [`crate::api_key::PRODUCE_ADVERTISED_VERSION_MIN`].
 
 use crate::ErrorCode;
 use crate::message::message;
@@ -15,8 +15,8 @@ message! {
     pub struct ProduceRequest for Produce, versions 3..=13, flexible 9.. {
         /// The producer's transactional id, or null if it writes outside transactions (KIP-98).
         pub transactional_id: Option<String>;
-        /// How many replicas must have the records before the answer: 0 none (and no answer),
-        /// 1 the leader, -1 all in-sync replicas.
+        /// The replicas that must have the records before the broker responds: 0 none (and there is
+        /// no response), 1 the leader, -1 all in-sync replicas.
         pub acks: i16;
         /// How long to wait for the replicas, in milliseconds.
         pub timeout_ms: i32;
@@ -42,7 +42,7 @@ message! {
         pub records: Option<Bytes>;
     }
 
-    /// What became of each partition's record set.
+    /// The result for each partition.
     pub struct ProduceResponse for Produce, versions 3..=13, flexible 9.. {
         /// One entry for each topic of the request.
         pub responses: Vec<TopicProduceResponse>;
@@ -52,7 +52,7 @@ message! {
         pub node_endpoints: Vec<NodeEndpoint>, tag 0 in 10..;
     }
 
-    /// What became of one topic's record sets.
+    /// The results for one topic.
     pub struct TopicProduceResponse {
         /// The topic's name.
         pub name: String, in ..=12;
@@ -62,11 +62,12 @@ message! {
         pub partition_responses: Vec<PartitionProduceResponse>;
     }
 
-    /// What became of one partition's record set.
+    /// The result for one partition.
     pub struct PartitionProduceResponse {
         /// The partition.
         pub index: i32;
-        /// Whether the records are in the log. After `NotEnoughReplicasAfterAppend` they are.
+        /// Whether the write succeeded. After `NotEnoughReplicasAfterAppend` the records are in the
+        /// log despite the error.
         pub error_code: ErrorCode;
         /// The offset of the first record, or -1 after an error.
         pub base_offset: i64;
@@ -79,13 +80,13 @@ message! {
         pub record_errors: Vec<BatchIndexAndErrorMessage>, in 8..;
         /// Why the set was refused, or null (KIP-467).
         pub error_message: Option<String>, in 8..;
-        /// The current leader, if this broker is not (KIP-951).
+        /// The current leader, if this broker is not the leader (KIP-951).
         pub current_leader: LeaderIdAndEpoch, tag 0 in 10..;
     }
 
     /// One refused record.
     pub struct BatchIndexAndErrorMessage {
-        /// The record's place in its batch, from 0.
+        /// The record's index in its batch, from 0.
         pub batch_index: i32;
         /// Why it was refused, or null.
         pub batch_index_error_message: Option<String>;

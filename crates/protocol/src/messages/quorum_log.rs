@@ -5,11 +5,11 @@
 use crate::message::message;
 use bytes::Bytes;
 
-/// An entry without a payload: a leader's first one.
+/// An entry without a payload. It is the first entry of each leader.
 pub const BLANK: i8 = 1;
 /// An entry with metadata records.
 pub const NORMAL: i8 = 2;
-/// An entry that says who belongs to the quorum.
+/// An entry that lists the members of the quorum.
 pub const MEMBERSHIP: i8 = 3;
 
 message! {
@@ -17,7 +17,7 @@ message! {
     pub struct LogId {
         /// The epoch of the leader that created the entry, or -1 for no entry.
         pub epoch: i64 = -1;
-        /// The entry's place in the log, or -1 for no entry.
+        /// The entry's index in the log, or -1 for no entry.
         pub index: i64 = -1;
     }
 
@@ -25,17 +25,17 @@ message! {
     pub struct Entry {
         /// Its identity.
         pub id: LogId;
-        /// What it is for: [`BLANK`], [`NORMAL`] or [`MEMBERSHIP`].
+        /// The kind of entry: [`BLANK`], [`NORMAL`] or [`MEMBERSHIP`].
         pub kind: i8;
         /// Its bytes.
         pub payload: Bytes;
     }
 
-    /// A part of a snapshot; without a last entry, no part of any.
+    /// A part of a snapshot. If `last` is none, the message carries no snapshot.
     pub struct SnapshotChunk {
-        /// The last entry whose effect is in the snapshot. It names the snapshot.
+        /// The last entry that the snapshot includes. It identifies the snapshot.
         pub last: LogId;
-        /// The last membership entry up to there, or none.
+        /// The last membership entry up to `last`, or none.
         pub membership_id: LogId;
         /// That entry's payload; empty if there is none.
         pub membership: Bytes;

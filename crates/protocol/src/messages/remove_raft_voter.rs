@@ -1,12 +1,12 @@
-//! RemoveRaftVoter: the metadata quorum goes on without one of its voters (KIP-853).
+//! RemoveRaftVoter: remove a voter from the metadata quorum (KIP-853).
 
 use crate::message::message;
 use crate::{ErrorCode, Uuid};
 
 message! {
-    /// Who shall vote no more.
+    /// The voter to remove.
     pub struct RemoveRaftVoterRequest for RemoveRaftVoter, versions 0..=0, flexible 0.. {
-        /// The cluster that is meant, or null for whichever gets the request.
+        /// The cluster id, or null to skip the check of the cluster id.
         pub cluster_id: Option<String>;
         /// The node id.
         pub voter_id: i32;
@@ -18,9 +18,9 @@ message! {
     pub struct RemoveRaftVoterResponse for RemoveRaftVoter, versions 0..=0, flexible 0.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
-        /// Whether it votes no more.
+        /// Whether the voter was removed.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
     }
 }

@@ -13,13 +13,13 @@ message! {
 
     /// The broker's message.
     pub struct SaslAuthenticateResponse for SaslAuthenticate, versions 0..=2, flexible 2.. {
-        /// Whether the client may go on.
+        /// Whether the client may continue.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
         /// The message's bytes.
         pub auth_bytes: Bytes;
-        /// How long the login is good for, in milliseconds; 0 for ever (KIP-368).
+        /// How long the login is valid, in milliseconds; 0 for no limit (KIP-368).
         pub session_lifetime_ms: i64, in 1..;
     }
 }

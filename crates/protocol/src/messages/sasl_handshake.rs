@@ -1,5 +1,6 @@
-//! SaslHandshake: how the client wants to log in. After version 0 the SASL messages follow without
-//! Kafka's headers (KIP-43); after version 1 they are in SaslAuthenticate requests (KIP-152).
+//! SaslHandshake: the client chooses a SASL mechanism. After a version 0 handshake, the SASL
+//! messages follow without Kafka's headers (KIP-43). After a version 1 handshake, they are sent in
+//! SaslAuthenticate requests (KIP-152).
 
 use crate::ErrorCode;
 use crate::message::message;
@@ -11,11 +12,11 @@ message! {
         pub mechanism: String;
     }
 
-    /// Whether the choice is good.
+    /// Whether the broker accepts the mechanism.
     pub struct SaslHandshakeResponse for SaslHandshake, versions 0..=1 {
-        /// Whether the broker speaks that mechanism.
+        /// Whether the broker supports the mechanism.
         pub error_code: ErrorCode;
-        /// The mechanisms that it speaks.
+        /// The mechanisms that the broker supports.
         pub mechanisms: Vec<String>;
     }
 }

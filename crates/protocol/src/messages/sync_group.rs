@@ -13,11 +13,11 @@ message! {
         pub generation_id: i32;
         /// The member id.
         pub member_id: String;
-        /// The static member's lasting name, or null (KIP-345).
+        /// The `group.instance.id` of a static member, or null (KIP-345).
         pub group_instance_id: Option<String>, in 3..;
-        /// What kind of group the member takes it for, or null to have it not checked (KIP-559).
+        /// The kind of group that the member expects, or null to skip the check (KIP-559).
         pub protocol_type: Option<String>, in 5..;
-        /// Which protocol it takes to be chosen, or null to have it not checked (KIP-559).
+        /// The protocol that the member expects, or null to skip the check (KIP-559).
         pub protocol_name: Option<String>, in 5..;
         /// Everyone's assignment, from the leader; empty from the others.
         pub assignments: Vec<SyncGroupRequestAssignment>;
@@ -37,7 +37,7 @@ message! {
         pub throttle_time_ms: i32, in 1..;
         /// Whether there is an assignment in this response.
         pub error_code: ErrorCode;
-        /// What kind of group it is, or null after an error (KIP-559).
+        /// The kind of group, or null after an error (KIP-559).
         pub protocol_type: Option<String>, in 5..;
         /// The protocol chosen, or null after an error (KIP-559).
         pub protocol_name: Option<String>, in 5..;

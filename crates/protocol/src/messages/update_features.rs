@@ -1,4 +1,4 @@
-//! UpdateFeatures: the cluster agrees on other levels of its features (KIP-584, KIP-778).
+//! UpdateFeatures: change the feature levels of the cluster (KIP-584, KIP-778).
 //!
 //! All updates of a request take effect together, or none does.
 
@@ -7,9 +7,9 @@ use crate::message::message;
 
 /// The level goes up.
 pub const UPGRADE: i8 = 1;
-/// The level goes down if nothing is lost by that.
+/// The level goes down, but only if nothing is lost.
 pub const SAFE_DOWNGRADE: i8 = 2;
-/// The level goes down whatever is lost.
+/// The level goes down, even if something is lost.
 pub const UNSAFE_DOWNGRADE: i8 = 3;
 
 message! {
@@ -23,7 +23,7 @@ message! {
         pub validate_only: bool, in 1..;
     }
 
-    /// The level wanted of one feature.
+    /// The requested level of one feature.
     pub struct FeatureUpdateKey {
         /// The feature's name.
         pub feature: String;
@@ -35,25 +35,25 @@ message! {
         pub upgrade_type: i8 = UPGRADE, in 1..;
     }
 
-    /// What became of it.
+    /// The result of the update.
     pub struct UpdateFeaturesResponse for UpdateFeatures, versions 0..=2, flexible 0.. {
         /// How long the client should pause because of a quota, in milliseconds.
         pub throttle_time_ms: i32;
         /// Why nothing was changed.
         pub error_code: ErrorCode;
-        /// The same as a sentence, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
         /// One entry for each feature of the request, if there is no error.
         pub results: Vec<UpdatableFeatureResult>, in ..=1;
     }
 
-    /// What became of one feature.
+    /// The result for one feature.
     pub struct UpdatableFeatureResult {
         /// The feature's name.
         pub feature: String;
-        /// Whether it has the new level.
+        /// Whether the feature has the new level.
         pub error_code: ErrorCode;
-        /// Why not, or null.
+        /// The error message, or null.
         pub error_message: Option<String>;
     }
 }

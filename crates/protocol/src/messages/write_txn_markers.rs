@@ -1,11 +1,11 @@
-//! WriteTxnMarkers: a transaction's coordinator has the leaders of its partitions note how it ended
-//! (KIP-98). An administrator ends a hanging transaction in the same way (KIP-664).
+//! WriteTxnMarkers: a transaction coordinator asks the partition leaders to write a commit or abort
+//! marker (KIP-98). An administrator ends a hanging transaction in the same way (KIP-664).
 
 use crate::ErrorCode;
 use crate::message::message;
 
 message! {
-    /// How which transactions ended.
+    /// The outcomes of one or more transactions.
     pub struct WriteTxnMarkersRequest for WriteTxnMarkers, versions 1..=2, flexible 1.. {
         /// The markers to write.
         pub markers: Vec<WritableTxnMarker>;
@@ -37,13 +37,13 @@ message! {
         pub partition_indexes: Vec<i32>;
     }
 
-    /// What became of each marker.
+    /// The result for each marker.
     pub struct WriteTxnMarkersResponse for WriteTxnMarkers, versions 1..=2, flexible 1.. {
         /// One entry for each marker of the request.
         pub markers: Vec<WritableTxnMarkerResult>;
     }
 
-    /// What became of one marker.
+    /// The result for one marker.
     pub struct WritableTxnMarkerResult {
         /// The producer.
         pub producer_id: i64;
@@ -51,7 +51,7 @@ message! {
         pub topics: Vec<WritableTxnMarkerTopicResult>;
     }
 
-    /// What became of one marker in one topic.
+    /// The result for one marker in one topic.
     pub struct WritableTxnMarkerTopicResult {
         /// The topic's name.
         pub name: String;
@@ -59,7 +59,7 @@ message! {
         pub partitions: Vec<WritableTxnMarkerPartitionResult>;
     }
 
-    /// What became of one marker in one partition.
+    /// The result for one marker in one partition.
     pub struct WritableTxnMarkerPartitionResult {
         /// The partition.
         pub partition_index: i32;

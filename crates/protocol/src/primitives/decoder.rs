@@ -24,7 +24,7 @@ pub enum DecodeError {
     Truncated {
         /// Where the value starts.
         at: usize,
-        /// How many bytes it takes beyond `at`.
+        /// How many bytes the value needs, counted from `at`.
         needed: usize,
     },
     /// A length or a count is negative, or larger than what can follow it.
@@ -32,7 +32,7 @@ pub enum DecodeError {
     InvalidLength {
         /// Where the length was read.
         at: usize,
-        /// What it says.
+        /// The length that was read.
         length: i64,
     },
     /// A variable-length integer carries more bits than its type holds.
@@ -83,9 +83,9 @@ pub struct Decoder<'a> {
 impl<'a> Decoder<'a> {
     /// Array elements may take this many bytes of memory for each byte of the frame.
     ///
-    /// Real requests with short names come to 6; an array of empty strings would reach 24.
+    /// Real requests with short names need a factor of 6; an array of empty strings would need 24.
     pub const ELEMENT_BYTES_PER_FRAME_BYTE: usize = 8;
-    /// Array elements may take this many bytes of memory however small the frame.
+    /// Array elements may always take this many bytes of memory, even in a tiny frame.
     pub const ELEMENT_BYTES_MIN: usize = 16 * 1024;
 
     /// Starts at the front of `frame`.
@@ -101,8 +101,8 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    /// The same with a limit of its own: no more than `bytes_max` for array elements, if the frame
-    /// would allow more.
+    /// Limits the memory for array elements to `bytes_max`, even if the frame size would allow
+    /// more.
     #[must_use]
     pub fn with_element_bytes_max(mut self, bytes_max: usize) -> Self {
         self.element_bytes_left = self.element_bytes_left.min(bytes_max);
@@ -121,7 +121,8 @@ impl<'a> Decoder<'a> {
 
     /// Fails unless everything was read.
     ///
-    /// Not for requests: Kafka ignores what follows a request's body, and so should a broker.
+    /// Do not use this for requests: Kafka ignores bytes after a request's body, and the broker
+    /// should too.
     pub fn expect_end(&self) -> Result<(), DecodeError> {
         match self.remaining() {
             0 => Ok(()),
@@ -247,9 +248,9 @@ impl<'a> Decoder<'a> {
 
     /// Reads the tagged fields that end a flexible structure.
     ///
-    /// `known` reads the value of a tag it knows and returns true; for any other tag it returns
-    /// false without reading, and the value is skipped. Tags should rise (KIP-482), but like Kafka
-    /// we accept them in any order, and of a repeated tag the last one counts.
+    /// `known` reads the value of a tag that it knows and returns true. For any other tag it
+    /// returns false without reading, and the value is skipped. Tags should be in ascending order
+    /// (KIP-482), but like Kafka we accept any order. If a tag is repeated, the last value wins.
     pub fn read_tagged_fields(
         &mut self,
         mut known: impl FnMut(&mut Self, u32) -> Result<bool, DecodeError>,
@@ -309,9 +310,10 @@ impl<'a> Decoder<'a> {
 
     /// Makes room for more of the `count` elements of an array.
     ///
-    /// First for as many as the rest of the frame could hold if an element were no smaller there
-    /// than in memory, then for twice as many as have turned up. Whatever is reserved is charged,
-    /// so that a frame of many tiny elements cannot grow into a hundred times its size.
+    /// The first call reserves as many elements as would fit into the rest of the frame at their
+    /// size in memory. Later calls double the capacity. Each reservation is deducted from
+    /// `element_bytes_left`, so that a frame of many tiny elements cannot take a hundred times its
+    /// size in memory.
     fn reserve<T>(&mut self, elements: &mut Vec<T>, count: usize) -> Result<(), DecodeError> {
         let element_len = size_of::<T>().max(1);
         let wanted = (self.remaining() / element_len).max(elements.len()).max(4);

@@ -1,14 +1,14 @@
 //! Writes into one growing buffer, leaving gaps where file ranges are to be sent.
 //!
-//! A fetch response is mostly record batches that already lie in a segment file. The encoder writes
-//! the length in front of them and notes a [`Gap`]; whoever sends the buffer puts the file range
-//! there, without the records ever passing through this process.
+//! A fetch response consists mostly of record batches that are already in a segment file. The
+//! encoder writes their length and records a [`Gap`]. The code that sends the buffer sends the file
+//! range at that place, so the records never pass through this process.
 
 use crate::ErrorCode;
 use crate::primitives::decoder::STRING_LEN_MAX;
 use crate::primitives::{Format, Wire, varint};
 
-/// A place where bytes belong that the buffer does not hold.
+/// A place in the output for bytes that are not in the buffer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Gap {
     /// How many bytes of the buffer are sent before the gap.
@@ -23,7 +23,7 @@ pub enum EncodeError {
     /// A string, byte field, array or frame is longer than its length field can say.
     #[error("value of length {0} does not fit its length field")]
     TooLong(usize),
-    /// The version at hand has no null for this field.
+    /// This field is not nullable in this version.
     #[error("field {field} cannot be null in version {version}")]
     NullNotAllowed {
         /// The name of the field.
@@ -61,7 +61,7 @@ impl Encoder {
         }
     }
 
-    /// An empty buffer in memory that was used before.
+    /// An empty buffer that reuses the memory of `buffer`.
     pub fn reusing(mut buffer: Vec<u8>) -> Self {
         buffer.clear();
         Self {
@@ -70,7 +70,7 @@ impl Encoder {
         }
     }
 
-    /// The bytes written so far, without what belongs into the gaps.
+    /// The bytes written so far, without the contents of the gaps.
     pub fn buffer(&self) -> &[u8] {
         &self.buffer
     }
@@ -85,7 +85,7 @@ impl Encoder {
         self.buffer.len() + self.gaps.iter().map(|gap| gap.len as usize).sum::<usize>()
     }
 
-    /// Takes out the error codes written so far, all but [`ErrorCode::None`].
+    /// Removes and returns the error codes written so far, except [`ErrorCode::None`].
     pub fn take_errors(&mut self) -> Vec<ErrorCode> {
         std::mem::take(&mut self.errors)
     }

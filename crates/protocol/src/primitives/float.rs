@@ -2,8 +2,8 @@
 
 use crate::primitives::{DecodeError, Decoder, EncodeError, Encoder, Format, Wire};
 
-/// A 64-bit floating-point number. Two are equal if they have the same bits: messages are compared
-/// as what is on the wire, where NaN equals itself.
+/// A 64-bit floating-point number. Two values are equal if they have the same bits, so NaN equals
+/// itself. This makes messages equal when their bytes on the wire are equal.
 #[derive(Clone, Copy, Default)]
 pub struct Float64(pub f64);
 

@@ -3,14 +3,14 @@
 //!
 //! Every API version is either *classic* (fixed-width lengths, -1 for null) or *flexible* (KIP-482:
 //! varint lengths shifted by one so that 0 is null, and a block of tagged fields after each
-//! structure). Which of the two applies travels along as [`Format`].
+//! structure). [`Format`] tells the encoder and the decoder which of the two applies.
 //!
 //! Files in the order bytes flow:
 //! - `varint`: variable-length integers over plain slices
 //! - `decoder`: bounded reads from one frame
 //! - `encoder`: writes into a buffer that may contain gaps for file ranges
 //! - `wire`: the [`Wire`] trait and its implementations for the primitive types
-//! - `float`: numbers with a fraction
+//! - `float`: floating-point numbers
 //! - `records`: the record set of a fetch response
 //! - `sample`: random values of every type, for tests only
 

@@ -1,14 +1,14 @@
 //! The record set of one partition in a fetch response.
 //!
-//! It is opaque here: batches are understood in `crate::records`, and only by those who need to.
+//! The record set is opaque here. Code that needs to look into the batches uses `crate::records`.
 
 use crate::primitives::{DecodeError, Decoder, EncodeError, Encoder, Format, Wire};
 use bytes::Bytes;
 
 /// Where the record batches of a partition are.
 ///
-/// Null on the wire is read as [`Records::Empty`]; it is never written, because some versions of
-/// librdkafka take a null record set for a broken response.
+/// Null on the wire is read as [`Records::Empty`]. Null is never written, because some versions of
+/// librdkafka treat a null record set as a broken response.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum Records {
     /// There are none.
@@ -16,7 +16,7 @@ pub enum Records {
     Empty,
     /// In memory, to be copied into the response.
     Inline(Bytes),
-    /// So many bytes that the sender puts in from a file; see [`crate::Gap`].
+    /// The number of bytes that the sender inserts from a file; see [`crate::Gap`].
     Gap(u32),
 }
 

@@ -1,7 +1,7 @@
 //! Random values of every type that can be a field, for tests.
 //!
-//! A value is drawn for one version: fields that the version lacks keep their defaults and nulls
-//! appear only where the version has them, so what is drawn can be written and read back.
+//! Each value is generated for one version. Fields that the version lacks keep their defaults, and
+//! nulls appear only where the version allows them. So every value can be written and read back.
 
 use crate::ErrorCode;
 use crate::primitives::{Float64, Format, Records};

@@ -1,12 +1,12 @@
-//! What can be a field of a message: the [`Wire`] trait and the primitive types that have it.
+//! The [`Wire`] trait for message fields, and its implementations for the primitive types.
 //!
-//! Structures get it from the `message!` macro.
+//! The `message!` macro implements it for structures.
 
 use crate::primitives::{DecodeError, Decoder, EncodeError, Encoder, Format};
 use bytes::Bytes;
 use uuid::Uuid;
 
-/// A value with a place in the protocol.
+/// A value that can be read from and written to the wire.
 pub trait Wire: Sized {
     /// Reads a value laid out in `format`.
     fn decode(decoder: &mut Decoder<'_>, format: Format) -> Result<Self, DecodeError>;

@@ -1,10 +1,10 @@
 //! The record batch (magic 2): its 61-byte header, its checksum, and a view that copies nothing.
 //!
-//! Invariants: a [`BatchHeader`] that came out of [`BatchHeader::parse`] has a length that can hold
-//! a header, a known codec, counts and deltas that are not negative, and offsets that cannot
-//! overflow. A [`RecordBatch`] holds exactly the body that its header announces.
-//! Parsing proves none of what the checksum or the records themselves say: see
-//! [`RecordBatch::verify_crc`] and [`validate_records`](super::validate_records).
+//! Invariants: a [`BatchHeader`] from [`BatchHeader::parse`] has a length that can hold a header, a
+//! known codec, counts and deltas that are not negative, and offsets that cannot overflow. A
+//! [`RecordBatch`] holds exactly the body that its header announces. Parsing checks neither the
+//! checksum nor the records: see [`RecordBatch::verify_crc`] and
+//! [`validate_records`](super::validate_records).
 //!
 //! ```text
 //!  0  base offset             i64  assigned by the leader   \ not covered
@@ -29,7 +29,7 @@ use super::compression::Compression;
 
 /// Size of a batch header, from the base offset to the record count.
 pub const HEADER_LEN: usize = 61;
-/// Size of base offset and length: what a reader needs to find the next batch.
+/// Size of the base offset and length fields. A reader needs them to find the next batch.
 pub const LENGTH_PREFIX_LEN: usize = 12;
 /// The only format version stored and served. Kafka dropped 0 and 1 in 4.0 (KIP-724).
 pub const MAGIC: i8 = 2;
@@ -40,26 +40,26 @@ pub const NO_TIMESTAMP: i64 = -1;
 /// The leader epoch of a batch that no leader has appended yet.
 pub const NO_LEADER_EPOCH: i32 = -1;
 
-/// Where in a batch the bytes begin that the checksum covers; they go on to its end.
+/// The checksum covers the bytes from this position to the end of the batch.
 pub const CRC_COVERS_FROM: usize = 21;
 
 const MAGIC_AT: usize = 16;
 /// Leaves room for the last offset delta of any batch, so that `last_offset() + 1` cannot overflow.
 const BASE_OFFSET_MAX: i64 = i64::MAX - i32::MAX as i64 - 1;
 
-/// Why bytes are not a batch, or not the batch they claim to be.
+/// Why the bytes are not a valid batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum BatchError {
-    /// The bytes end before the batch does: the normal end of a record set that a fetch cut short,
-    /// a torn write at the end of a segment, an error anywhere else.
+    /// The bytes end before the batch does. This is normal at the end of a fetched record set. At
+    /// the end of a segment it is a torn write. Anywhere else it is an error.
     #[error("batch needs {needed} bytes and only {available} are there")]
     Incomplete {
-        /// Bytes needed to get further, as far as that is known.
+        /// The number of bytes needed to continue, as far as it is known.
         needed: usize,
-        /// Bytes that are there.
+        /// The number of bytes available.
         available: usize,
     },
-    /// The message format before record batches (0 and 1, not supported), or one not yet invented.
+    /// An old message format (0 or 1, not supported), or an unknown newer one.
     #[error("magic {magic} is not supported, only {MAGIC}")]
     UnsupportedMagic {
         /// The magic byte found.
@@ -97,7 +97,7 @@ pub enum BatchError {
         /// The codec number found, 5 to 7.
         codec: u8,
     },
-    /// The checksum in the header is not that of the content.
+    /// The checksum in the header does not match the content.
     #[error("batch checksum is {computed:#010x} but its header says {stored:#010x}")]
     CrcMismatch {
         /// The checksum in the header.
@@ -107,13 +107,13 @@ pub enum BatchError {
     },
 }
 
-/// Who set a batch's timestamps (`message.timestamp.type`, KIP-32).
+/// The source of a batch's timestamps (`message.timestamp.type`, KIP-32).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum TimestampType {
-    /// The producer: each record has its own.
+    /// The producer sets them. Each record has its own timestamp.
     #[default]
     CreateTime,
-    /// The leader when it appended: the batch's max timestamp is that of every record.
+    /// The leader sets them on append. The batch's max timestamp applies to every record.
     LogAppendTime,
 }
 
@@ -151,7 +151,7 @@ impl Attributes {
             .expect("every way to make attributes checks the codec")
     }
 
-    /// Who set the timestamps.
+    /// Whether the producer or the leader set the timestamps.
     pub fn timestamp_type(self) -> TimestampType {
         if self.has(Self::LOG_APPEND_TIME) {
             TimestampType::LogAppendTime
@@ -170,7 +170,8 @@ impl Attributes {
         self.has(Self::CONTROL)
     }
 
-    /// Whether the base timestamp is the time from which tombstones may go (KIP-534).
+    /// Whether the base timestamp is the delete horizon: the time from which tombstones may be
+    /// removed (KIP-534).
     pub fn has_delete_horizon(self) -> bool {
         self.has(Self::DELETE_HORIZON)
     }
@@ -234,7 +235,8 @@ pub struct BatchHeader {
     pub last_offset_delta: i32,
     /// Timestamp of the first record in ms, or the delete horizon if the attributes say so.
     pub base_timestamp: i64,
-    /// The largest timestamp of all records in ms; that of every record with `LogAppendTime`.
+    /// The largest timestamp of all records, in ms. With `LogAppendTime` it applies to every
+    /// record.
     pub max_timestamp: i64,
     /// The idempotent producer's id, [`NO_PRODUCER_ID`] without one (KIP-98).
     pub producer_id: i64,
@@ -242,7 +244,7 @@ pub struct BatchHeader {
     pub producer_epoch: i16,
     /// The idempotent producer's sequence number of the first record, -1 without one.
     pub base_sequence: i32,
-    /// How many records follow; compaction may leave fewer than the offsets span, even none.
+    /// The number of records. After compaction it may be smaller than the offset range, or 0.
     pub record_count: i32,
 }
 
@@ -250,9 +252,10 @@ impl BatchHeader {
     /// Reads the header at the start of `bytes`; the body need not be there.
     ///
     /// # Errors
-    /// Any [`BatchError`] but a checksum mismatch.
+    /// Any [`BatchError`] except a checksum mismatch.
     pub fn parse(bytes: &[u8]) -> Result<Self, BatchError> {
-        // The magic first: older formats have it in the same place and a shorter header.
+        // Check the magic first: older formats have it in the same place, but have a shorter
+        // header.
         if let Some(&magic) = bytes.get(MAGIC_AT)
             && magic != MAGIC as u8
         {
@@ -269,8 +272,8 @@ impl BatchHeader {
         Ok(header)
     }
 
-    /// Reads the fields as they are, for tools that look at damaged files: none of what
-    /// [`parse`](Self::parse) promises holds, and neither length nor magic was looked at.
+    /// Reads the fields without validation, for tools that inspect damaged files. The guarantees of
+    /// [`parse`](Self::parse) do not hold, and neither length nor magic is checked.
     ///
     /// # Errors
     /// [`BatchError::UnknownCompression`] and no other.
@@ -369,8 +372,8 @@ impl BatchHeader {
         self.producer_id > NO_PRODUCER_ID
     }
 
-    /// The idempotent producer's sequence number of the last record; they wrap after `i32::MAX`
-    /// to 0. Meaningless without a producer id.
+    /// The idempotent producer's sequence number of the last record. Sequence numbers wrap from
+    /// `i32::MAX` to 0. Meaningless without a producer id.
     pub fn last_sequence(&self) -> i32 {
         let sequence = i64::from(self.base_sequence) + i64::from(self.last_offset_delta);
         if i64::from(i32::MAX) < sequence {
@@ -380,7 +383,7 @@ impl BatchHeader {
         }
     }
 
-    /// What the checksum has to be if `body` follows this header.
+    /// Computes the checksum of this header followed by `body`.
     pub fn checksum(&self, body: &[u8]) -> u32 {
         let bytes = self.encode();
         let (_, covered) = bytes.split_at(CRC_COVERS_FROM);
@@ -388,7 +391,7 @@ impl BatchHeader {
     }
 }
 
-/// One batch: a parsed header, and a body that is still a slice of where it came from.
+/// One batch: a parsed header, and a body that is a slice of the original buffer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RecordBatch {
     header: BatchHeader,
@@ -399,8 +402,9 @@ impl RecordBatch {
     /// Takes the batch at the start of `bytes`, which may hold more.
     ///
     /// # Errors
-    /// Any [`BatchError`]. The checksum of a valid header is not looked at; that of an invalid one
-    /// tells damage on the way, which is worth another try, from a batch that was built wrongly.
+    /// Any [`BatchError`]. The checksum is checked only if the header is invalid. It then
+    /// distinguishes damage in transit, which is worth a retry, from a batch that was built
+    /// wrongly.
     pub fn parse(bytes: &Bytes) -> Result<Self, BatchError> {
         let header = BatchHeader::parse(bytes).map_err(|error| damage(bytes).unwrap_or(error))?;
         let needed = header.total_len();
@@ -416,7 +420,7 @@ impl RecordBatch {
         })
     }
 
-    /// Puts a header, apart from its checksum, and its body together.
+    /// Builds a batch from a header and a body, and sets the header's checksum.
     pub(super) fn seal(mut header: BatchHeader, body: Bytes) -> Self {
         debug_assert_eq!(header.body_len(), body.len());
         debug_assert_eq!(header.check(), Ok(()));
@@ -434,8 +438,8 @@ impl RecordBatch {
         &self.body
     }
 
-    /// Compares the checksum with the content. Once on arrival is enough: the changes that this
-    /// view makes keep it right.
+    /// Compares the checksum with the content. One check on arrival is enough, because the methods
+    /// that change the batch keep the checksum correct.
     ///
     /// # Errors
     /// [`BatchError::CrcMismatch`] and no other.
@@ -449,16 +453,16 @@ impl RecordBatch {
         }
     }
 
-    /// Places the batch in a log. Neither field is covered by the checksum.
+    /// Sets the base offset and the leader epoch for an append. The checksum covers neither field.
     pub fn assign(&mut self, base_offset: i64, leader_epoch: i32) {
         debug_assert!((0..=BASE_OFFSET_MAX).contains(&base_offset));
         self.header.base_offset = base_offset;
         self.header.partition_leader_epoch = leader_epoch;
     }
 
-    /// Sets timestamp type and max timestamp, and the checksum if that changed anything: the
-    /// append time for a topic with `LogAppendTime`, or the true maximum for a producer that got
-    /// it wrong. The records stay as they are.
+    /// Sets the timestamp type and the max timestamp, and updates the checksum if either changed.
+    /// Callers pass the append time for a topic with `LogAppendTime`, or the true maximum if the
+    /// producer sent a wrong one. The records stay as they are.
     pub fn set_max_timestamp(&mut self, timestamp_type: TimestampType, max_timestamp: i64) {
         let attributes = self.header.attributes.with_timestamp_type(timestamp_type);
         if self.header.attributes == attributes && self.header.max_timestamp == max_timestamp {
@@ -469,7 +473,7 @@ impl RecordBatch {
         self.header.crc = self.header.checksum(&self.body);
     }
 
-    /// Makes it a batch of that idempotent producer, and the checksum right for it.
+    /// Sets the fields of an idempotent producer, and updates the checksum.
     pub fn set_producer(&mut self, producer_id: i64, producer_epoch: i16, base_sequence: i32) {
         self.header.producer_id = producer_id;
         self.header.producer_epoch = producer_epoch;
@@ -477,8 +481,8 @@ impl RecordBatch {
         self.header.crc = self.header.checksum(&self.body);
     }
 
-    /// Header and body in one piece of memory. Copies the body: for tests and small batches; the
-    /// log writes [`BatchHeader::encode`] and [`body`](Self::body) as two slices.
+    /// Header and body in one buffer. This copies the body, so use it for tests and small batches.
+    /// The log writes [`BatchHeader::encode`] and [`body`](Self::body) as two slices.
     pub fn to_bytes(&self) -> Bytes {
         let mut bytes = Vec::with_capacity(self.header.total_len());
         bytes.extend_from_slice(&self.header.encode());
@@ -487,7 +491,8 @@ impl RecordBatch {
     }
 }
 
-/// The checksum error of a batch whose end can be found, whatever else its header says.
+/// Returns the checksum error, if any, of a batch whose end can be found. The other header fields
+/// may be invalid.
 fn damage(bytes: &[u8]) -> Option<BatchError> {
     let mut fields = bytes.first_chunk::<HEADER_LEN>()?.as_slice();
     let (_base_offset, length, _leader_epoch) =

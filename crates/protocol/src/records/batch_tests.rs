@@ -15,14 +15,14 @@ fn batch() -> RecordBatch {
 
 const CRC_AT: usize = 17;
 
-/// The bytes of `batch()` with some of them replaced: damage on the way.
+/// The bytes of `batch()` with some of them replaced. Simulates damage in transit.
 fn bytes_with(at: usize, replacement: &[u8]) -> Bytes {
     let mut bytes = batch().to_bytes().to_vec();
     bytes[at..at + replacement.len()].copy_from_slice(replacement);
     bytes.into()
 }
 
-/// The same with the checksum that belongs to them: a producer that builds nonsense.
+/// Like `bytes_with`, but with a correct checksum. Simulates a producer that builds a bad batch.
 fn built_with(at: usize, replacement: &[u8]) -> Bytes {
     let mut bytes = bytes_with(at, replacement).to_vec();
     let crc = crc32c::crc32c(&bytes[CRC_COVERS_FROM..]);

@@ -85,7 +85,7 @@ impl BatchBuilder {
         self
     }
 
-    /// Makes the batch one of an idempotent producer.
+    /// Sets the fields of an idempotent producer.
     #[must_use]
     pub fn producer(mut self, producer_id: i64, producer_epoch: i16, base_sequence: i32) -> Self {
         self.header.producer_id = producer_id;

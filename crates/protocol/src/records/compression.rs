@@ -1,7 +1,7 @@
 //! The four codecs of record batches.
 //!
-//! Compressing is for batches that the broker itself makes and for tests: a producer's batch is
-//! stored as it came. Reading lives in [`decompress`]; one file per codec knows its format.
+//! The broker compresses only its own batches and those of tests. A producer's batch is stored as
+//! it came. Decompression is in [`decompress`], with one file for each codec's format.
 
 pub mod decompress;
 mod lz4;
@@ -14,7 +14,7 @@ use std::io::{self, Write};
 /// How the records of a batch are compressed: bits 0 to 2 of the attributes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub enum Compression {
-    /// Not at all.
+    /// No compression.
     #[default]
     None,
     /// RFC 1952.

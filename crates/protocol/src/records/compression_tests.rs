@@ -27,7 +27,7 @@ fn malformed(codec: Compression, reason: &str) -> DecompressError {
     }
 }
 
-/// Compressible and not, in lengths around every block size.
+/// Compressible and incompressible data, in lengths around every block size.
 fn samples() -> Vec<Vec<u8>> {
     let mut random = 1_u32;
     let mut noise = |len| {
@@ -90,7 +90,7 @@ fn every_truncation_is_an_error() {
         let compressed = codec.compress(b"odradek odradek odradek odradek");
         for len in 1..compressed.len() {
             let result = all(codec, &compressed[..len]);
-            // Framing alone does not tell that a snappy block is missing; the record count does.
+            // The framing does not reveal a missing snappy block. Only the record count does.
             let at_block = codec == Compression::Snappy && len == 16;
             assert_eq!(result.is_ok(), at_block, "{codec} {len}");
         }
@@ -106,7 +106,7 @@ fn garbage_is_an_error() {
             &[0; 100],
             &[0xaa; 100],
         ] {
-            // To snappy a zero is an empty block.
+            // For snappy, a zero byte is a valid empty block.
             if codec != Compression::Snappy || garbage != b"\0" {
                 all(codec, garbage).unwrap_err();
             }
@@ -152,7 +152,7 @@ fn a_snappy_block_is_not_believed_to_hold_more_than_it_can() {
     assert_eq!(all(Compression::Snappy, claims_4_gib), Err(expected));
 }
 
-/// The best that the format can do: one literal, then copies of 64 bytes at offset 1.
+/// The largest expansion that the format allows: one literal, then copies of 64 bytes at offset 1.
 fn snappy_bomb(copies: usize) -> Vec<u8> {
     let mut block = Vec::new();
     let mut len = 1 + 64 * copies;
@@ -176,7 +176,7 @@ fn a_snappy_block_may_expand_without_bounds_while_it_is_small() {
         limit: 8 << 20,
     };
     assert_eq!(len(codec, &snappy_bomb(copies + 1)), Err(expected));
-    // What compresses to an eighth or worse may be larger.
+    // A block may be larger if it expands at most eightfold.
     let noise = samples().remove(16);
     let text = samples().remove(17);
     let sample = [noise, text.repeat(3)].concat();

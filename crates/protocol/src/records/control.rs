@@ -18,7 +18,7 @@ const COMMIT: i16 = 1;
 pub enum Outcome {
     /// Its records must not be shown to consumers with `read_committed`.
     Abort,
-    /// Its records count.
+    /// Its records are committed.
     Commit,
 }
 
@@ -27,15 +27,15 @@ pub enum Outcome {
 pub struct EndTransactionMarker {
     /// How the transaction ended.
     pub outcome: Outcome,
-    /// Epoch of the transaction coordinator that decided so, to fence an older one.
+    /// Epoch of the transaction coordinator that made the decision. It fences older coordinators.
     pub coordinator_epoch: i32,
 }
 
 impl EndTransactionMarker {
-    /// Reads a record of a control batch. `None` for control records of other types (a quorum's
-    /// own, for example), which readers ignore, and for ones too short to say.
+    /// Reads a record of a control batch. Returns `None` if the record is too short or has another
+    /// type (a quorum's own records, for example). Readers ignore other types.
     ///
-    /// Newer versions only append fields, so their numbers are not looked at.
+    /// Newer versions only append fields, so the version numbers are ignored.
     pub fn parse(record: &Record<'_>) -> Option<Self> {
         let mut key = record.key?;
         let mut value = record.value?;

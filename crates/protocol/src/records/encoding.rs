@@ -5,24 +5,24 @@
 //! | key length varint, -1 = none | key | value length varint, -1 = none | value
 //! | header count varint | { key length varint | key | value length varint, -1 = none | value }*
 //! ```
-//! Varints are zigzag encoded. The same code serves the check of a batch and the iteration over
-//! it, so that what was let in can be read. Nothing here allocates.
+//! Varints are zigzag encoded. Validation and iteration share this code, so every batch that was
+//! accepted can also be read. Nothing here allocates.
 
 use super::compression::decompress::{DecompressError, DecompressedStream};
 
 /// A header takes two bytes at least.
 const HEADER_BYTES_MIN: i64 = 2;
 
-/// Why the bytes of a record make no sense.
+/// Why the bytes of a record are invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MalformedRecord {
-    /// The records end inside this one.
+    /// The batch ends inside this record.
     #[error("it runs past the end of the batch")]
     Truncated,
     /// A varint is longer than its type allows.
     #[error("a varint does not fit its type")]
     VarintTooLong,
-    /// The record's own length is negative, or not that of its fields.
+    /// The record's length is negative, or does not match the length of its fields.
     #[error("its length {length} is not that of its fields")]
     Length {
         /// The length found.
@@ -46,8 +46,8 @@ pub enum MalformedRecord {
         /// The delta found.
         delta: i64,
     },
-    /// The records cannot be decompressed up to this one's end. Boxed, because the results of
-    /// every field that is read are as large as this type.
+    /// Decompression fails before the end of this record. The error is boxed to keep this type
+    /// small, because it is part of the `Result` of every field read.
     #[error(transparent)]
     Decompress(Box<DecompressError>),
 }
@@ -60,16 +60,16 @@ impl From<DecompressError> for MalformedRecord {
 
 /// Where records are read from.
 pub(super) trait Source {
-    /// What is left of a key or value once it was read.
+    /// The result of reading a key or value: a slice, or `()` if the source skips the bytes.
     type Field;
 
-    /// Bytes that can be read without waiting for more; empty at the end, and before a refill.
+    /// The buffered bytes that are not yet read. Empty at the end, and when a refill is needed.
     fn ahead(&self) -> &[u8];
 
-    /// Passes over `count` of the bytes ahead.
+    /// Skips `count` of the buffered bytes.
     fn advance(&mut self, count: usize);
 
-    /// Gets more bytes once all ahead were passed; false at the end.
+    /// Gets more bytes after all buffered bytes were read. Returns false at the end.
     fn refill(&mut self) -> Result<bool, MalformedRecord>;
 
     /// The next `len` bytes.
@@ -137,7 +137,7 @@ fn unzigzag(value: u64) -> i64 {
     (value >> 1) as i64 ^ -((value & 1) as i64)
 }
 
-/// Records in memory; fields stay there.
+/// Records in memory. Fields are returned as slices, without a copy.
 #[derive(Debug, Clone)]
 pub(super) struct SliceSource<'a> {
     rest: &'a [u8],
@@ -329,7 +329,7 @@ fn read_field<S: Source>(
     length: i32,
     end: u64,
 ) -> Result<S::Field, MalformedRecord> {
-    // Before a byte is read: a stream may be asked to skip gigabytes.
+    // Check the length before reading: a stream could otherwise be asked to skip gigabytes.
     if length < 0 || end < source.consumed() + u64::from(length.unsigned_abs()) {
         return Err(MalformedRecord::FieldLength { length });
     }

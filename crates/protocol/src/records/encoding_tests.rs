@@ -4,7 +4,7 @@
 
 use super::*;
 
-/// Both sources have to agree; the stream is the bytes unchanged.
+/// Reads `bytes` as a slice and as an uncompressed stream. Both results must be equal.
 fn read<T: PartialEq + std::fmt::Debug>(
     bytes: &[u8],
     from_slice: impl FnOnce(&mut SliceSource<'_>) -> T,

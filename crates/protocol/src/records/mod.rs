@@ -2,13 +2,13 @@
 //!
 //! In the order bytes flow:
 //! - [`batch`]: the header, the checksum, a view of a batch that copies nothing
-//! - [`validate`]: what a leader checks once, before a producer's batch enters a log
+//! - [`validate`]: the checks that a leader makes once, before it appends a producer's batch
 //! - [`encoding`]: the layout of one record, for the check and for reading
 //! - [`compression`]: the codecs, and their limits against decompression bombs
 //! - [`record`]: single records and their headers
 //! - [`control`]: the records that end a transaction
 //! - [`builder`]: making batches: tests, control batches, the broker's own records
-//! - [`rewrite`]: what compaction leaves of a batch
+//! - [`rewrite`]: rewriting a batch during compaction
 //!
 //! The broker passes batches through as they came: only compaction recompresses.
 

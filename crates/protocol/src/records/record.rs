@@ -1,6 +1,7 @@
 //! Single records, read from a batch that is in memory.
 //!
-//! For the broker's own topics, tests and tools: records of clients pass through unread.
+//! This is for the broker's own topics, tests and tools. The records of clients pass through
+//! unread.
 
 use bytes::Bytes;
 
@@ -39,7 +40,7 @@ impl BatchRecords {
     pub fn read(batch: &RecordBatch) -> Result<Self, DecompressError> {
         let header = *batch.header();
         let codec = header.attributes.compression();
-        // Compaction leaves batches without records, and without a stream of the codec.
+        // Compaction can leave an empty batch, which has no compressed stream.
         let body = if codec == Compression::None || header.record_count == 0 {
             batch.body().clone()
         } else {
@@ -48,10 +49,10 @@ impl BatchRecords {
         Ok(Self { header, body })
     }
 
-    /// A key or a value of one of the records as bytes of its own; shares the batch's memory.
+    /// Returns a key or value of one of the records as `Bytes` that share the batch's memory.
     ///
     /// # Panics
-    /// If `field` is not one that these records gave out.
+    /// If `field` is not a slice of these records.
     pub fn share(&self, field: &[u8]) -> Bytes {
         self.body.slice_ref(field)
     }
@@ -88,7 +89,7 @@ impl<'a> RecordIter<'a> {
         let head = read_head(&mut self.source)?;
         let headers_len = head.headers_len(&self.source);
         let mut at_headers = self.source.clone();
-        // Reading them once here is what lets `Headers` yield them without errors.
+        // Validate the headers here, so that `Headers` can yield them without errors.
         skip_headers(&mut self.source, &head)?;
         let headers = Headers {
             source: SliceSource::new(at_headers.field(headers_len)?),

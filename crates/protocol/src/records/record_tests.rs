@@ -7,7 +7,7 @@ use crate::records::{BatchBuilder, BatchRecords, Compression, RecordBatch};
 
 type Field<'a> = Option<&'a [u8]>;
 
-/// What a test writes, and what it wants to read.
+/// A record that a test writes and expects to read back.
 type Written = (
     i64,
     Option<Vec<u8>>,

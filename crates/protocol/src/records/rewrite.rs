@@ -1,8 +1,9 @@
-//! Rewriting a batch that is in a log already: fewer records, in the same place.
+//! Rewrites a batch of a log with fewer records and the same offsets.
 //!
-//! Compaction (KIP-534) removes records and, where tombstones stay, notes in the batch from when on
-//! they may go. Offsets, producer, epochs and sequence numbers stay what they were, so that a
-//! reader sees the same log with gaps, and a producer's retry is still known.
+//! Compaction removes records. If tombstones stay, it stores the delete horizon in the batch: the
+//! time from which they may be removed (KIP-534). Offsets, producer id, epochs and sequence numbers
+//! do not change. So a reader sees the same log with gaps, and the broker still recognises a
+//! producer's retry.
 //!
 //! Nothing here decides which records stay.
 
@@ -15,7 +16,7 @@ use super::{
     record::Record,
 };
 
-/// Collects what stays of a batch.
+/// Collects the records of a batch that compaction keeps.
 #[derive(Debug)]
 pub struct BatchRewriter {
     header: BatchHeader,
@@ -33,8 +34,8 @@ pub struct TimestampTooFar {
 }
 
 impl BatchRewriter {
-    /// A batch in place of the one with this header, without records so far. A delete horizon that
-    /// the batch has stays.
+    /// Starts an empty replacement for the batch with this header. An existing delete horizon is
+    /// kept.
     pub fn new(original: &BatchHeader) -> Self {
         let mut header = *original;
         header.record_count = 0;
@@ -47,8 +48,8 @@ impl BatchRewriter {
         }
     }
 
-    /// As [`new`](Self::new), for a batch whose tombstones (or transaction marker) may go from
-    /// `delete_horizon_ms` on.
+    /// Like [`new`](Self::new), for a batch whose tombstones (or transaction marker) may be removed
+    /// from `delete_horizon_ms` on.
     pub fn with_delete_horizon(original: &BatchHeader, delete_horizon_ms: i64) -> Self {
         let mut rewriter = Self::new(original);
         let header = &mut rewriter.header;
@@ -100,8 +101,8 @@ impl BatchRewriter {
     }
 }
 
-/// A batch without records in place of the one with this header: it keeps the producer's last
-/// sequence number in the log, or marks where a segment ends.
+/// Builds an empty replacement for the batch with this header. An empty batch keeps the producer's
+/// last sequence number in the log, or marks the end of a segment.
 pub fn without_records(original: &BatchHeader) -> RecordBatch {
     let mut header = *original;
     if header.attributes.has_delete_horizon() {

@@ -1,24 +1,25 @@
-//! What a leader checks in a producer's batch before it enters a log.
+//! The checks that a leader makes before it appends a producer's batch.
 //!
-//! Every reader of the log trusts these checks later: replicas, consumers, compaction. The walk
-//! over the records allocates nothing and takes a few ns per record; compressed records are
-//! decompressed on the way and thrown away. The checksum is [`RecordBatch::verify_crc`]'s job and
-//! comes first, limits on size and timestamps and the producer's sequence are the log's.
-//! A failure is Kafka's `INVALID_RECORD`.
+//! Every reader of the log relies on these checks: replicas, consumers and compaction. The walk
+//! over the records allocates nothing and takes a few ns per record. Compressed records are
+//! decompressed during the walk and then discarded. A failure is Kafka's `INVALID_RECORD`.
+//!
+//! [`RecordBatch::verify_crc`] checks the checksum first. The log checks the limits on size and
+//! timestamps, and the producer's sequence.
 
 use super::batch::{BatchHeader, RecordBatch, TimestampType};
 use super::compression::Compression;
 use super::compression::decompress::{DECOMPRESSED_BYTES_MAX, DecompressError, with_stream};
 use super::encoding::{MalformedRecord, SliceSource, Source, read_head, skip_headers};
 
-/// What a topic asks of every record.
+/// A topic's rules for every record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct RecordRules {
     /// Every record needs a key, as on a compacted topic.
     pub require_keys: bool,
 }
 
-/// What validation learned about a batch.
+/// The timestamps that validation found in a batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RecordStats {
     /// The smallest timestamp of all records, in ms.
@@ -42,7 +43,7 @@ pub enum RecordError {
         /// The base offset found.
         base_offset: i64,
     },
-    /// There is no record, or not one for each offset.
+    /// The batch is empty, or does not have exactly one record for each offset.
     #[error("record count {record_count} does not fit last offset delta {last_offset_delta}")]
     RecordCount {
         /// The count found.
@@ -63,16 +64,16 @@ pub enum RecordError {
     /// A record cannot be read.
     #[error("record {index} is malformed: {problem}")]
     Malformed {
-        /// Place of the record in the batch, from 0.
+        /// Index of the record in the batch, from 0.
         index: i32,
-        /// What is wrong with it.
+        /// The reason why the record cannot be read.
         #[source]
         problem: MalformedRecord,
     },
     /// A record's offset does not follow that of the record before.
     #[error("record {index} has offset delta {offset_delta}")]
     OffsetDelta {
-        /// Place of the record in the batch, from 0, and the delta it should have.
+        /// Index of the record in the batch, from 0. The offset delta should equal it.
         index: i32,
         /// The delta found.
         offset_delta: i32,
@@ -80,7 +81,7 @@ pub enum RecordError {
     /// A record has no key on a topic that needs one.
     #[error("record {index} has no key, which a compacted topic needs")]
     MissingKey {
-        /// Place of the record in the batch, from 0.
+        /// Index of the record in the batch, from 0.
         index: i32,
     },
     /// Bytes follow the last record.
@@ -92,7 +93,8 @@ pub enum RecordError {
 }
 
 impl RecordError {
-    /// Place of the record to blame in the batch, from 0, if a single one is (KIP-467).
+    /// Index of the faulty record in the batch, from 0, if a single record caused the error
+    /// (KIP-467).
     pub fn record_index(&self) -> Option<i32> {
         match self {
             Self::Malformed { index, .. }
@@ -106,7 +108,7 @@ impl RecordError {
 /// Checks the header and every record of a batch that a producer sent.
 ///
 /// # Errors
-/// The first thing found wrong.
+/// The first problem found.
 pub fn validate_records(
     batch: &RecordBatch,
     rules: RecordRules,
@@ -125,7 +127,8 @@ pub fn validate_records(
         }
         codec => with_stream(codec, batch.body(), DECOMPRESSED_BYTES_MAX, |stream| {
             let stats = check_records(stream, header, rules)?;
-            // Only the codec's own end shows that nothing is missing or left over.
+            // Read to the end of the compressed stream, to be sure that nothing is missing or left
+            // over.
             if stream.unread().is_empty() && !stream.refill()? {
                 Ok(stats)
             } else {

@@ -17,7 +17,7 @@ fn builder() -> BatchBuilder {
         .record(3_000, Some(b"d"), Some(&[7; 300]))
 }
 
-/// The batch with its header changed; the checksum is not this file's business.
+/// The batch with a changed header. These tests ignore the checksum.
 fn with_header(batch: &RecordBatch, change: impl FnOnce(&mut BatchHeader)) -> RecordBatch {
     let mut header = *batch.header();
     change(&mut header);

@@ -1,6 +1,6 @@
 //! Every API with its request and response, for the tests that go through all of them.
 
-/// Hands the table to the macro named: `module Key: Request, Response;` for each API.
+/// Calls the macro `$callback` with one line for each API: `module Key: Request, Response;`.
 macro_rules! for_each_api {
     ($callback:ident) => {
         for_each_api_of_kafka! { $callback
@@ -12,8 +12,8 @@ macro_rules! for_each_api {
     };
 }
 
-/// The same without the APIs that only we have or have added to; what follows the macro's name is
-/// added at the end.
+/// Like `for_each_api`, without the APIs that only we have or that we have extended. Tokens after
+/// the macro's name are appended to the list.
 macro_rules! for_each_api_of_kafka {
     ($callback:ident $($more:tt)*) => {
         $callback! {

@@ -1,6 +1,6 @@
-//! The administration of partitions. Kafka's own client speaks only the newest versions, so the
-//! requests of the classic ones, and of DescribeLogDirs, were written by hand; its broker took
-//! them.
+//! The administration of partitions. Kafka's own client speaks only the newest versions. So the
+//! requests of the classic versions, and of DescribeLogDirs, were written by hand. Kafka's broker
+//! accepted them.
 
 use crate::{check_request, check_response};
 use odradek_protocol::messages::create_partitions::*;

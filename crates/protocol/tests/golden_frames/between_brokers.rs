@@ -1,5 +1,5 @@
-//! The APIs between brokers of one cluster. Written by hand: these bytes are a
-//! promise to brokers of other versions.
+//! The APIs between brokers of one cluster, written by hand. These bytes must not change, because
+//! brokers of other versions rely on them.
 
 use super::{check_request, check_response};
 use bytes::Bytes;

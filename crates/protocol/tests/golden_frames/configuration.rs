@@ -1,6 +1,6 @@
-//! The APIs that change and describe configuration. IncrementalAlterConfigs was asked by
-//! `kafka-configs`; the requests of AlterConfigs, which no client of Kafka 4 sends any more, and of
-//! DescribeConfigs, for one key, were written by hand and answered by the broker.
+//! The APIs that change and describe configuration. `kafka-configs` sent the
+//! IncrementalAlterConfigs request. The requests of AlterConfigs (which no Kafka 4 client sends)
+//! and of DescribeConfigs (for one key) were written by hand, and the broker answered them.
 
 use crate::{check_request, check_response};
 use odradek_protocol::ErrorCode;

@@ -1,4 +1,4 @@
-//! Features and brokers that are gone. The bodies were written by the classes of Kafka 4.4.0.
+//! UpdateFeatures and UnregisterBroker. The bodies were written by the classes of Kafka 4.4.0.
 
 use crate::{check_request, check_response};
 use odradek_protocol::ErrorCode;

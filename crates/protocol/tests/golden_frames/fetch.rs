@@ -4,7 +4,7 @@ use crate::{TOPIC_ID, check_request, check_response, hex};
 use odradek_protocol::messages::fetch::*;
 use odradek_protocol::{Records, Uuid};
 
-/// The same as the broker stored it: base offset 1 or 2, leader epoch 0.
+/// The batch of the Produce tests as the broker stored it: base offset 1 or 2, leader epoch 0.
 const STORED_BATCH_AT_1: &str = "0000000000000001 0000003a 00000000 02 e99b8dd8 0000 00000000 \
     0000018bcfe56800 0000018bcfe56800 ffffffffffffffff ffff ffffffff 00000001 \
     10 00 00 00 02 6b 02 76 00";

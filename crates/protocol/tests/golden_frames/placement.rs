@@ -1,5 +1,5 @@
-//! Who leads partitions and where they live, and the voters of the metadata log. The requests were
-//! written by hand; Kafka's broker, one of three, took them.
+//! The leaders and replicas of partitions, and the voters of the metadata log. The requests were
+//! written by hand, and one of three Kafka brokers accepted them.
 
 use crate::{check_request, check_response};
 use odradek_protocol::messages::alter_partition_reassignments::*;

@@ -1,4 +1,4 @@
-//! Changes of who votes on the metadata log, written by hand.
+//! Changes to the voters of the metadata log. The frames were written by hand.
 
 use crate::{check_request, check_response};
 use odradek_protocol::messages::add_raft_voter::*;

@@ -47,8 +47,8 @@ const GROUP_BYTES_MAX: usize = 1 << 20;
 
 /// The state machine, for the library.
 pub(crate) struct Machine {
-    /// `None` while another thread uses it, and for ever if that thread panicked. The library
-    /// shares references, so there is a lock; nobody ever waits for it.
+    /// `None` while another thread uses it, and permanently if that thread panicked. The lock
+    /// exists only because the library shares references. It is never contended.
     inner: Mutex<Option<Box<dyn StateMachine>>>,
     applied: Option<LogId>,
     /// The last membership entry applied: its id and payload.
@@ -135,8 +135,8 @@ impl Machine {
             let id = id_from_raft(&entry.log_id);
             let mut outcome = Outcome::Applied;
             match entry.payload {
-                // Blank entries are never proposed. So the entry was another one before, and its
-                // proposer waits for the result.
+                // Blank entries are never proposed. So a waiting proposer means that its entry was
+                // turned into a blank one.
                 EntryPayload::Blank => outcome = Outcome::Void,
                 EntryPayload::Normal(Payload { bytes, .. }) => {
                     group.bytes += bytes.len();

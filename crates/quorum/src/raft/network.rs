@@ -101,7 +101,7 @@ impl<T: Transport> RaftNetworkFactory<TypeConfig> for Network<T> {
 }
 
 impl<T: Transport> Peer<T> {
-    /// Waits for `time_max` and the allowance.
+    /// Sends `message`. The timeout is `time_max` plus the allowance.
     async fn call(
         &self,
         lane: Lane,

@@ -73,7 +73,7 @@ impl Receiver {
         }
     }
 
-    /// Handles a message, and returns the answer. `leads`: most voters follow this one.
+    /// Handles a message and returns the response. `leads` is true if most voters follow this one.
     pub(crate) async fn handle(&self, request: PeerRequest, leads: bool) -> PeerResponse {
         if request.to != self.me {
             return PeerResponse::Refused(PeerRefusal::OtherReceiver);
@@ -191,8 +191,8 @@ impl Receiver {
     async fn install(&self, vote: Vote, chunk: SnapshotChunk) -> Answer {
         let last = chunk.meta.last;
         if self.has(last) {
-            // The log has every entry of the snapshot. To restore it would remove later entries. It
-            // is enough to note that these entries are committed.
+            // The log has every entry of the snapshot, and restoring the snapshot would remove
+            // later entries. It is enough to mark these entries as committed.
             return match self
                 .append(vote, Some(last), Vec::new(), Some(last))
                 .await?

@@ -37,9 +37,10 @@ pub(crate) fn config(voter: &QuorumConfig) -> Arc<Config> {
     let longest_ms = ALLOWANCE_MAX.as_secs() * 1000;
     Arc::new(Config {
         cluster_name: "metadata".to_owned(),
-        // The library drops the answer to a heartbeat after the first time, drops the answer to a
-        // vote after the second, and refuses writes without an answer within the third. So they are
-        // only upper limits, and `timers` starts heartbeats and elections.
+        // The library uses these three times as timeouts: the first for the response to a
+        // heartbeat, the second for the response to a vote request. It refuses writes if it has had
+        // no response within the third. So they are only upper limits, and `timers` starts
+        // heartbeats and elections.
         heartbeat_interval: longest_ms,
         election_timeout_min: longest_ms + 1000,
         election_timeout_max: longest_ms + 2000,

@@ -11,7 +11,7 @@ use serde::Deserialize;
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Algorithm {
     Rsa(&'static signature::RsaParameters),
-    /// With the name of its curve.
+    /// An elliptic curve algorithm, with the name of its curve.
     Curve(&'static str, &'static dyn VerificationAlgorithm),
 }
 
@@ -33,7 +33,7 @@ enum Material {
     Curve { name: String, point: Vec<u8> },
 }
 
-/// A key as the document has it.
+/// A key as it appears in the JSON document.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct JsonKey {
@@ -97,7 +97,7 @@ impl Key {
             return None;
         }
         let bytes = |text: &str| URL_SAFE_NO_PAD.decode(text.trim_end_matches('=')).ok();
-        // Providers that are written in Java often put a zero in front, as a sign.
+        // Providers written in Java often prepend a zero byte as a sign.
         let number = |text: &str| -> Option<Vec<u8>> {
             Some(bytes(text)?.into_iter().skip_while(|it| *it == 0).collect())
         };

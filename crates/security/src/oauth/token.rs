@@ -30,14 +30,14 @@ pub struct TokenRules {
 pub struct Claims {
     /// The name of the user.
     pub subject: String,
-    /// The end of the token, in milliseconds since 1970.
+    /// When the token expires, in milliseconds since 1970.
     pub expires_at_ms: i64,
 }
 
 /// Why a token is refused. No message contains a part of the token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum TokenError {
-    /// The token has another form, is too long, or needs an extension (`crit`).
+    /// The token is malformed, is too long, or needs an extension (`crit`).
     #[error("the token is not a signed JSON Web Token")]
     Malformed,
     /// The algorithm is `none`, symmetric or unknown.

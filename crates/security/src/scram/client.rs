@@ -8,13 +8,13 @@ use super::{
 };
 use crate::secret::Secret;
 
-/// A server that wants more would keep the client busy.
+/// The most iterations that the client accepts. With more, a server could keep the client busy.
 const ITERATIONS_BEARABLE: u32 = 1_000_000;
 
-/// What stands before the first message: no channel binding, and nobody else to act for.
+/// The header of the first message: no channel binding and no authorization id.
 const HEADER: &str = "n,,";
 
-/// A client that has said who it is.
+/// A client that has sent its user name.
 #[derive(Debug)]
 pub struct Introduction {
     hash: Hash,
@@ -23,7 +23,7 @@ pub struct Introduction {
     bare: String,
 }
 
-/// A client that has sent its proof, and waits for the server's.
+/// A client that has sent its proof, and waits for the server's proof.
 #[derive(Debug)]
 pub struct Proven {
     expected: Vec<u8>,

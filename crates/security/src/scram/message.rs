@@ -1,4 +1,4 @@
-//! The texts of an exchange: `key=value`, separated by commas, in a fixed order.
+//! The messages of an exchange: `key=value` pairs in a fixed order, separated by commas.
 
 use std::str;
 
@@ -8,18 +8,18 @@ use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 /// comes. Real ones have about 100 bytes.
 const CLIENT_FIRST_BYTES_MAX: usize = 4096;
 
-/// Why an exchange failed. The other side is told no more than this.
+/// Why an exchange failed. The other side gets no further details.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ScramError {
-    /// The text has another form.
+    /// The message is malformed.
     #[error("the SCRAM message is malformed")]
     Malformed,
-    /// The client wants to act for somebody else.
+    /// The client wants to act for another user.
     #[error(
         "Authentication failed: Client requested an authorization id that is different from username"
     )]
     ForSomebodyElse,
-    /// The client asks for channel binding, or for something that the protocol may have one day.
+    /// The client asks for channel binding, or for a future extension of the protocol.
     #[error("the SCRAM message asks for an extension that is not supported")]
     Extension,
     /// The client has a delegation token instead of a password.
@@ -31,7 +31,7 @@ pub enum ScramError {
     /// The other side does not know the password, or the user does not exist.
     #[error("the password or the user is wrong")]
     WrongProof,
-    /// The server wants the password hashed less often than is safe, or for ever.
+    /// The server's iteration count is too low to be safe, or would take too long.
     #[error("the server asks for {0} iterations, which is out of bounds")]
     Iterations(u32),
     /// The server says that it failed.
@@ -42,7 +42,7 @@ pub enum ScramError {
 /// The first message of a client: `n,,n=user,r=nonce`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct ClientFirst<'a> {
-    /// What stands before the bare message: who to act for, and channel binding.
+    /// The header before the bare message: channel binding and authorization id.
     pub(super) header: &'a str,
     /// The rest, which both sides sign.
     pub(super) bare: &'a str,
@@ -145,7 +145,7 @@ impl<'a> ServerFirst<'a> {
     }
 }
 
-/// The value of a field that has to be there.
+/// The value of a required field.
 pub(super) fn value<'a>(field: Option<&'a str>, key: &str) -> Result<&'a str, ScramError> {
     field
         .and_then(|field| field.strip_prefix(key))
@@ -160,7 +160,7 @@ pub(super) fn decoded(text: &str) -> Result<Vec<u8>, ScramError> {
     BASE64.decode(text).map_err(|_| ScramError::Malformed)
 }
 
-/// A name as it is sent: commas and equal signs would separate.
+/// Escapes commas and equal signs in a name, because they are separators in a message.
 pub(super) fn escaped_name(name: &str) -> String {
     name.replace('=', "=3D").replace(',', "=2C")
 }
@@ -168,7 +168,7 @@ pub(super) fn escaped_name(name: &str) -> String {
 /// The opposite of [`escaped_name`].
 pub(crate) fn plain_name(escaped: &str) -> Result<String, ScramError> {
     let name = escaped.replace("=2C", ",").replace("=3D", "=");
-    // Every equal sign has to be the beginning of one of the two.
+    // Every equal sign must start `=2C` or `=3D`.
     let escapes = escaped.matches("=2C").count() + escaped.matches("=3D").count();
     if escaped.matches('=').count() == escapes {
         Ok(name)

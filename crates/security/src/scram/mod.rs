@@ -1,12 +1,12 @@
-//! SCRAM (RFC 5802): both sides know that the other one knows the password, and nobody between them
-//! learns it.
+//! SCRAM (RFC 5802): each side proves that it knows the password, and an eavesdropper does not
+//! learn it.
 //!
-//! - `message`: the texts that are exchanged
-//! - [`server`]: what a broker does with them
-//! - [`client`]: what a client does
+//! - `message`: the messages of an exchange
+//! - [`server`]: the broker's side
+//! - [`client`]: the client's side
 //!
-//! What is stored of a password is a [`Credential`]: enough to check a proof, not enough to make
-//! one.
+//! The broker stores a [`Credential`] instead of the password. It is enough to check a client's
+//! proof, but not to make one.
 
 pub mod client;
 pub(crate) mod message;
@@ -21,10 +21,10 @@ use ring::{
 
 pub use message::ScramError;
 
-/// How often a password is hashed at least, as in Kafka.
+/// The minimum iteration count for hashing a password, as in Kafka.
 pub const ITERATIONS_MIN: u32 = 4096;
 
-/// How often it is hashed at most, as in Kafka.
+/// The maximum iteration count, as in Kafka.
 pub const ITERATIONS_MAX: u32 = 16384;
 
 /// The hash function that a mechanism is named after.
@@ -36,7 +36,7 @@ pub enum Hash {
     Sha512,
 }
 
-/// What is stored of a password.
+/// The values that are stored instead of a password.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Credential {
     /// Makes the hashes of equal passwords differ.
@@ -50,7 +50,7 @@ pub struct Credential {
 }
 
 impl fmt::Debug for Credential {
-    /// Without the keys, and without the salt, with which passwords could be guessed.
+    /// Hides the keys and the salt, because they would help to guess passwords.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Credential([hidden], {} iterations)", self.iterations)
     }
@@ -74,7 +74,7 @@ impl Hash {
         }
     }
 
-    /// The length of its results, in bytes.
+    /// The length of a hash, in bytes.
     pub const fn output_len(self) -> usize {
         match self {
             Self::Sha256 => 32,
@@ -82,7 +82,7 @@ impl Hash {
         }
     }
 
-    /// The password, hashed so often with the salt. `iterations` of 0 count as 1.
+    /// Hashes the password with the salt, `iterations` times. 0 iterations count as 1.
     pub fn salted_password(self, password: &str, salt: &[u8], iterations: u32) -> Vec<u8> {
         let algorithm = match self {
             Self::Sha256 => pbkdf2::PBKDF2_HMAC_SHA256,
@@ -118,10 +118,10 @@ impl Hash {
     }
 }
 
-/// The letters that Kafka's tools make salts of.
+/// The characters that Kafka's tools use in salts.
 const SALT_DIGITS: &[u8; 36] = b"0123456789abcdefghijklmnopqrstuvwxyz";
 
-/// A new salt, as Kafka's tools draw it.
+/// A random salt, in the same form as those of Kafka's tools.
 pub fn random_salt() -> Vec<u8> {
     let mut drawn = [0; 32];
     rand::SystemRandom::new()
@@ -130,7 +130,7 @@ pub fn random_salt() -> Vec<u8> {
     salt_of(&drawn)
 }
 
-/// A salt in the form that Kafka's tools give it: 25 or 26 letters and digits.
+/// Turns random bytes into a salt like those of Kafka's tools: 25 or 26 letters and digits.
 fn salt_of(drawn: &[u8]) -> Vec<u8> {
     let is_short = drawn.last().is_none_or(|last| *last < 150);
     let digits = drawn.iter().take(if is_short { 25 } else { 26 });
@@ -140,7 +140,7 @@ fn salt_of(drawn: &[u8]) -> Vec<u8> {
 }
 
 impl Credential {
-    /// What is stored of a password that was hashed already, see [`Hash::salted_password`].
+    /// Derives the credential from an already hashed password, see [`Hash::salted_password`].
     pub fn new(hash: Hash, salted_password: &[u8], salt: &[u8], iterations: u32) -> Self {
         let client_key = hash.hmac(salted_password, b"Client Key");
         Self {
@@ -151,9 +151,9 @@ impl Credential {
         }
     }
 
-    /// A credential that no password fits, for a user that does not exist. The same user gets the
-    /// same one for as long as `key` stays, and who does not know `key` cannot tell it from a real
-    /// one: salts are made of the letters and in the length that Kafka's tools give them.
+    /// A fake credential for a user that does not exist. No password matches it. The same user and
+    /// `key` always give the same credential. Without `key` it cannot be distinguished from a real
+    /// one, because its salt has the same characters and length as those of Kafka's tools.
     pub fn decoy(hash: Hash, key: &[u8], user: &str) -> Self {
         let derive = |purpose: &str| hash.hmac(key, format!("{purpose} {user}").as_bytes());
         Self {

@@ -1,4 +1,4 @@
-//! Exchanges between both sides, the example of RFC 7677, and messages that do not belong.
+//! Exchanges between both sides, the example of RFC 7677, and invalid messages.
 #![allow(clippy::unwrap_used)]
 
 use proptest::prelude::*;
@@ -18,7 +18,7 @@ fn begin(hash: Hash, message: &[u8]) -> Result<(Challenge, Vec<u8>), ScramError>
     Challenge::begin(hash, message, "theirs", find, decoy)
 }
 
-/// Lets a client log in, and gives the name under which it is known.
+/// Logs a client in. Returns the user name that the server has authenticated.
 fn log_in(hash: Hash, user: &str, password: &str) -> Result<String, ScramError> {
     let (client, first) = Introduction::new(hash, user, password.into(), "mine".to_owned());
     let (server, answer) = begin(hash, &first)?;

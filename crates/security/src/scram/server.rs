@@ -1,7 +1,7 @@
 //! The broker's side of an exchange.
 //!
-//! **Invariant:** a user who does not exist is answered like one who does, up to the refusal at the
-//! end, and with the same amount of work.
+//! **Invariant:** an unknown user gets the same responses as an existing one, until the final
+//! refusal, and causes the same amount of work.
 
 use subtle::ConstantTimeEq;
 
@@ -10,7 +10,7 @@ use super::{
     message::{ClientFinal, ClientFirst, ScramError, encoded},
 };
 
-/// A client that has said who it is, and still has to prove it.
+/// A client that has sent its user name, but not yet its proof.
 #[derive(Debug)]
 pub struct Challenge {
     hash: Hash,
@@ -18,17 +18,17 @@ pub struct Challenge {
     credential: Credential,
     /// `false` for a user who does not exist: then no proof is right.
     is_real: bool,
-    /// The client's header of the first message, which the last one repeats.
+    /// The header of the client's first message. Its last message must repeat it.
     header: String,
     /// The client's nonce and ours.
     nonce: String,
-    /// What both sides have said so far.
+    /// The messages of both sides so far, which the proofs sign.
     signed: String,
 }
 
 impl Challenge {
-    /// Reads the client's first message, and gives the answer. `nonce` must be new and hard to
-    /// guess. `find` looks for the user; `decoy` stands in for one who does not exist, see
+    /// Reads the client's first message and returns the response. `nonce` must be new and hard to
+    /// guess. `find` looks up the user. `decoy` makes a fake credential for an unknown user, see
     /// [`Credential::decoy`].
     pub fn begin(
         hash: Hash,
@@ -62,8 +62,8 @@ impl Challenge {
         self.is_real &= find(&self.user).as_ref() == Some(&self.credential);
     }
 
-    /// Checks the proof in the client's last message. Gives the user's name, and the proof that
-    /// this side knows the password as well.
+    /// Checks the proof in the client's last message. Returns the user's name and the server's own
+    /// proof.
     pub fn finish(self, message: &[u8]) -> Result<(String, Vec<u8>), ScramError> {
         let last = ClientFinal::parse(message)?;
         if last.nonce != self.nonce {

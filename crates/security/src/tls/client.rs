@@ -1,4 +1,4 @@
-//! What a client makes of its TLS settings.
+//! Builds a client's TLS configuration from its settings.
 
 use std::sync::Arc;
 
@@ -15,8 +15,8 @@ use rustls::{
 use super::{TlsError, TlsSettings, server::roots};
 
 impl TlsSettings {
-    /// Reads the files and prepares a client. Without a truststore it believes whom the operating
-    /// system believes.
+    /// Reads the files and builds a client configuration. Without a truststore, the client trusts
+    /// the root certificates of the operating system.
     pub fn client(&self) -> Result<Arc<ClientConfig>, TlsError> {
         let provider = Arc::new(self.provider());
         let roots: Arc<RootCertStore> = Arc::new(match &self.truststore {
@@ -47,8 +47,8 @@ impl TlsSettings {
     }
 }
 
-/// An empty `ssl.endpoint.identification.algorithm`: the certificate must be good, and may be for
-/// another host.
+/// The verifier for an empty `ssl.endpoint.identification.algorithm`. The certificate must be
+/// valid, but may be for another host.
 #[derive(Debug)]
 struct AnyHostName(Arc<WebPkiServerVerifier>);
 
@@ -61,7 +61,7 @@ impl ServerCertVerifier for AnyHostName {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        // The name is checked last: whoever fails there has passed everything else.
+        // The name is checked last, so a name error means that all other checks have passed.
         match self
             .0
             .verify_server_cert(certificate, chain, name, ocsp, now)

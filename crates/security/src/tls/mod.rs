@@ -1,8 +1,8 @@
 //! TLS as Kafka's `ssl.*` keys describe it, for brokers and for clients: both read the same keys.
 //!
 //! - [`stores`]: the files with certificates and keys
-//! - [`server`]: what a listener makes of them
-//! - [`client`]: what a client makes of them
+//! - [`server`]: the TLS configuration of a listener
+//! - [`client`]: the TLS configuration of a client
 
 pub mod client;
 pub mod server;
@@ -34,12 +34,12 @@ pub const KEYS: &[&str] = &[
     "ssl.truststore.password",
 ];
 
-/// What the keys say. Nothing is opened yet.
+/// The values of the `ssl.*` keys. No file is opened yet.
 #[derive(Debug, Clone)]
 pub struct TlsSettings {
-    /// Who this side is.
+    /// This side's own certificate and private key.
     keystore: Option<Store>,
-    /// Whom this side believes.
+    /// The certificates that this side trusts.
     truststore: Option<Store>,
     key_password: Option<Secret>,
     versions: Vec<&'static SupportedProtocolVersion>,
@@ -52,22 +52,22 @@ pub struct TlsSettings {
 pub struct KeyProblem {
     /// The key.
     pub key: &'static str,
-    /// What is wrong with its value.
+    /// The problem with the key's value.
     pub what: String,
-    /// What to do about it.
+    /// How to fix it.
     pub remedy: String,
 }
 
-/// Why there can be no TLS.
+/// Why TLS cannot be set up.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
-    /// A file with certificates or keys.
+    /// A keystore or truststore cannot be used.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// Nothing says who this side is.
+    /// No keystore is configured.
     #[error("there is no certificate: set ssl.keystore.location")]
     NoKeystore,
-    /// Nothing says whom to believe.
+    /// No truststore is configured.
     #[error(
         "clients are asked for certificates, and nothing says which are good: set \
              ssl.truststore.location"
@@ -76,7 +76,7 @@ pub enum TlsError {
     /// The store has no certificate that can be trusted.
     #[error("no trusted certificate can be used")]
     NoRoots,
-    /// The library refuses the combination.
+    /// rustls refuses the combination of certificate, key and protocol.
     #[error("the certificate, its key or the protocol cannot be used: {0}")]
     Refused(#[from] rustls::Error),
     /// The certificate cannot be read.
@@ -88,7 +88,7 @@ impl TlsSettings {
     /// Reads the keys. `value` gives the text of a key, or `None` where it is not set.
     pub fn read<'a>(value: impl Fn(&str) -> Option<&'a str>) -> Result<Self, Vec<KeyProblem>> {
         let mut problems = Vec::new();
-        // Without the key there is a check; with an empty value there is none.
+        // The host name is checked if the key is unset. An empty value disables the check.
         let host_name = value("ssl.endpoint.identification.algorithm");
         let value = |key: &str| value(key).filter(|text| !text.trim().is_empty());
         let secret = |key: &str| value(key).map(Secret::from);
@@ -131,7 +131,7 @@ impl TlsSettings {
         }
     }
 
-    /// The files that are read: when one changes, what was made of them is out of date.
+    /// The files of both stores. When one of them changes, the TLS configuration is out of date.
     pub fn files(&self) -> impl Iterator<Item = PathBuf> {
         let stores = [&self.keystore, &self.truststore].into_iter().flatten();
         stores.flat_map(Store::files)
@@ -174,8 +174,8 @@ fn versions(
     versions
 }
 
-/// The suites that are named, without those that are not known: a list that was written for Java
-/// also names weak ones.
+/// The supported suites among those named. Unknown names are ignored, because a list written for
+/// Java also names weak suites.
 fn cipher_suites(text: Option<&str>, problems: &mut Vec<KeyProblem>) -> Vec<SupportedCipherSuite> {
     let known = cryptography().cipher_suites;
     let Some(text) = text else {

@@ -1,4 +1,4 @@
-//! What a listener makes of its TLS settings.
+//! Builds a listener's TLS configuration from its settings.
 
 use std::{str::FromStr, sync::Arc};
 
@@ -14,19 +14,19 @@ use crate::distinguished_name;
 /// `ssl.client.auth`: whether clients need a certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum ClientAuth {
-    /// They are not asked for one.
+    /// Clients are not asked for a certificate.
     #[default]
     None,
-    /// They are asked, and may have none. A bad one is refused all the same.
+    /// A certificate is requested but optional. An invalid one is still refused.
     Requested,
-    /// Without a good one there is no connection.
+    /// Clients need a valid certificate to connect.
     Required,
 }
 
-/// A listener's side of TLS, as of the moment at which its files were read.
+/// A listener's TLS configuration, from the time when its files were read.
 #[derive(Debug, Clone)]
 pub struct ServerTls {
-    /// For each new connection.
+    /// The configuration for each new connection.
     pub config: Arc<ServerConfig>,
     /// The last second at which the certificate is valid, in seconds since 1970.
     pub expires_at: u64,
@@ -78,8 +78,7 @@ impl TlsSettings {
     }
 }
 
-/// Those that can vouch for others. A store may hold certificates that cannot be read; Java leaves
-/// them out as well.
+/// The trusted root certificates. Certificates that cannot be parsed are skipped, as in Java.
 pub(super) fn roots(trusted: Vec<CertificateDer<'static>>) -> Result<RootCertStore, TlsError> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(trusted);

@@ -1,7 +1,7 @@
 //! Files with certificates and keys: PEM, or PKCS#12 as `keytool` and `openssl` write it.
 //!
-//! The content decides, not the name and not `ssl.keystore.type`, whose default says JKS although
-//! `keytool` has written PKCS#12 since Java 9.
+//! The format is detected from the content, not from the file name or `ssl.keystore.type`. That key
+//! defaults to JKS, although `keytool` has written PKCS#12 since Java 9.
 
 use std::{
     fs, io,
@@ -14,10 +14,10 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, pem::
 
 use crate::secret::Secret;
 
-/// A certificate store is some kilobytes long. What is longer is another file.
+/// A certificate store has a few kilobytes. A file above this size is not a store.
 const FILE_BYTES_MAX: u64 = 16 << 20;
 
-/// How the files begin that are refused.
+/// The first bytes of a JKS file. Such files are refused.
 const JKS_MAGIC: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];
 
 /// Where certificates and keys are.
@@ -27,7 +27,7 @@ pub enum Store {
     File {
         /// The file, or a folder with `tls.key` and `tls.crt`.
         path: PathBuf,
-        /// Opens a PKCS#12 file.
+        /// The password of a PKCS#12 file.
         password: Option<Secret>,
     },
     /// In the configuration itself, as PEM.
@@ -51,7 +51,7 @@ pub enum StoreError {
     Read {
         /// The file.
         path: String,
-        /// What the system says.
+        /// The error of the operating system.
         source: io::Error,
     },
     /// The file has Java's old format.
@@ -68,15 +68,15 @@ pub enum StoreError {
     Pkcs12 {
         /// The file.
         path: String,
-        /// What the library says.
+        /// The library's error message.
         reason: String,
     },
-    /// Text that begins like PEM and does not go on like it.
+    /// The text begins like PEM but is not valid PEM.
     #[error("{path} is no valid PEM: {reason}")]
     Pem {
         /// The file.
         path: String,
-        /// What the library says.
+        /// The library's error message.
         reason: String,
     },
     /// The key cannot be decrypted.
@@ -99,7 +99,7 @@ pub enum StoreError {
     },
 }
 
-/// What was read, and how it is called in messages.
+/// The bytes of a store, and its name for error messages.
 struct Content {
     bytes: Vec<u8>,
     path: String,
@@ -129,7 +129,7 @@ impl Store {
         }
     }
 
-    /// Reads the certificates of those who are trusted.
+    /// Reads the trusted certificates.
     pub fn trusted(&self) -> Result<Vec<CertificateDer<'static>>, StoreError> {
         let content = self.read()?;
         let trusted = if content.is_pem() {
@@ -278,8 +278,8 @@ impl Content {
         })
     }
 
-    /// The certificates that stand for themselves. Of those that came with a key, Java trusts the
-    /// first only, and so do we.
+    /// The certificates that are trusted entries of their own. Of a chain that belongs to a key,
+    /// only the first certificate is trusted, as in Java.
     fn trusted_from_pkcs12(&self) -> Result<Vec<CertificateDer<'static>>, StoreError> {
         let archive = Pkcs12Archive::from_pkcs12(&self.bytes, self.password())
             .map_err(|error| self.pkcs12_error(&error))?;
@@ -293,7 +293,7 @@ impl Content {
     }
 }
 
-/// Lines that were lost when the text became the value of a key.
+/// Restores the line breaks that PEM text loses as a configuration value.
 fn with_lines(text: &str) -> String {
     let mut whole = String::with_capacity(text.len() + 64);
     for (number, part) in text.split("-----").enumerate() {

@@ -10,7 +10,7 @@ use tempfile::TempDir;
 
 use super::{server::ClientAuth, *};
 
-/// An authority, and the folder with what it has issued.
+/// A certificate authority, and the folder for the certificates that it issues.
 struct Authority {
     certificate: rcgen::Certificate,
     issuer: Issuer<'static, KeyPair>,
@@ -46,7 +46,7 @@ impl Authority {
         (parameters.signed_by(&key, &self.issuer).unwrap(), key)
     }
 
-    /// The same as a PEM file with key and certificate.
+    /// Like `issue`, but writes the key and the certificate to a PEM file.
     fn pem(&self, host: &str, years: (i32, i32)) -> String {
         let (certificate, key) = self.issue(host, years);
         self.write(
@@ -75,8 +75,8 @@ fn settings(keys: &[(&str, &str)]) -> TlsSettings {
     TlsSettings::read(value).unwrap()
 }
 
-/// Lets a client that dials `localhost` meet a server. Gives the subject by which the server knows
-/// the client.
+/// Runs a handshake between a server and a client that connects to `localhost`. Returns the
+/// client's subject as the server sees it.
 fn meet(
     server: &TlsSettings,
     client_auth: ClientAuth,
@@ -147,7 +147,7 @@ fn certificates_that_are_not_good_are_refused_on_both_sides() {
             "not valid yet",
             authority.pem("localhost.new", (2090, 2091)),
         ),
-        // It has the name of the other authority, and another key.
+        // The issuer has the name of the trusted authority, but another key.
         ("BadSignature", stranger.pem("localhost", NOW)),
     ];
     for (reason, path) in &bad {
@@ -215,7 +215,7 @@ fn stores_are_opened_by_their_content() {
     let known = Ok(Some("CN=localhost".to_owned()));
     assert_eq!(meet(&both, ClientAuth::Required, &both), known);
 
-    // As the value of a key, with its lines lost.
+    // As a configuration value, without its line breaks.
     let key = key.serialize_pem().replace('\n', " ");
     let pasted = settings(&[
         ("ssl.keystore.key", &key),

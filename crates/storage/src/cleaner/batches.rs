@@ -1,8 +1,8 @@
-//! Reading a segment from one end to the other, batch by batch, whole and verified.
+//! Reads a whole segment, batch by batch, and verifies each batch.
 //!
-//! A few large reads instead of two small ones per batch. Nothing is believed: a batch whose
-//! checksum is wrong, or whose offsets are not above those before it, is an error, and no record of
-//! it is copied.
+//! It makes a few large reads instead of two small ones per batch. A batch with a wrong checksum,
+//! or whose offsets are not above those of the previous batch, is an error. None of its records is
+//! copied.
 
 use std::sync::Arc;
 
@@ -15,14 +15,14 @@ use crate::{
     segment::Segment,
 };
 
-/// What is read at once, unless a batch is larger.
+/// The size of one read, unless a batch is larger.
 const CHUNK_BYTES: usize = 512 << 10;
 
 /// The batches of a segment, from a position on.
 pub(super) struct BatchReader<'a> {
     segment: &'a Segment,
     file: Arc<dyn DiskFile>,
-    /// Where in the file `ahead` begins: always where a batch does.
+    /// The file position of `ahead`. It is always the start of a batch.
     position: u32,
     end: u32,
     ahead: Bytes,

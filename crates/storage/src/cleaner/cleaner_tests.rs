@@ -22,7 +22,7 @@ const LIMITS: CleanLimits = CleanLimits {
 };
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
-/// Goes on until told otherwise, and removes files at once.
+/// Stops the pass when `bytes_left` is used up, and removes files at once.
 struct Unhurried<'a> {
     place: &'a Place,
     bytes_left: u64,
@@ -97,7 +97,7 @@ fn records(view: &LogView) -> BTreeMap<i64, (String, Option<String>)> {
     records
 }
 
-/// Every batch, as a consumer comes across them.
+/// Every batch, in the order in which a consumer reads them.
 fn batches(view: &LogView) -> Vec<odradek_protocol::records::RecordBatch> {
     let mut found: Vec<odradek_protocol::records::RecordBatch> = Vec::new();
     let mut offset = view.log_start_offset();
@@ -122,7 +122,7 @@ fn batches(view: &LogView) -> Vec<odradek_protocol::records::RecordBatch> {
     found
 }
 
-/// A value that takes space.
+/// A value of 300 bytes.
 fn large(number: i64) -> String {
     format!("{number:0>300}")
 }
@@ -148,7 +148,8 @@ fn of_every_key_the_last_record_stays_where_it_was() {
         .map(|(key, (offset, value))| (offset, (key, Some(value))))
         .collect();
     assert_eq!(records(log.view()), expected);
-    // What is small now becomes one the next time: that and the active one.
+    // The next pass merges the segments that are now small. The result and the active segment
+    // remain.
     clean(&place, &log, NOW_MS);
     assert_eq!(records(log.view()), expected);
     assert_eq!(place.file_names(".log").len(), 2);
@@ -169,7 +170,7 @@ fn a_log_that_is_clean_is_left_as_it_is() {
         put(&mut log, &format!("{}", number % 30), Some(&large(number)));
     }
     log.roll(NOW_MS).unwrap();
-    // Once for the records, once for the segments that have become small.
+    // The first pass removes records, and the second merges the small segments.
     clean(&place, &log, NOW_MS);
     clean(&place, &log, NOW_MS);
     let content = |log: &Log| -> Vec<Bytes> {
@@ -202,7 +203,7 @@ fn a_tombstone_stays_until_its_horizon() {
     assert!(stamped.header().attributes.has_delete_horizon());
     assert_eq!(stamped.header().base_timestamp, NOW_MS + DAY_MS);
 
-    // The horizon is that of the first time.
+    // The first pass has set the delete horizon, and later passes keep it.
     clean(&place, &log, NOW_MS + DAY_MS - 1);
     assert_eq!(records(log.view()), all);
     clean(&place, &log, NOW_MS + DAY_MS);
@@ -278,9 +279,9 @@ fn a_producer_goes_on_where_it_was_although_its_records_are_gone() {
         .iter()
         .map(|batch| (batch.header().producer_id, batch.header().record_count))
         .collect();
-    // The first one begins the leader epoch.
+    // The first batch stays because it begins the leader epoch.
     assert_eq!(left, [(1, 0), (1, 0), (2, 1)]);
-    // Even if the snapshots are lost.
+    // The producers are still known if the snapshots are lost.
     drop(log);
     for name in place.file_names(".snapshot") {
         std::fs::remove_file(place.file(&name)).unwrap();
@@ -327,7 +328,7 @@ fn a_copy_of_a_compacted_log_knows_where_each_leader_epoch_begins() {
     }
 }
 
-/// librdkafka gives up after a dozen answers without a record.
+/// librdkafka gives up after a dozen responses without a record.
 #[test]
 fn readers_are_led_past_batches_without_records_while_there_is_more() {
     let place = Place::new(compacted());
@@ -355,7 +356,7 @@ fn readers_are_led_past_batches_without_records_while_there_is_more() {
     };
     assert!(12 < segments, "{segments}");
     assert_eq!(kept(300), [(1, 299)]);
-    // Where there is no more, they lead on.
+    // If only empty batches are left, they are returned, so that the consumer can advance.
     let [(0, 0), (0, last)] = kept(299)[..] else {
         panic!("{:?}", kept(299));
     };

@@ -1,14 +1,14 @@
-//! What becomes of a batch when a log is compacted. Pure.
+//! Decides whether compaction keeps, rewrites or drops a batch. Does no I/O.
 //!
-//! A record stays if its key has no later one in the part of the log that is known to the map; a
-//! tombstone, until the delete horizon that its batch was stamped with when it was first cleaned
-//! (KIP-534). A batch that loses all its records goes, unless somebody needs its header: the
-//! producer whose last batch it is, the end of the segment, or the beginning of a leader epoch.
+//! A record stays if the offset map has no later record with its key. A tombstone stays until the
+//! delete horizon, which is stored in its batch at the first cleaning (KIP-534). A batch that loses
+//! all its records is dropped, unless its header is needed: it is the last batch of its producer,
+//! ends the segment, or begins a leader epoch.
 //!
-//! Records of an aborted transaction all go, and hide no others. Those of a committed one are
-//! records like all others. Everything here lies below the last stable offset, so it is one of the
-//! two. The marker of a transaction stays as long as any of its records, and then until its own
-//! horizon.
+//! All records here are below the last stable offset, so their transactions have ended. Records of
+//! an aborted transaction are dropped, and do not supersede earlier records. Records of a committed
+//! one are treated like any others. A transaction's marker stays as long as any of its records, and
+//! then until its own delete horizon.
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
@@ -22,12 +22,12 @@ use odradek_protocol::records::{
 
 use super::offset_map::OffsetMap;
 
-/// What one pass over a log knows.
+/// The state of one compaction pass over a log.
 #[derive(Debug)]
 pub(super) struct Filter<'a> {
     /// The last offset of each key below `mapped_to`.
     pub(super) last_offsets: &'a OffsetMap,
-    /// Batches from here on are not looked at.
+    /// Batches from this offset on are kept unchanged.
     pub(super) mapped_to: i64,
     /// The last offset of the last batch of each producer that is remembered.
     pub(super) producers: HashMap<i64, i64>,
@@ -35,10 +35,10 @@ pub(super) struct Filter<'a> {
     pub(super) now_ms: i64,
     /// How long a tombstone stays after it was first cleaned, in ms.
     pub(super) delete_retention_ms: u64,
-    /// Producers of transactions that have data left in what was read so far, and no end.
+    /// Producers with a transaction that has kept records, and whose marker was not read yet.
     pub(super) open_transactions: HashSet<i64>,
     pub(super) aborted: &'a Aborted,
-    /// Offsets of markers that go, ascending.
+    /// Offsets of the dropped markers, ascending.
     pub(super) markers_dropped: Vec<i64>,
     /// The leader epoch of the previous batch. Starts at 0: the start of epoch 0 need not be kept.
     pub(super) leader_epoch: i32,
@@ -49,7 +49,7 @@ pub(super) struct Filter<'a> {
 pub(super) struct Aborted(pub(super) BTreeMap<i64, Vec<Range<i64>>>);
 
 impl Aborted {
-    /// Whether a batch belongs to one of them.
+    /// Whether a batch belongs to an aborted transaction.
     fn holds(&self, header: &BatchHeader) -> bool {
         let offset = header.base_offset;
         header.attributes.is_transactional()
@@ -61,29 +61,29 @@ impl Aborted {
     }
 }
 
-/// What becomes of a batch.
+/// The decision about one batch.
 #[derive(Debug)]
 pub(super) enum Fate {
-    /// It stays as it is, byte by byte.
+    /// Keep the batch, byte for byte.
     Keep,
-    /// This takes its place.
+    /// Replace the batch with this one.
     Replace(RecordBatch),
-    /// It goes.
+    /// Drop the batch.
     Drop,
 }
 
-/// Why the records of a batch cannot be looked at.
+/// Why the records of a batch cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum UnreadableRecords {
     /// They cannot be decompressed.
     #[error(transparent)]
     Decompress(#[from] DecompressError),
-    /// They are not laid out as records are.
+    /// A record is malformed.
     #[error(transparent)]
     Malformed(#[from] MalformedRecord),
 }
 
-/// What a first look at the records of a batch tells.
+/// The result of a first pass over the records of a batch.
 #[derive(Debug, Default)]
 struct Census {
     kept: i32,
@@ -91,8 +91,8 @@ struct Census {
 }
 
 impl Filter<'_> {
-    /// Decides about the next batch of the log. `ends_segment`: the segment that it is written to
-    /// has to end with it.
+    /// Decides about the next batch of the log. `ends_segment` is true if it is the last batch of
+    /// the output segment.
     pub(super) fn apply(
         &mut self,
         batch: &RecordBatch,
@@ -127,8 +127,8 @@ impl Filter<'_> {
         self.rewrite(header, &records, stamp)
     }
 
-    /// The end of a transaction goes when no data of the transaction is left, and then only after
-    /// the delete horizon, so that a reader who is in the middle of it sees the end.
+    /// A marker is dropped only when no record of its transaction is left, and only after the
+    /// delete horizon. So a consumer in the middle of the transaction still sees the marker.
     fn apply_to_marker(
         &mut self,
         batch: &RecordBatch,
@@ -170,7 +170,7 @@ impl Filter<'_> {
         Ok(census)
     }
 
-    /// A record without a key has no place in a compacted topic: it is from before the topic was.
+    /// A record without a key is dropped. It was written before the topic became compacted.
     fn stays(&self, record: &Record<'_>, header: &BatchHeader) -> bool {
         let is_last = record.key.is_some_and(|key| {
             let last_offset = self.last_offsets.get(key);
@@ -202,8 +202,9 @@ impl Filter<'_> {
         for record in records {
             let record = record?;
             if self.stays(&record, header) && rewriter.push(&record).is_err() {
-                // Its tombstones stay for good, which costs space. Without a stamp all timestamps
-                // are as far from the base timestamp as they were.
+                // A timestamp is too far from the horizon. Rewrite without a horizon, so that the
+                // timestamp deltas stay as they were. The tombstones then stay for ever, which
+                // costs space.
                 return self.rewrite(header, records, false);
             }
         }

@@ -111,7 +111,7 @@ fn a_batch_without_records_stays_only_for_its_producer_or_its_segment() {
         remembered.apply(&empty, false).unwrap(),
         Fate::Keep
     ));
-    // Until the producer has written something else, or is forgotten.
+    // It stays until the producer writes another batch, or is forgotten.
     remembered.producers.insert(4, 30);
     assert!(matches!(
         remembered.apply(&empty, false).unwrap(),
@@ -166,7 +166,7 @@ fn the_end_of_a_transaction_stays_as_long_as_its_data() {
         filter.apply(&marker(4), false).unwrap(),
         Fate::Keep
     ));
-    // The next one of that producer ends a transaction without data.
+    // That producer's next marker ends a transaction without data.
     let Fate::Replace(stamped) = filter.apply(&marker(4), false).unwrap() else {
         panic!("a marker without data is stamped");
     };
@@ -192,7 +192,7 @@ fn records_of_an_aborted_transaction_go_and_the_marker_follows_them() {
         data.transactional().build()
     };
     assert!(matches!(filter.apply(&data(4), false).unwrap(), Fate::Drop));
-    // Nothing is left of the transaction: its end may go, too, after its horizon.
+    // No record of the transaction is left, so its marker may be dropped after its horizon.
     assert!(matches!(
         filter.apply(&marker(4), false).unwrap(),
         Fate::Replace(_)

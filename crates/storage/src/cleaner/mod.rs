@@ -1,26 +1,26 @@
-//! Compaction: of every key the last record stays (KIP-58, KIP-534).
+//! Compaction: keeps the last record of each key (KIP-58, KIP-534).
 //!
-//! [`LogCleaner::cleanable`] tells what there is to do, [`LogCleaner::clean`] does it, beside the
-//! writer and the readers of the log: it reads sealed segments, writes new ones, and exchanges
-//! them. In the order bytes flow:
-//! - [`plan`]: what may be cleaned, and which segments become one
-//! - `batches`: reading a segment from one end to the other
+//! [`LogCleaner::cleanable`] finds the work, and [`LogCleaner::clean`] does it, concurrently with
+//! the log's writer and readers. It reads sealed segments, writes new ones, and swaps them in. In
+//! the order bytes flow:
+//! - [`plan`]: which part of the log may be cleaned, and which segments are merged
+//! - `batches`: reads a whole segment
 //! - `offset_map`: the last offset of every key, in bounded memory
-//! - `filter`: what becomes of a batch
-//! - `output`: the new segment
-//! - `swap`: its way into the log
+//! - `filter`: keeps, rewrites or drops each batch
+//! - `output`: writes the new segment
+//! - `swap`: replaces the old segments with the new one
 //!
 //! **Invariants:**
 //! - Offsets, timestamps, leader epochs and the order of records never change.
-//! - A sealed segment still ends where the next one begins: its last batch stays, without records
-//!   if need be. Recovery can therefore go on to take a hole between segments for a loss.
-//! - The last batch of every producer that is remembered stays, without records if need be.
-//! - The first batch of every leader epoch after epoch 0 stays, without records if need be.
-//!   Otherwise a replica that copies the log would take a later offset for the start of the epoch,
-//!   and as a leader it would not notice that another replica has diverged before that offset.
-//! - Nothing at or above the last stable offset is touched, nor the active segment.
+//! - A sealed segment still ends where the next one begins: its last batch stays, empty if
+//!   necessary. So recovery can still treat a gap between segments as data loss.
+//! - The last batch of every remembered producer stays, empty if necessary.
+//! - The first batch of every leader epoch after epoch 0 stays, empty if necessary. Otherwise a
+//!   replica that copies the log would record a later offset as the start of the epoch. As a
+//!   leader, it would then not notice that another replica has diverged before that offset.
+//! - Records at or above the last stable offset, and the active segment, are never touched.
 //!
-//! When to clean which log, how fast, and what to do after a failure, is the caller's business.
+//! The caller decides when to clean which log, how fast, and what to do after a failure.
 
 mod batches;
 mod filter;
@@ -53,10 +53,10 @@ use crate::{
 
 pub use filter::UnreadableRecords;
 
-/// Why a log was not cleaned, or not wholly. What was not cleaned is as it was.
+/// Why a log was not cleaned, or only in part. The part that was not cleaned is unchanged.
 #[derive(Debug, thiserror::Error)]
 pub enum CleanError {
-    /// Told to stop, or the log was closed, truncated or deleted meanwhile.
+    /// The supervisor stopped the pass, or the log was closed, truncated or deleted meanwhile.
     #[error("stopped")]
     Stopped,
     /// A segment cannot be read.
@@ -69,10 +69,10 @@ pub enum CleanError {
         path: PathBuf,
         /// Base offset of the batch.
         offset: i64,
-        /// What is wrong with them.
+        /// Why the records cannot be read.
         source: UnreadableRecords,
     },
-    /// The memory for keys cannot hold those of a single batch.
+    /// The keys of a single batch do not fit into the offset map.
     #[error(
         "the batch at offset {offset} has {records} records, more than log.cleaner.dedupe.buffer.size \
          has room for"
@@ -80,7 +80,7 @@ pub enum CleanError {
     BatchTooLarge {
         /// Base offset of the batch.
         offset: i64,
-        /// Its records.
+        /// The number of records in the batch.
         records: i32,
     },
     /// The log cannot be changed.
@@ -88,33 +88,35 @@ pub enum CleanError {
     Log(#[from] LogError),
 }
 
-/// What one pass may use.
+/// The memory limits of one pass.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct CleanLimits {
-    /// Memory for the keys of the dirty part, in bytes; with more keys than fit, a pass cleans as
-    /// far as they do.
+    /// Memory for the keys of the dirty part, in bytes. If not all keys fit, the pass cleans only
+    /// up to the offset at which the map is full.
     pub map_bytes: usize,
-    /// The part of that memory that is filled at most, from 0 to 1.
+    /// The largest fraction of that memory that is filled, from 0 to 1.
     pub map_load_factor: f64,
 }
 
-/// Who cleans.
+/// The caller's hooks into a pass: throttling, stopping and removing files.
 pub trait Supervisor {
-    /// So many more bytes were read or written. Returns whether to go on; may take its time.
+    /// Called when `bytes` more bytes were read or written. Returns whether to continue. It may
+    /// block.
     fn may_go_on(&mut self, bytes: u64) -> bool;
 
     /// These files are not part of the log any more. Called even if the pass fails later.
     fn remove_later(&mut self, files: PendingDeletion);
 }
 
-/// What one pass did.
+/// The result of one pass.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
 pub struct Cleaned {
-    /// Up to here the log is clean: the caller's checkpoint for the next pass.
+    /// The log is clean up to this offset. The caller stores it as the checkpoint for the next
+    /// pass.
     pub cleaned_to: i64,
     /// Bytes of the segments that were read.
     pub bytes_before: u64,
-    /// Bytes of what took their place.
+    /// Bytes of the segments after cleaning.
     pub bytes_after: u64,
     /// How full the memory for keys was, from 0 to 1.
     pub map_utilization: f64,
@@ -131,8 +133,8 @@ impl LogCleaner {
         Self { state }
     }
 
-    /// What may be cleaned now. Reads little: time indexes, and where there is a maximal lag the
-    /// first header of each dirty segment.
+    /// Finds the part of the log that may be cleaned now. It reads only the time indexes and, if
+    /// `max.compaction.lag.ms` is set, the first header of each dirty segment.
     pub fn cleanable(
         &self,
         config: &LogConfig,
@@ -151,7 +153,7 @@ impl LogCleaner {
         )?)
     }
 
-    /// Cleans what [`cleanable`](Self::cleanable) found, or a part of it.
+    /// Cleans the range that [`cleanable`](Self::cleanable) found, or a part of it.
     pub fn clean(
         &self,
         cleanable: &Cleanable,
@@ -170,7 +172,7 @@ impl LogCleaner {
             cleaned: Cleaned::default(),
         };
         pass.finish_earlier_swap()?;
-        // Producers of which batches go have to be known without them.
+        // Save the producer state first: recovery cannot rebuild it from batches that are dropped.
         LogFlusher::new(Arc::clone(&self.state)).flush(now_ms)?;
         let segments = Arc::clone(&*state.segments());
         let aborted = Aborted(state.aborted.read().by_producer());
@@ -238,8 +240,8 @@ impl Pass<'_> {
         }
     }
 
-    /// Collects the last offset of each key in the dirty part, as far as the memory reaches.
-    /// Returns where that is: always at the end of a batch.
+    /// Collects the last offset of each key in the dirty part, until the map is full. Returns the
+    /// map and the offset reached, which is always the end of a batch.
     fn map_keys(
         &mut self,
         segments: &Segments,
@@ -303,7 +305,7 @@ impl Pass<'_> {
             if mapped_to <= segment.base_offset() {
                 break;
             }
-            // Retention will take it.
+            // Retention will delete this segment.
             if end_offset <= log_start_offset {
                 continue;
             }
@@ -321,7 +323,7 @@ impl Pass<'_> {
         Ok(sources)
     }
 
-    /// Writes what stays of neighbouring segments into one, and puts that into their place.
+    /// Writes the surviving batches of adjacent segments into one new segment, and swaps it in.
     fn clean_group(
         &mut self,
         group: &[Arc<Segment>],
@@ -353,8 +355,8 @@ impl Pass<'_> {
         Ok(())
     }
 
-    /// Writes the segment, durably. Returns whether there is a reason to use it: something went, or
-    /// two segments become one.
+    /// Writes the new segment, durably. Returns whether it is needed: a batch was changed or
+    /// dropped, or several segments were merged.
     fn write_group(
         &mut self,
         group: &[Arc<Segment>],
@@ -389,8 +391,8 @@ impl Pass<'_> {
     }
 }
 
-/// How many records a segment has from `offset` on, by its headers; a few more if a batch reaches
-/// across.
+/// Counts a segment's records from `offset` on, using the batch headers. A batch that spans
+/// `offset` counts in full.
 fn count_records(segment: &Segment, offset: i64) -> Result<u64, ReadError> {
     let mut walk = segment.walk_to(offset)?;
     let mut records = 0;

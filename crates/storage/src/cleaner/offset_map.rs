@@ -42,7 +42,7 @@ impl OffsetMap {
         self.used_max - self.used
     }
 
-    /// The part of the room for keys that is taken.
+    /// The fraction of the capacity that is used.
     pub(super) fn utilization(&self) -> f64 {
         self.used as f64 / self.used_max as f64
     }

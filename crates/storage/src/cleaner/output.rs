@@ -1,4 +1,5 @@
-//! The segment that a cleaning writes, under names that a crash leaves nothing of.
+//! The segment that compaction writes. Its files have temporary names, and are removed after a
+//! crash.
 
 use std::{
     io::{self, IoSlice},
@@ -18,16 +19,16 @@ use crate::{
     state::LogState,
 };
 
-/// Batches are collected until there are so many bytes, and then written at once.
+/// Batches are buffered up to this many bytes, and then written at once.
 const WRITE_BYTES: usize = 512 << 10;
 
-/// A segment being written, its files with `.cleaned` behind their names.
+/// A segment being written. Its file names end in `.cleaned`.
 pub(super) struct Output {
     segment: Arc<Segment>,
     writer: SegmentWriter,
-    /// Kept open until it is synced, so that a failed write-back is learned of.
+    /// Kept open until it is synced, so that the sync reports a failed write-back.
     file: Arc<dyn DiskFile>,
-    /// What is not written yet.
+    /// The bytes that are not written yet.
     buffer: Vec<u8>,
     written: u64,
 }
@@ -47,12 +48,12 @@ impl Output {
         })
     }
 
-    /// Adds a batch behind those before it.
+    /// Appends a batch.
     pub(super) fn push(&mut self, batch: &RecordBatch, config: &LogConfig) -> Result<(), IoError> {
         let header = *batch.header();
         let position = self.written + self.buffer.len() as u64;
         let end = position + header.total_len() as u64;
-        // Where recompression made batches larger than they were.
+        // Recompression can make batches larger than they were.
         if u64::from(i32::MAX.unsigned_abs()) < end {
             let too_large = io::ErrorKind::FileTooLarge;
             return Err(self.segment.error("append to", too_large.into()));
@@ -90,7 +91,7 @@ impl Output {
         });
         self.writer.complete_files()?;
         segment.seal();
-        // All three: a sealed segment's indexes are believed.
+        // Sync the log and both indexes, because the indexes of a sealed segment are trusted.
         segment.sync().map_err(|error| state.poison(error))
     }
 

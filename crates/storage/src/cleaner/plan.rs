@@ -1,8 +1,9 @@
-//! What of a log may be cleaned, whether that is worth it, and in which portions.
+//! Decides which part of a log may be cleaned, whether cleaning is due, and which segments are
+//! merged.
 //!
-//! The *clean* part of a log has been compacted up to some offset, the *dirty* part behind it has
-//! not. What may be cleaned ends where the first segment does not lie wholly below the last stable
-//! offset, is active, or has records too young (`min.compaction.lag.ms`).
+//! The *clean* part of a log has been compacted up to some offset. The *dirty* part after it has
+//! not. The cleanable range ends at the first segment that is active, is not wholly below the last
+//! stable offset, or has records younger than `min.compaction.lag.ms`.
 
 use std::ops::Range;
 
@@ -10,12 +11,12 @@ use crate::{
     config::LogConfig, disk::Disk, error::ReadError, segment::Segment, segments::Segments,
 };
 
-/// What there is to clean.
+/// The part of a log that may be cleaned.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
 pub struct Cleanable {
     /// Where the dirty part begins.
     pub dirty_from: i64,
-    /// Where it ends, as far as it may be cleaned: at the start of a segment.
+    /// The end of the cleanable dirty part. It is the start of a segment.
     pub dirty_to: i64,
     /// Bytes of segments before the dirty part.
     pub clean_bytes: u64,
@@ -34,18 +35,19 @@ impl Cleanable {
         self.dirty_bytes as f64 / (self.clean_bytes + self.dirty_bytes) as f64
     }
 
-    /// Whether cleaning is due: enough of the log is dirty, or something of it for too long.
+    /// Whether cleaning is due: enough of the log is dirty, or a record has been dirty for too
+    /// long.
     pub fn is_due(&self, config: &LogConfig) -> bool {
         let is_dirty_enough = config.min_cleanable_dirty_ratio < self.dirty_ratio();
         0 < self.dirty_bytes && (is_dirty_enough || self.is_overdue)
     }
 }
 
-/// Where a log stands.
+/// The current offsets and time, from which cleaning is planned.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Standing {
-    /// Cleaned up to here, by the cleaner's own checkpoint. An offset outside the log counts as
-    /// none.
+    /// The log is clean up to this offset, according to the cleaner's checkpoint. An offset outside
+    /// the log is ignored.
     pub cleaned_to: i64,
     /// The last stable offset: nothing at or above it is touched.
     pub last_stable_offset: i64,
@@ -114,7 +116,7 @@ fn is_overdue(segment: &Segment, config: &LogConfig, now_ms: i64) -> Result<bool
     Ok(false)
 }
 
-/// A segment, as far as its neighbours have to know before they become one with it.
+/// The offsets and sizes of a segment. They decide whether it can be merged with its neighbours.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Portion {
     pub(super) base_offset: i64,
@@ -124,8 +126,8 @@ pub(super) struct Portion {
     pub(super) time_index_bytes: u64,
 }
 
-/// Divides neighbouring segments into groups, each of which fits into one segment even if none of
-/// its records goes.
+/// Divides adjacent segments into groups. Each group fits into one segment, even if no record is
+/// removed.
 pub(super) fn groups(portions: &[Portion], config: &LogConfig) -> Vec<Range<usize>> {
     let index_bytes_max = u64::from(config.segment_index_bytes);
     let mut groups: Vec<Range<usize>> = Vec::new();

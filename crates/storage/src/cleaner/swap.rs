@@ -1,5 +1,5 @@
-//! A cleaned segment takes the place of those it was made from, so that a crash at any point leaves
-//! either the old ones or the new one, whole.
+//! Replaces segments with the cleaned segment made from them. A crash at any point leaves either
+//! all the old segments or the complete new one.
 //!
 //! ```text
 //! 1  X.log.cleaned, its indexes           content synced; a start removes them
@@ -9,9 +9,9 @@
 //! 4  X.log.swap -> X.log                  not synced: X.log.swap says the same
 //! ```
 //!
-//! Indexes change their names before the batches in 2 and 4, after them in 3. Readers go from the
-//! old segments to the new one between 2 and 3. What fails in 3 or 4 is done again before anything
-//! else changes files of sealed segments.
+//! The indexes are renamed before the `.log` file in steps 2 and 4, and after it in step 3. Readers
+//! switch to the new segment between steps 2 and 3. If step 3 or 4 fails, it is retried before
+//! anything else changes the files of sealed segments.
 
 use std::{path::PathBuf, sync::Arc};
 
@@ -24,10 +24,10 @@ use crate::{
     swap::Swap,
 };
 
-/// Puts `new`, whose files are complete and synced under their `.cleaned` names, into the place of
-/// `old`. Returns the files to be removed later. If this fails with the old segments still in
-/// place, the files of the new one are gone. `markers_dropped` are the ends of transactions that
-/// the new segment lacks, by their offsets.
+/// Replaces `old` with `new`, whose files are complete and synced under their `.cleaned` names.
+/// Returns the files to be removed later. If this fails while the old segments are still in place,
+/// the files of `new` are removed. `markers_dropped` has the offsets of the transaction markers
+/// that `new` lacks.
 pub(super) fn swap(
     state: &LogState,
     old: &[Arc<Segment>],
@@ -58,12 +58,13 @@ fn commit(
     markers_dropped: &[i64],
 ) -> Result<(), CleanError> {
     state.check_online()?;
-    // Retention may have been faster.
+    // Retention may have deleted the old segments meanwhile.
     if flushing.closed || !state.segments().hold(old) {
         return Err(CleanError::Stopped);
     }
     if !markers_dropped.is_empty() {
-        // First: a reader that knows of an aborted transaction waits for its marker.
+        // Forget these transactions first: a consumer that is told of an aborted transaction waits
+        // for its marker.
         let log_start = state.segments().first().base_offset();
         state.aborted.write().forget(markers_dropped, log_start);
         state.save_aborted(flushing).map_err(LogError::Io)?;
@@ -74,7 +75,7 @@ fn commit(
     Ok(())
 }
 
-/// Does what is left of a swap that counts already. Returns the files to be removed later.
+/// Completes a swap that is already committed. Returns the files to be removed later.
 pub(crate) fn finish_swap(
     state: &LogState,
     flushing: &mut FlushState,

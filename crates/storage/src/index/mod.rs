@@ -4,16 +4,20 @@
 //! - [`time`]: timestamp to offset
 //! - [`transaction`]: which transactions were aborted
 //!
-//! Entries are looked up by `pread` and binary search, never mapped: maps are limited in number,
-//! and a sparse one kills the process on a full disk. An index is derived from its segment and may
-//! lack entries, which costs time and nothing else: a lookup finds an entry at or before what was
-//! asked for, and the caller walks on from there. That is why a failed index write fails no
-//! append, and why entries may wait in memory ([`IndexWriter`]) behind the records they point to.
-//! Only the last entry of a sealed segment's time index must be there: it alone tells, after a
-//! restart, how new the segment is. A segment is sealed when all entries are in their files.
+//! Lookups use `pread` and binary search. The files are never memory-mapped: the number of mappings
+//! is limited, and a sparse mapping kills the process on a full disk.
 //!
-//! **Invariant:** an entry is written after the records it points to, so that after the death of
-//! the process the entries in the file can be relied upon.
+//! An index is derived from its segment and may lack entries. That only costs time: a lookup finds
+//! an entry at or before the target, and the caller scans on from there. So a failed index write
+//! does not fail an append, and entries may wait in memory ([`IndexWriter`]) after their records
+//! are written.
+//!
+//! One entry is required: the last one in a sealed segment's time index. After a restart, only this
+//! entry gives the segment's largest timestamp. A segment is sealed when all entries are in their
+//! files.
+//!
+//! **Invariant:** an entry is written after the records it points to. So the entries in the file
+//! are still valid after the process dies.
 
 pub mod offset;
 pub mod time;
@@ -34,17 +38,17 @@ use crate::{
     file_cache::{CachedFile, FileCache},
 };
 
-/// Entries that the binary search reads at once when no more are left.
+/// The binary search reads all remaining entries at once when at most this many are left.
 const BLOCK_ENTRIES: u32 = 256;
 
-/// The count of a file that was not looked at yet.
+/// The entry count of a file that was not read yet.
 const UNKNOWN: u32 = u32::MAX;
 
 /// A file of entries, `LEN` bytes each.
 #[derive(Debug)]
 pub(crate) struct IndexFile<const LEN: usize> {
     file: Arc<CachedFile>,
-    /// Entries in the file; stored after they were written.
+    /// The number of entries in the file. It is updated after the entries are written.
     entries: AtomicU32,
 }
 
@@ -113,8 +117,8 @@ impl<const LEN: usize> IndexFile<LEN> {
             .transpose()
     }
 
-    /// The last of the leading entries for which `belongs` holds. It must hold for all entries up
-    /// to some point, and for none from there on.
+    /// The last entry for which `belongs` is true. `belongs` must be true for all entries up to
+    /// some point, and false for all later ones.
     pub(crate) fn last_while(
         &self,
         belongs: impl Fn(&[u8; LEN]) -> bool,
@@ -212,7 +216,7 @@ pub(crate) struct IndexWriter<const LEN: usize> {
 }
 
 impl<const LEN: usize> IndexWriter<LEN> {
-    /// Goes on behind the entries that are in the file.
+    /// A writer that continues after the entries in the file.
     pub(crate) fn behind(index: &IndexFile<LEN>) -> Result<Self, IoError> {
         Ok(Self {
             pending: Vec::new(),
@@ -231,7 +235,7 @@ impl<const LEN: usize> IndexWriter<LEN> {
         self.total
     }
 
-    /// Appends what waits to the file. After a failure it goes on waiting.
+    /// Appends the pending entries to the file. After a failure they stay pending.
     pub(crate) fn write_to(&mut self, index: &IndexFile<LEN>) -> Result<(), IoError> {
         if !self.pending.is_empty() {
             index.append(&self.pending)?;

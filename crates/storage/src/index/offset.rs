@@ -1,4 +1,4 @@
-//! The `.index` file: where in a segment's file an offset is.
+//! The `.index` file: maps offsets to positions in a segment's file.
 //!
 //! ```text
 //! 0  relative offset  i32  last offset of a batch, minus the segment's base offset
@@ -71,8 +71,8 @@ impl OffsetIndex {
         }
     }
 
-    /// The last entry whose batch does not reach beyond `offset`: that offset's batch starts there
-    /// or later.
+    /// The last entry whose batch ends at or before `offset`. The batch that holds `offset` starts
+    /// at that position or later.
     pub(crate) fn at_or_below_offset(&self, offset: i64) -> Result<Option<OffsetEntry>, IoError> {
         let found = self
             .file
@@ -96,7 +96,7 @@ impl OffsetIndex {
         Ok(self.file.last()?.map(|entry| self.decode(entry)))
     }
 
-    /// The last entry before the first that cannot be right, after cutting the file there: entries
+    /// Truncates the file at the first invalid entry, and returns the last valid one. Valid entries
     /// ascend, and point to batches below `end_offset` and inside a file of `size` bytes.
     pub(crate) fn cut_to_valid(
         &self,
@@ -107,7 +107,8 @@ impl OffsetIndex {
         let mut valid = 0;
         for entry in self.file.read_all()? {
             let entry = self.decode(entry);
-            // The first batch of a segment has no entry: zeros are what a crash left of one.
+            // The first batch of a segment has no entry, so an all-zero entry is left over from a
+            // crash.
             let (offset, position) = last.map_or((self.base_offset, 0), |last| {
                 (last.last_offset, last.position)
             });

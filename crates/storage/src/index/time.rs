@@ -1,13 +1,13 @@
-//! The `.timeindex` file: from which offset on records of a time may be.
+//! The `.timeindex` file: maps a timestamp to the offset at which to start searching.
 //!
 //! ```text
 //! 0  timestamp        i64  the largest one up to and including that batch, ms
 //! 8  relative offset  i32  last offset of the batch that has it, minus the segment's base offset
 //! ```
 //!
-//! Big endian; timestamps ascend strictly. An entry says: a record with a larger timestamp comes
-//! after that offset. One is added with each entry of the offset index, if the largest timestamp
-//! has grown since, and one when the segment is rolled or closed.
+//! Big endian; timestamps ascend strictly. An entry means that every record with a larger timestamp
+//! comes after its offset. An entry is added with each entry of the offset index, if the largest
+//! timestamp has grown. Another is added when the segment is rolled or closed.
 
 use std::{path::PathBuf, sync::Arc};
 
@@ -25,7 +25,7 @@ pub(crate) type TimeIndexWriter = IndexWriter<ENTRY_LEN>;
 pub struct TimeEntry {
     /// The timestamp, in ms.
     pub timestamp: i64,
-    /// The last offset of the batch that has it.
+    /// The last offset of the batch with that timestamp.
     pub last_offset: i64,
 }
 
@@ -86,8 +86,8 @@ impl TimeIndex {
         Ok(self.file.last()?.map(|entry| self.decode(entry)))
     }
 
-    /// The last entry before the first that cannot be right, after cutting the file there:
-    /// timestamps ascend, offsets do not descend and are below `end_offset`.
+    /// Truncates the file at the first invalid entry, and returns the last valid one. In valid
+    /// entries, timestamps ascend, and offsets do not descend and are below `end_offset`.
     pub(crate) fn cut_to_valid(&self, end_offset: i64) -> Result<Option<TimeEntry>, IoError> {
         let mut last: Option<TimeEntry> = None;
         let mut valid = 0;

@@ -15,7 +15,7 @@
 pub struct AbortedTransaction {
     /// The version of the entry.
     pub version: i16,
-    /// Whose it was.
+    /// The producer of the transaction.
     pub producer_id: i64,
     /// Its first offset in this partition.
     pub first_offset: i64,

@@ -1,9 +1,8 @@
-//! The file system of a log directory: the real one, and a rule.
+//! Wraps the file system of a log directory, to react to failed syncs.
 //!
-//! **Invariant:** after a failed sync the directory is offline, wherever in the code the sync was.
-//! The kernel forgets that the pages were never written, so a second sync would succeed and mean
-//! nothing. For the same reason the next process must not trust the page cache: the sign by which
-//! it would is removed.
+//! **Invariant:** any failed sync takes the directory offline. The kernel forgets that the pages
+//! were never written, so a second sync would succeed without writing them. For the same reason the
+//! next process must not trust the page cache, so `.boot-identity` is removed.
 
 use std::io::{self, IoSlice};
 use std::ops::Range;
@@ -27,7 +26,7 @@ pub(super) struct GuardedDisk {
 struct Guard {
     disk: Arc<dyn Disk>,
     health: Arc<DirHealth>,
-    /// Where it is written that the page cache can be trusted.
+    /// The path of `.boot-identity`, which tells the next process that it can trust the page cache.
     boot_identity: PathBuf,
 }
 
@@ -45,15 +44,15 @@ impl GuardedDisk {
 }
 
 impl Guard {
-    /// Looks at what became of a sync.
+    /// Takes the directory offline if the sync failed.
     fn judge(&self, path: &Path, synced: io::Result<()>) -> io::Result<()> {
         synced.inspect_err(|error| {
-            // Without a descriptor nothing was tried, and nothing is lost.
+            // If no descriptor was available, the sync never started and nothing is lost.
             if !is_out_of_descriptors(error) {
                 self.health
                     .poison(format!("sync {}: {error}", path.display()));
-                // The next process must not take what it reads for what is on the disk. If this
-                // fails too, nothing better is left to do.
+                // The next process must not assume that the data it reads is on the disk. If the
+                // removal fails too, nothing more can be done.
                 let _ = self.disk.remove_file(&self.boot_identity);
             }
         })
@@ -112,7 +111,7 @@ impl Disk for GuardedDisk {
 struct GuardedFile {
     file: Arc<dyn DiskFile>,
     guard: Arc<Guard>,
-    /// As it was opened; renames since are not known here.
+    /// The path at the time of opening. Later renames are not tracked.
     path: PathBuf,
 }
 

@@ -1,17 +1,18 @@
 //! The `.snapshot` file: producer state as of one offset, in Kafka's format, version 1.
 //!
-//! Apache Kafka writes one row per producer, its last batch. We write up to five, oldest first:
-//! Kafka's reader lets a later row of the same producer replace an earlier one and so sees what it
-//! would have written itself, while ours remembers all five across a restart. A row's layout:
+//! Apache Kafka writes one row per producer, for its last batch. We write up to five rows, oldest
+//! first. In Kafka's reader, a later row of the same producer replaces an earlier one, so Kafka
+//! gets the same state as from its own file. Our reader keeps all five batches across a restart. A
+//! row's layout:
 //!
 //! ```text
 //! producer id i64 | epoch i16 | last sequence i32 | last offset i64 | offset delta i32
 //!   | timestamp i64 | coordinator epoch i32 | transaction start i64 or -1
 //! ```
 //!
-//! behind a header of version i16, CRC-32C u32 (of everything after it), number of rows i32. All
-//! integers are big endian. A file that does not match in every byte is [`SnapshotError::Corrupt`]:
-//! the caller falls back to an older snapshot and replays more of the log.
+//! The rows follow a header: version i16, CRC-32C u32 (of everything after it), number of rows i32.
+//! All integers are big endian. Any mismatch gives [`SnapshotError::Corrupt`]. The caller then
+//! falls back to an older snapshot and replays more of the log.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -22,21 +23,21 @@ use super::{Producer, ProducerLimits, ProducerState, RememberedBatch};
 use crate::disk::{Disk, read_file, write_file_atomically};
 
 const VERSION: i16 = 1;
-/// Version and CRC; the CRC covers everything behind.
+/// The length of version and CRC. The CRC covers everything after them.
 const CHECKED_FROM: usize = 6;
 const HEADER_LEN: usize = 10;
 const ROW_LEN: usize = 46;
 const SUFFIX: &str = ".snapshot";
 
-/// A snapshot that cannot be written, or not be used: then fall back to an older one.
+/// A snapshot cannot be written or read. If it cannot be read, fall back to an older one.
 #[derive(Debug, Error)]
 pub enum SnapshotError {
-    /// The file system refused.
+    /// A file operation failed.
     #[error("access {}", path.display())]
     Io {
         /// The file.
         path: PathBuf,
-        /// What the file system said.
+        /// The error of the operating system.
         source: io::Error,
     },
     /// The content is damaged.
@@ -44,7 +45,7 @@ pub enum SnapshotError {
     Corrupt {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The kind of damage.
         problem: &'static str,
     },
 }
@@ -62,8 +63,8 @@ pub fn snapshot_offset(file_name: &str) -> Option<i64> {
 }
 
 impl ProducerState {
-    /// Writes the state, which must be that of a log replayed up to but excluding `offset`,
-    /// durably as `{offset}.snapshot` into the partition's directory.
+    /// Writes the state durably as `{offset}.snapshot` in the partition's directory. The state must
+    /// cover the log up to, but excluding, `offset`.
     pub fn save(
         &self,
         disk: &dyn Disk,
@@ -122,8 +123,8 @@ impl ProducerState {
     }
 }
 
-/// The rows of a snapshot with the id of the producer of each, as they stand in the file; or what
-/// is wrong with it.
+/// Parses a snapshot into its rows, in file order, each with its producer id. The error describes
+/// the damage.
 pub fn snapshot_rows(
     bytes: &[u8],
 ) -> Result<impl Iterator<Item = (i64, SnapshotRow)>, &'static str> {
@@ -150,8 +151,7 @@ pub fn snapshot_rows(
 pub struct SnapshotRow {
     /// The producer's epoch.
     pub epoch: i16,
-    /// Its last batch, or one of those before; `None` for a producer of which only a transaction
-    /// marker is known.
+    /// One of the producer's recent batches; `None` if only a transaction marker is known.
     pub batch: Option<RememberedBatch>,
     /// The newest timestamp of the batch, or of the marker, in ms.
     pub timestamp: i64,
@@ -162,7 +162,7 @@ pub struct SnapshotRow {
 }
 
 impl Producer {
-    /// The producer's rows; all that only the newest can say stands in the last one.
+    /// The producer's rows. Only the last row has the latest timestamp and the transaction start.
     fn rows(&self) -> Vec<SnapshotRow> {
         let row = |batch: Option<RememberedBatch>| SnapshotRow {
             epoch: self.epoch,

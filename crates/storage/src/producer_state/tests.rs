@@ -27,7 +27,7 @@ fn batch(epoch: i16, base_sequence: i32, records: i32) -> SequencedBatch {
     }
 }
 
-/// A log that appends what the state lets pass.
+/// A fake log that appends the batches that the state accepts.
 struct Partition {
     state: ProducerState,
     next_offset: i64,
@@ -316,7 +316,8 @@ fn a_snapshot_remembers_all_five_batches() {
     state.save(&RealDisk, dir.path(), 131).unwrap();
     assert!(dir.path().join("00000000000000000131.snapshot").exists());
     let loaded = ProducerState::load(&RealDisk, dir.path(), 131, limits()).unwrap();
-    // A snapshot has no room for these: the offset of a marker, and what is older than the batches.
+    // A snapshot does not store these: the offset of a marker, and the history before the
+    // remembered batches.
     let forget = |state: &mut ProducerState| {
         for producer in state.producers.values_mut() {
             producer.seen_from_zero = false;

@@ -1,12 +1,11 @@
-//! The transactions of a partition: what a leader lets in, and up to where everything is decided.
+//! The transactions of a partition: the leader's checks, and the last stable offset.
 //!
-//! A transaction is open here from its first batch to the marker that ends it. While it is open,
-//! and until every in-sync replica has the marker, nobody who reads committed records only may pass
-//! its first offset.
+//! A transaction is open in a partition from its first batch to its marker. Consumers with
+//! `read_committed` must not pass its first offset until every in-sync replica has the marker.
 //!
-//! **Invariant:** a batch that begins a transaction is let in only if the coordinator has confirmed
-//! the partition, and no marker can have ended that transaction since the leader asked. Otherwise a
-//! late batch would begin a transaction that nobody ends (KIP-890).
+//! **Invariant:** a batch may begin a transaction only if the coordinator has confirmed the
+//! partition, and no marker can have ended that transaction since the leader asked. Otherwise a
+//! late batch would begin a transaction that never ends (KIP-890).
 
 use odradek_protocol::records::control::Outcome;
 use thiserror::Error;
@@ -31,7 +30,7 @@ pub struct TransactionMarker {
 /// A transaction that had records here and has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EndedTransaction {
-    /// Whose it was.
+    /// The producer of the transaction.
     pub producer_id: i64,
     /// The offset of its first record here.
     pub first_offset: i64,
@@ -39,15 +38,14 @@ pub struct EndedTransaction {
     pub last_offset: i64,
     /// How it ended.
     pub outcome: Outcome,
-    /// The first offset that was undecided once it had ended.
+    /// The last stable offset just after the marker.
     pub last_stable_offset: i64,
 }
 
-/// What the leader knows of a batch that may begin a transaction.
+/// The coordinator's confirmation that a batch may begin a transaction in this partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Confirmation {
-    /// Where the log ended when the transaction's coordinator was asked whether the partition
-    /// belongs to the transaction. It said yes.
+    /// The log end offset at the time when the leader asked the coordinator.
     pub asked_at: i64,
 }
 
@@ -73,8 +71,8 @@ pub enum TransactionError {
         /// The producer.
         producer_id: i64,
     },
-    /// The producer's epoch in the marker is older than the newest one seen, or not newer where it
-    /// has to be.
+    /// The producer epoch in the marker is older than the newest one seen, or equal to it although
+    /// the marker must raise it.
     #[error("the marker for producer {producer_id} has epoch {epoch}, but {current} was seen")]
     InvalidProducerEpoch {
         /// The producer.
@@ -87,7 +85,7 @@ pub enum TransactionError {
     /// A newer coordinator has written a marker for this producer.
     #[error("the marker is from coordinator epoch {epoch}, but {current} was seen")]
     CoordinatorFenced {
-        /// The epoch of whoever wants to write the marker.
+        /// The epoch of the coordinator that sent the marker.
         epoch: i32,
         /// The newest one seen.
         current: i32,
@@ -139,7 +137,7 @@ impl Producer {
                 current: self.coordinator_epoch,
             });
         }
-        // A marker that is written again finds its own epoch and no open transaction.
+        // A retried marker has the current epoch and finds no open transaction, so it is accepted.
         let must_be_newer = raises_epoch && self.transaction_start.is_some();
         if epoch < self.epoch || must_be_newer && epoch == self.epoch {
             return Err(TransactionError::InvalidProducerEpoch {
@@ -153,8 +151,8 @@ impl Producer {
 }
 
 impl ProducerState {
-    /// A transaction marker found in the log at `offset` during recovery. Returns the transaction
-    /// that it ended, if there was one.
+    /// Applies a transaction marker found in the log at `offset` during recovery. Returns the
+    /// transaction that it ended, if there was one.
     pub fn replay_marker(
         &mut self,
         marker: &TransactionMarker,
@@ -176,25 +174,25 @@ impl ProducerState {
         self.open.first().map(|(start, _)| *start)
     }
 
-    /// The first offset of a transaction that is open, or whose end is not below `high_watermark`:
-    /// the last stable offset may not pass it.
+    /// The first offset of the oldest transaction that is open, or whose marker is not below
+    /// `high_watermark`. The last stable offset must not pass it.
     ///
-    /// The high watermark has to be read before this is called: a transaction that ends in between
-    /// counts as undecided then.
+    /// Read the high watermark before this call. Then a transaction that ends in between still
+    /// counts as undecided.
     pub(crate) fn first_unstable_offset(&mut self, high_watermark: i64) -> Option<i64> {
         self.ended.retain(|_, marker| high_watermark <= *marker);
         let ended = self.ended.first_key_value().map(|(start, _)| *start);
         self.first_open_transaction().into_iter().chain(ended).min()
     }
 
-    /// Whether some transaction is open, or ended so lately that its end may not be committed.
+    /// Whether a transaction is open, or its marker may not be below the high watermark yet.
     pub(crate) fn has_undecided(&self) -> bool {
         !self.open.is_empty() || !self.ended.is_empty()
     }
 }
 
 impl PendingProducers {
-    /// Checks whether a batch may belong, or not belong, to a transaction here.
+    /// Checks a batch, transactional or not, against its producer's transaction in this partition.
     pub fn check_transaction(
         &self,
         state: &ProducerState,
@@ -208,8 +206,8 @@ impl PendingProducers {
             .check_transaction(batch, confirmation)
     }
 
-    /// Checks the end of a transaction, which its coordinator wants to be written. `raises_epoch`:
-    /// each transaction of the producer has an epoch of its own (KIP-890).
+    /// Checks a marker that the coordinator wants to write. `raises_epoch` is true if each
+    /// transaction of the producer has its own epoch (KIP-890).
     pub fn check_marker(
         &self,
         state: &ProducerState,
@@ -220,7 +218,7 @@ impl PendingProducers {
             .map_or(Ok(()), |known| known.check_marker(marker, raises_epoch))
     }
 
-    /// The marker gets `offset`.
+    /// Adds a marker at `offset`.
     pub fn end_transaction(
         &mut self,
         state: &ProducerState,

@@ -49,12 +49,13 @@ fn a_transaction_begins_only_with_a_confirmation_that_no_marker_has_overtaken() 
     assert_eq!(check(&state, &first, Some(10)), Ok(()));
     state.replay(&first, 10);
     assert!(state.has_open_transaction(PRODUCER, 0));
-    // The following batches need none.
+    // The following batches need no confirmation.
     assert_eq!(check(&state, &first, None), Ok(()));
 
     state.replay_marker(&marker(PRODUCER, 0, Outcome::Abort), 11);
     assert!(!state.has_open_transaction(PRODUCER, 0));
-    // Asked before the marker was written: the answer was about the transaction that has ended.
+    // The leader asked before the marker was written, so the confirmation is for the ended
+    // transaction.
     let outdated = TransactionError::OutdatedConfirmation {
         producer_id: PRODUCER,
     };
@@ -103,7 +104,7 @@ fn markers_are_let_in_by_epoch() {
     assert_eq!(judge(&state, 5, 3, true), Ok(()));
 
     state.replay_marker(&marker(PRODUCER, 5, Outcome::Commit), 11);
-    // A new coordinator repeats what an earlier one has written (KAFKA-19999).
+    // A new coordinator repeats a marker that an earlier one has written (KAFKA-19999).
     assert_eq!(judge(&state, 5, 4, true), Ok(()));
     let fenced = TransactionError::CoordinatorFenced {
         epoch: 2,

@@ -1,4 +1,4 @@
-//! What is in a partition's directory when it is opened.
+//! Finds the files in a partition's directory when the log is opened.
 
 use std::{collections::BTreeMap, io, path::Path};
 
@@ -11,7 +11,7 @@ use crate::{
     },
 };
 
-/// Suffixes of files that a process left behind when it died while it made or removed them.
+/// Suffixes of files that remain if the process dies while it creates or removes them.
 const LEFTOVER_SUFFIXES: [&str; 4] = [DELETED_SUFFIX, CLEANED_SUFFIX, SWAP_SUFFIX, ".tmp"];
 
 /// The files of one segment.
@@ -25,7 +25,7 @@ pub(super) struct SegmentFiles {
 }
 
 /// Finds the segments in a directory, by ascending base offset; creates the directory if it is
-/// missing. Removes what no segment needs.
+/// missing. Removes leftover files.
 pub(super) fn find_segments(disk: &dyn Disk, dir: &Path) -> Result<Vec<SegmentFiles>, IoError> {
     let entries = match disk.list(dir) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -89,7 +89,7 @@ fn measure(
     })
 }
 
-/// A file too many costs space, and nothing else: failing to remove it is no reason to stop.
+/// A leftover file only costs space, so a failure to remove it is only logged.
 fn remove_leftover(disk: &dyn Disk, path: &Path) {
     if let Err(error) = disk.remove_file(path) {
         tracing::warn!(

@@ -1,8 +1,9 @@
-//! Swaps of segments that a crash interrupted: finished before anything else looks at the
+//! Finishes segment swaps that a crash interrupted. This runs before anything else reads the
 //! directory.
 //!
-//! A `.log.swap` is whole, and takes the place of every segment that begins within its offsets; see
-//! [`cleaner::swap`](crate::cleaner::swap). What compaction had not come so far with is a leftover.
+//! A `.log.swap` file is complete. It replaces every segment that begins within its offsets; see
+//! [`cleaner::swap`](crate::cleaner::swap). Files from an earlier stage of compaction are
+//! leftovers.
 
 use std::{collections::BTreeSet, io, path::Path, sync::Arc};
 
@@ -44,7 +45,8 @@ pub(super) fn finish_swaps(files: &Arc<FileCache>, dir: &Path) -> Result<(), Ope
             end_offset,
             "finishing a compaction that was interrupted"
         );
-        // Of the new segment's own names too: nobody can tell an old index from a new one there.
+        // Also remove the files with the new segment's name: an old index there looks like a new
+        // one.
         let mut old: BTreeSet<i64> = segments.range(base_offset..end_offset).copied().collect();
         old.insert(base_offset);
         for old in old {
@@ -52,13 +54,13 @@ pub(super) fn finish_swaps(files: &Arc<FileCache>, dir: &Path) -> Result<(), Ope
                 remove_if_there(disk, &segment_path(dir, old, suffix))?;
             }
         }
-        // No old segment may come back beside the new one, nor an old index.
+        // No old segment or old index may reappear beside the new segment.
         disk.sync_dir(dir).map_err(IoError::on("sync", dir))?;
         for suffix in [OFFSET_INDEX_SUFFIX, TIME_INDEX_SUFFIX, LOG_SUFFIX] {
             let to = segment_path(dir, base_offset, suffix);
             let from = segment_path(dir, base_offset, &format!("{suffix}{SWAP_SUFFIX}"));
             match disk.rename(&from, &to) {
-                // It had its name already, or never got that far: it is built anew.
+                // The index was already renamed, or never got its swap name: it will be rebuilt.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 renamed => renamed.map_err(IoError::on("rename", &from))?,
             }
@@ -67,7 +69,7 @@ pub(super) fn finish_swaps(files: &Arc<FileCache>, dir: &Path) -> Result<(), Ope
     Ok(())
 }
 
-/// Where the segment in that file ends.
+/// The end offset of the segment in that file.
 fn end_of(files: &Arc<FileCache>, path: &Path, base_offset: i64) -> Result<i64, OpenError> {
     let len = files
         .disk()

@@ -9,7 +9,7 @@ use crate::disk::RealDisk;
 struct Dir(tempfile::TempDir);
 
 impl Dir {
-    /// Files with these names; those of batches hold one batch for each of `offsets`.
+    /// Creates files with these names. Each log file holds one batch for each of `offsets`.
     fn with(names: &[&str], offsets: &[i64]) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let batch = |offset: &i64| {
@@ -78,7 +78,7 @@ fn a_whole_segment_replaces_those_that_begin_within_it() {
 
 #[test]
 fn an_old_index_does_not_survive_its_segment() {
-    // Of the new segment, only the name of the batches became durable.
+    // Only the name of the new segment's log file became durable.
     let dir = Dir::with(
         &[&OLD[..], &["00000000000000000000.log.swap"]].concat(),
         &[4],

@@ -1,4 +1,4 @@
-//! Recovers from a crash and compares what is there with what must be.
+//! Recovers from a crash and compares the result with the expected state.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ use crate::host::{COMPACTED, Host, LATER_MS, Problem, config, log_dir_path, open
 use crate::world::{LogWorld, World};
 use uuid::Uuid;
 
-/// Opens what a crash left and checks everything that can be known about it.
+/// Opens the disk after a crash and checks all expectations.
 pub(crate) fn recovers(disk: &MemoryDisk, world: &World) -> Result<Host, Problem> {
     for (topic, id) in &world.topics {
         let partition = TopicPartition::new(topic.clone(), 0);
@@ -201,8 +201,8 @@ pub(crate) fn read_at(view: &LogView, offset: i64) -> Result<Vec<StoredBatch>, P
     Ok(batches)
 }
 
-/// No phantom, nothing reordered, no gap. Returns every batch that is or was in this log, deleted
-/// ones included.
+/// Checks that no batch is invented, reordered or skipped. Returns every batch that is or was in
+/// this log, including deleted ones.
 fn check_content<'a>(
     found: &[StoredBatch],
     world: &'a LogWorld,
@@ -304,8 +304,8 @@ fn check_epochs(view: &LogView, found: &[StoredBatch], end: i64) -> Result<(), P
     Ok(())
 }
 
-/// Each producer's last five batches are known as duplicates, its next one is accepted, and the one
-/// after that, sent too early, is not.
+/// For each producer: its last five batches are detected as duplicates, its next batch is accepted,
+/// and a batch that skips a sequence is refused.
 fn check_producers(log: &mut Log, lineage: &[&StoredBatch]) -> Result<(), Problem> {
     let mut by_producer: BTreeMap<i64, Vec<&StoredBatch>> = BTreeMap::new();
     for batch in lineage.iter().filter(|batch| batch.producer_id >= 0) {
@@ -350,7 +350,7 @@ fn check_producers(log: &mut Log, lineage: &[&StoredBatch]) -> Result<(), Proble
     Ok(())
 }
 
-/// Whether it was a duplicate, and its offset; or why it was refused.
+/// Returns whether the batch was a duplicate and its offset, or why it was refused.
 fn send(log: &mut Log, records: Bytes) -> Result<Result<(bool, i64), String>, Problem> {
     let context = AppendContext {
         origin: AppendOrigin::Client,

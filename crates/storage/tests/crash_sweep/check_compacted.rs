@@ -1,5 +1,5 @@
-//! What must be true of a log that is compacted: whoever reads it to its end knows the last value
-//! of every key, whatever a crash interrupted.
+//! Checks a compacted log: after any crash, reading it to its end gives the last value of every
+//! key.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ use crate::fact::StoredBatch;
 use crate::host::Problem;
 use crate::world::LogWorld;
 
-/// A record, as far as compaction must not change it.
+/// The parts of a record that compaction must not change.
 type Record = (Bytes, Option<Bytes>, i64);
 
 /// Checks a compacted log. Returns every batch that was appended to it.

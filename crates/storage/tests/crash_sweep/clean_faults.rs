@@ -1,5 +1,5 @@
-//! One operation of the file system fails while a log is compacted, each in turn: nothing is lost,
-//! the log goes on, and the next attempt succeeds, unless it was a sync that failed.
+//! Each file system operation of a compaction fails in turn. Nothing is lost. Unless a sync failed,
+//! the log keeps working and the next attempt succeeds.
 
 use std::io;
 
@@ -14,7 +14,8 @@ use crate::run::Run;
 use crate::workload::Workload;
 use crate::world::Crash;
 
-/// Everything that a crash now could leave, as far as it is told apart here.
+/// Checks three crashes at this point: process death, and power loss with all or none of the
+/// unsynced changes.
 fn check_crashes(run: &Run) -> Result<(), Problem> {
     let events = run.disk.event_count();
     let mut left: Vec<(Crash, MemoryDisk)> = Vec::new();
@@ -32,7 +33,7 @@ fn check_crashes(run: &Run) -> Result<(), Problem> {
     Ok(())
 }
 
-/// What has to hold after an attempt during which one operation failed.
+/// Checks the state after an attempt during which one operation failed.
 fn check(run: &mut Run, attempt: &Result<(), CleanError>) -> Result<(), Problem> {
     check_crashes(run).map_err(|problem| format!("after {attempt:?}: {problem}"))?;
     let is_offline = run.host().dir.health().offline().is_some();

@@ -1,4 +1,4 @@
-//! What was promised, and when: the account that every crash is held against.
+//! The promises of the log engine and their times. Every crash is checked against them.
 
 use bytes::Bytes;
 use odradek_protocol::records::BatchHeader;
@@ -12,7 +12,7 @@ pub(crate) struct StoredBatch {
     pub(crate) leader_epoch: i32,
     pub(crate) producer_id: i64,
     pub(crate) timestamp: i64,
-    /// As it was sent, and as it must be found.
+    /// The batch as it was sent; `stored` is the batch as it must be found.
     pub(crate) sent: Bytes,
     pub(crate) stored: Bytes,
 }
@@ -44,7 +44,8 @@ pub(crate) enum LogFact {
     StartsAt {
         offset: i64,
     },
-    /// Records below may be gone whose key has a later one; once this is done, they are.
+    /// Records below may be gone if their key has a later record. Once this fact is done, they must
+    /// be gone.
     Cleaned {
         cleaned_to: i64,
     },
@@ -57,7 +58,7 @@ pub(crate) enum LogFact {
 /// Something that became true.
 #[derive(Debug, Clone)]
 pub(crate) enum Fact {
-    /// The directory is taken: it has its id, and a clean stop before is not believed again.
+    /// The directory is opened: it has its id, and an earlier clean stop no longer counts.
     Started { directory_id: Uuid },
     /// Everything was synced and closed.
     Stopped,
@@ -71,9 +72,9 @@ pub(crate) enum Fact {
 /// A fact, and the part of the history during which it became true.
 #[derive(Debug, Clone)]
 pub(crate) struct Timed {
-    /// Events before it was begun.
+    /// The number of events before it began.
     pub(crate) began: usize,
-    /// Events when it was reported done.
+    /// The number of events when it was reported done.
     pub(crate) done: usize,
     pub(crate) fact: Fact,
 }

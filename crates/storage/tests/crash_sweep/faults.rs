@@ -1,5 +1,5 @@
-//! One operation of the file system fails, each in turn: what was acknowledged stays, what was
-//! refused stays out, and a full disk is over when there is space again.
+//! Each file system operation fails in turn. Acknowledged records stay, refused records do not
+//! appear, and the log works again when a full disk has space.
 
 use std::io;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ use crate::world::{LogWorld, World};
 const TOPIC: &str = "clicks";
 const NOW_MS: i64 = 5000;
 
-/// Runs the same steps whatever fails, and keeps account of what was promised.
+/// Runs the same steps for every failure, and records the promises.
 struct Run {
     disk: MemoryDisk,
     host: Host,
@@ -92,7 +92,7 @@ impl Run {
                 self.sequence += 1;
                 Ok(())
             }
-            // What a broken disk did with it nobody knows. A full disk did nothing.
+            // A broken disk may or may not have stored the batch. A full disk has not.
             Err(AppendError::Offline) => {
                 self.world.possible.push(stored);
                 Err(AppendError::Offline)
@@ -108,7 +108,8 @@ impl Run {
         }
     }
 
-    /// Appends, flushes, rolls, deletes old segments and writes checkpoints. What fails is skipped.
+    /// Appends, flushes, rolls, deletes old segments and writes checkpoints. Failed steps are
+    /// skipped.
     fn work(&mut self) {
         for step in 0..10 {
             let _ = self.append(300 + 50 * step);
@@ -140,7 +141,7 @@ impl Run {
         self.world.start_max = self.world.end_min;
     }
 
-    /// What must be there after a crash now, of which only what is below `end_min` is certain.
+    /// The expected state after a crash now. Only records below `end_min` must survive.
     fn world(&self, end_min: i64) -> World {
         let log = LogWorld {
             possible: self.world.possible.clone(),

@@ -16,16 +16,16 @@ use odradek_storage::positions::PositionBudget;
 use odradek_storage::producer_state::ProducerLimits;
 use uuid::Uuid;
 
-/// The topics that exist, by name, with their ids: what the broker's metadata says.
+/// The id of each existing topic by name, as in the broker's metadata.
 pub(crate) type Topics = BTreeMap<String, Uuid>;
 
-/// Whatever went wrong, in words.
+/// The description of a failure.
 pub(crate) type Problem = String;
 
 /// Later than every workload, in milliseconds.
 pub(crate) const LATER_MS: i64 = 1_000_000;
 
-/// Where every log is.
+/// The directory of all logs.
 pub(crate) fn log_dir_path() -> &'static Path {
     Path::new("/data")
 }
@@ -54,7 +54,7 @@ pub(crate) fn config_of(topic: &str) -> LogConfig {
     }
 }
 
-/// Takes the directory, which gets the id `new_id` if it is new.
+/// Opens the directory, which gets the id `new_id` if it is new.
 pub(crate) fn open_dir(disk: &MemoryDisk, new_id: Uuid) -> Result<LogDir, Problem> {
     let expectation = DirExpectation {
         node_id: BrokerId(1),
@@ -119,7 +119,7 @@ impl Host {
         Ok(host)
     }
 
-    /// Removes what is left of deleted logs and sets aside those that no topic owns.
+    /// Removes leftovers of deleted logs, and sets aside logs that no topic owns.
     fn tidy(&mut self, topics: &Topics) -> Result<(), Problem> {
         let disk = Arc::clone(self.dir.disk());
         let found = self
@@ -213,7 +213,7 @@ impl Host {
             .map_err(|error| format!("remove the files of {topic}: {error:?}"))
     }
 
-    /// Truncates a topic's log, having lowered its recovery point first.
+    /// Lowers the recovery point of a topic's log, then truncates the log.
     pub(crate) fn truncate(&mut self, topic: &str, end_offset: i64) -> Result<(), Problem> {
         let mut points = self.recovery_points();
         let point = points.entry(TopicPartition::new(topic, 0)).or_default();

@@ -1,16 +1,16 @@
-//! Crash sweep: the log engine run on a file system that remembers everything, crashed at every
-//! point of what it did, in every way that POSIX allows, and recovered.
+//! Crash sweep: runs the log engine on a file system that records every operation. Then it
+//! simulates a crash at every point, in every way that POSIX allows, and recovers.
 //!
 //! - [`host`]: the log engine put together as the broker does it
-//! - [`workload`]: what is done to it, in scripts
-//! - [`run`], [`fact`]: carrying a script out, and keeping account of what was promised meanwhile
-//! - [`world`]: what must and what may be there after a crash at some point
+//! - [`workload`]: the scripts of operations
+//! - [`run`], [`fact`]: runs a script, and records the promises of the log engine
+//! - [`world`]: the expected state after a crash at some point
 //! - [`check`], [`check_compacted`]: recovers and compares
 //! - [`sweep`]: chooses the crashes
 //! - [`faults`], [`clean_faults`]: operations that fail instead
 //!
-//! Two kinds of crash: a *power loss* leaves any subset of what was not synced; the *death of the
-//! process* leaves everything, but for the end of the write under way.
+//! There are two kinds of crash. A *power loss* keeps any subset of the unsynced changes. The
+//! *death of the process* keeps everything, except the end of the write in progress.
 
 #![allow(clippy::unwrap_used)]
 
@@ -129,7 +129,7 @@ fn no_crash_after_the_process_died_in_compaction_loses_what_was_promised() {
     );
 }
 
-/// Without the syncs of any one place in the code, some crash loses something.
+/// Every sync in the code is needed: without it, some crash loses something.
 #[test]
 #[expect(
     clippy::print_stdout,

@@ -1,4 +1,4 @@
-//! The log engine at work, recorded step by step together with what was promised.
+//! Runs the log engine, and records each step together with its promises.
 
 use std::backtrace::Backtrace;
 use std::collections::BTreeMap;
@@ -27,7 +27,7 @@ use crate::world::{Crash, World};
 /// The directory's id.
 const DIRECTORY_ID: Uuid = Uuid::from_u128(1);
 
-/// When a fact is done whose beginning alone happened.
+/// The `done` value of a fact that began and never finished.
 const NEVER: usize = usize::MAX;
 
 /// A run under way.
@@ -44,14 +44,14 @@ pub(crate) struct Run {
     sequences: BTreeMap<(Uuid, i64), i32>,
 }
 
-/// The same disk, which from now on knows which line of the log engine syncs.
+/// The same disk, which now records the line of the log engine that calls each sync.
 fn recorded(disk: MemoryDisk) -> MemoryDisk {
     disk.record_sync_callers(|| {
         let trace = Backtrace::force_capture().to_string();
         let mut places = trace
             .lines()
             .filter_map(|line| line.split_once("at ./src/"));
-        // The file system itself, and the guard in front of it, sync for somebody else.
+        // Skip the file system and its guard: they sync only for their callers.
         let own = |place: &str| !place.starts_with("disk") && !place.starts_with("log_dir/guard");
         let place = places.find(|(_, place)| own(place));
         place.map_or("the test", |(_, place)| place).to_owned()
@@ -62,7 +62,7 @@ fn recorded(disk: MemoryDisk) -> MemoryDisk {
 /// Producers take turns; id 0 stands for batches without one.
 const PRODUCERS: i64 = 3;
 
-/// Goes on, and keeps what compaction does not need any more.
+/// Never stops the compaction, and collects the files that it no longer needs.
 #[derive(Default)]
 pub(crate) struct Replaced {
     pub(crate) files: Vec<PendingDeletion>,
@@ -102,7 +102,7 @@ impl Run {
         self.host().logs.get_mut(topic).unwrap()
     }
 
-    /// What must be there after a crash now.
+    /// The expected state after a crash now.
     pub(crate) fn world(&self, crash: Crash) -> World {
         World::at(&self.facts, self.disk.event_count(), crash)
     }
@@ -263,7 +263,7 @@ impl Run {
         self.log_fact(topic, began, LogFact::Durable { end_offset });
     }
 
-    /// Compacts what lies below the active segment, as if nothing had been compacted before.
+    /// Compacts everything below the active segment, as if nothing had been compacted before.
     pub(crate) fn clean(&mut self, topic: &str) {
         self.try_clean(topic).unwrap();
     }
@@ -293,7 +293,7 @@ impl Run {
         }
         let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
         for files in replaced.files {
-            // What stays is removed by the next start.
+            // The next start removes any files that remain.
             let _ = files.remove(&disk);
         }
         cleaned.map(drop)
@@ -354,7 +354,7 @@ impl Run {
         self.go_back_to(events, |point| point.after_process_death(None));
     }
 
-    /// The power goes, and of the changes that were not synced those stay that `kept` says.
+    /// Simulates a power loss. `kept` chooses the unsynced changes that survive.
     pub(crate) fn lose_power(&mut self, kept: impl Fn(&CrashPoint, usize) -> Kept) {
         let now = self.disk.event_count();
         self.go_back_to(now, |point| {
@@ -362,7 +362,7 @@ impl Run {
         });
     }
 
-    /// A new history begins with what a crash after `events` events leaves.
+    /// Begins a new history from the state that a crash after `events` events leaves.
     fn go_back_to(&mut self, events: usize, left: impl Fn(&CrashPoint) -> MemoryDisk) {
         self.host = None;
         let mut disk = None;
@@ -379,7 +379,7 @@ impl Run {
         }
     }
 
-    /// A file of the topic "clicks" is gone.
+    /// Removes a file of the topic "clicks".
     pub(crate) fn lose_file(&self, name: &str) {
         self.disk
             .remove_file(&log_dir_path().join("clicks-0").join(name))
@@ -398,7 +398,7 @@ impl Run {
         self.host = Some(Host::open(dir, &self.topics, self.now_ms).unwrap());
         self.forget_what_was_lost();
         if began == 0 {
-            // This history began with what a power loss had left, so that is durable.
+            // This history began with the state after a power loss, so that state is durable.
             for topic in self.topics.clone().into_keys() {
                 let end_offset = self.log(&topic).view().log_end_offset();
                 self.log_fact(&topic, 0, LogFact::Durable { end_offset });
@@ -408,7 +408,7 @@ impl Run {
         }
     }
 
-    /// What is in the logs now is all there is, and the producers go on from there.
+    /// Forgets the batches that the crash lost. The producers continue from the end of the logs.
     fn forget_what_was_lost(&mut self) {
         let ends: BTreeMap<Uuid, i64> = self
             .topics

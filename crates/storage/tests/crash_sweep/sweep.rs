@@ -21,7 +21,7 @@ pub(crate) enum Depth {
     Everything,
 }
 
-/// What a sweep found.
+/// The result of a sweep.
 #[derive(Debug)]
 pub(crate) enum Outcome {
     Survived { states: usize },
@@ -34,10 +34,10 @@ impl Outcome {
     }
 }
 
-/// The most pairs of changes, and the most random subsets, tried at one point.
+/// The maximum number of pairs of changes, and of random subsets, tried at one point.
 const PAIRS_MAX: usize = 12;
 const SUBSETS: usize = 6;
-/// Every so many states are stopped cleanly and opened again, and crashed a second time.
+/// Every nth state is also stopped cleanly and opened again, and crashed a second time.
 const AFTERLIFE_EVERY: usize = 16;
 
 /// Crashes everywhere; stops at the first state that does not recover.
@@ -72,7 +72,7 @@ struct Sweep<'a> {
     failed: Option<(String, Problem)>,
 }
 
-/// Tells states apart.
+/// Identifies a state.
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct State {
     crash: Crash,
@@ -93,7 +93,7 @@ impl Sweep<'_> {
         Ok(())
     }
 
-    /// What becomes of the unsynced changes, in every way that is tried.
+    /// All combinations of kept and lost unsynced changes that are tried.
     fn fates(&mut self, point: &CrashPoint) -> Vec<Vec<Kept>> {
         use Kept::{LengthOnly, Nothing, SectorsBefore, SectorsFrom, Whole};
         let count = point.unsynced();
@@ -280,7 +280,7 @@ fn stops_cleanly(disk: &MemoryDisk, host: Host, world: &World) -> Result<(), Pro
     Ok(())
 }
 
-/// Where the write under way may be cut when the process dies.
+/// The positions at which the write in progress may be cut when the process dies.
 fn cuts(point: &CrashPoint, depth: Depth) -> Vec<Option<usize>> {
     let mut cuts = vec![None];
     if depth == Depth::Everything
@@ -292,7 +292,7 @@ fn cuts(point: &CrashPoint, depth: Depth) -> Vec<Option<usize>> {
     cuts
 }
 
-/// A small generator of numbers that look random and are the same each time (`SplitMix64`).
+/// A small deterministic random number generator (`SplitMix64`).
 struct Random(u64);
 
 impl Random {

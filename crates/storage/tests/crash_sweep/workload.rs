@@ -1,4 +1,4 @@
-//! What is done to the log engine: one script for each thing that a crash may interrupt.
+//! The workloads: one script for each operation that a crash may interrupt.
 
 use odradek_storage::disk::memory::MemoryDisk;
 use odradek_storage::disk::memory::crash::{History, Kept};
@@ -151,7 +151,8 @@ impl Workload {
         run.flush_in_background("clicks");
         run.checkpoint();
         run.truncate("clicks", 4);
-        // Up to the very offsets at which a segment, and then a snapshot, were cut off.
+        // Append up to exactly the offsets of the removed segment, and then of the removed
+        // snapshot.
         run.append("clicks", &[(1, 1, 300)]);
         run.append(
             "clicks",
@@ -208,7 +209,7 @@ impl Workload {
         let rolled_at = run.log("clicks").view().log_end_offset();
         run.roll("clicks");
         run.append_some("clicks", 1);
-        // The first write that was not synced is torn; what came after it, is not.
+        // The first unsynced write is torn; later writes are intact.
         run.lose_power(|point, index| {
             let torn = (0..point.unsynced()).find(|index| point.tears(*index) > 0);
             if Some(index) == torn {
@@ -218,7 +219,7 @@ impl Workload {
             }
         });
         run.start();
-        // Up to the very offset at which recovery removed a segment.
+        // Append up to exactly the offset at which recovery removed a segment.
         while run.log("clicks").view().log_end_offset() < rolled_at {
             run.append("clicks", &[(1, 1, 30)]);
         }
@@ -245,7 +246,7 @@ impl Workload {
             }
         });
         run.start();
-        // As long as the one that was lost: what comes behind it must not come back.
+        // This batch has the size of the lost one. The batch after the lost one must not reappear.
         run.append("clicks", &[(0, 1, 900)]);
         run.append("clicks", &[(1, 1, 300)]);
         run.flush("clicks");
@@ -283,7 +284,7 @@ impl Workload {
         run.append_some(COMPACTED, 2);
         run.roll(COMPACTED);
         run.append(COMPACTED, &[(1, 1, 40)]);
-        // What is synced is not scanned, and its indexes are believed.
+        // Recovery does not scan synced data, and trusts its indexes.
         run.flush_in_background(COMPACTED);
         run.checkpoint();
         run
@@ -304,7 +305,7 @@ impl Workload {
         let mut run = Self::to_be_compacted();
         run.clean(COMPACTED);
         let history = run.disk.history();
-        // Two segments have left, the one in their place has not its name yet.
+        // Two segments are gone, and their replacement does not have its final name yet.
         let site = "remove *.snapshot (cleaner";
         run.was_killed_at(history.events_before_sync(site).unwrap());
         run.start();

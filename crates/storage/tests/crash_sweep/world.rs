@@ -1,4 +1,4 @@
-//! What must be there, and what may be there, after a crash at one point of a workload.
+//! The required and the allowed state after a crash at one point of a workload.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ pub(crate) enum Crash {
     ProcessDeath,
 }
 
-/// What is known of one log.
+/// The expected state of one log.
 #[derive(Debug, Default)]
 pub(crate) struct LogWorld {
     /// Batches that may be in it.
@@ -25,11 +25,11 @@ pub(crate) struct LogWorld {
     pub(crate) start_min: i64,
     /// The log starts here or earlier.
     pub(crate) start_max: i64,
-    /// Every record that has a later one with its key below this is gone.
+    /// A record is gone if a later record below this offset has the same key.
     pub(crate) cleaned_to: i64,
 }
 
-/// What is known of all logs, and of the directory.
+/// The expected state of all logs, and of the directory.
 #[derive(Debug, Default)]
 pub(crate) struct World {
     pub(crate) topics: Topics,

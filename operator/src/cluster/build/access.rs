@@ -1,5 +1,4 @@
-//! How a cluster is reached: Services, how many brokers may be evicted at once, who may connect,
-//! and where Prometheus finds the metrics.
+//! Builds the Services, the PodDisruptionBudget, the NetworkPolicy and the PodMonitor of a cluster.
 
 use serde_json::json;
 
@@ -29,7 +28,7 @@ pub(super) fn broker_addresses(cluster: &ValidCluster, network: &Network) -> Man
     Manifest::new(Kind::Service, &name, &cluster.origin, document)
 }
 
-/// Where clients begin: any broker that is ready.
+/// The Service for a client's first connection. It leads to any ready broker.
 pub(super) fn bootstrap_service(cluster: &ValidCluster, network: &Network) -> Manifest {
     let document = json!({ "spec": {
         "selector": cluster.names.selector(),
@@ -39,8 +38,8 @@ pub(super) fn bootstrap_service(cluster: &ValidCluster, network: &Network) -> Ma
     Manifest::new(Kind::Service, &name, &cluster.origin, document)
 }
 
-/// One broker at a time may be evicted, once the others have caught up. A broker that does not
-/// serve anyway may always go: it must not hold up the drain of its node.
+/// One broker at a time may be evicted, once the others have caught up. A broker that is not ready
+/// may always be evicted: it must not block the drain of its node.
 pub(super) fn disruption_budget(cluster: &ValidCluster) -> Manifest {
     let document = json!({ "spec": {
         "maxUnavailable": cluster.evictions,

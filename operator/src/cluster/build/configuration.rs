@@ -19,7 +19,7 @@ use crate::kubernetes::{
     secret::encode,
 };
 
-/// The entry of the Secret with which the operator proves itself at the brokers' admin port.
+/// The entry of the Secret with the operator's token for the brokers' admin port.
 pub const ADMIN_TOKEN: &str = "admin-token";
 
 /// The entry of the Secret with a copy of the cluster id. The operator trusts only the claims.
@@ -29,16 +29,16 @@ pub const CLUSTER_ID: &str = "cluster-id";
 /// `lost+found`.
 const DATA: &str = "/var/lib/odradek/data";
 
-/// One broker among those of its cluster.
+/// The identity and location of one broker in its cluster.
 #[derive(Debug, Clone, Copy)]
 pub struct Place<'a> {
     /// The name of its pod.
     pub pod: &'a str,
     /// `node.id`.
     pub id: usize,
-    /// Where it runs, if zones matter.
+    /// Its zone, if zones matter.
     pub zone: Option<&'a str>,
-    /// The addresses of the controllers, for a broker that is none itself.
+    /// The addresses of the controllers, for a broker that is not a controller.
     pub controllers: Option<&'a str>,
 }
 
@@ -91,7 +91,7 @@ pub fn properties(cluster: &ValidCluster, startup: &Startup, place: Place<'_>) -
         ),
         ("admin.listener", format!(":{ADMIN_PORT}")),
         ("admin.token.file", format!("{SECRETS}/{ADMIN_TOKEN}")),
-        // The operator tells new brokers who the others are.
+        // The operator gives new brokers their cluster id and voters.
         ("admin.bootstrap", "true".to_owned()),
         ("log.dirs", DATA.to_owned()),
         ("num.partitions", startup.partitions().to_string()),
@@ -102,7 +102,7 @@ pub fn properties(cluster: &ValidCluster, startup: &Startup, place: Place<'_>) -
         ),
         ("offsets.topic.replication.factor", replication_factor),
         // An application that starts before its KafkaTopic must not create the topic with other
-        // numbers.
+        // settings.
         ("auto.create.topics.enable", "false".to_owned()),
     ]);
     if let Some(zone) = place.zone {
@@ -137,7 +137,7 @@ fn make_standalone(settings: &mut BTreeMap<&str, String>, host: &str) {
     settings.insert("admin.listener", format!("0.0.0.0:{ADMIN_PORT}"));
 }
 
-/// Escapes what would end a key or a value, or belong to the next line.
+/// Escapes characters that would end a key or a value, or continue the line.
 fn escape(text: &str, is_key: bool) -> String {
     let mut escaped = String::with_capacity(text.len());
     for character in text.chars() {

@@ -89,7 +89,7 @@ pub(in crate::cluster) fn protection(network: &Network) -> Settings {
     settings
 }
 
-/// The keys behind `listener.name.NAME.`, which win over general keys in `spec.config`.
+/// The keys with the prefix `listener.name.NAME.`. They override general keys in `spec.config`.
 fn keys_of(listener: &Listener) -> Settings {
     let (name, mut settings) = (listener.name.as_str(), Settings::new());
     let mut set = |key: &str, value: &str| {

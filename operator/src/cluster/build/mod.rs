@@ -1,4 +1,4 @@
-//! From a cluster to the objects that make it: pure, and the same for the same cluster.
+//! Builds the Kubernetes objects of a cluster. Pure: the same cluster gives the same objects.
 //!
 //! - [`configuration`]: each broker's file, and the secrets beside it
 //! - [`pods`]: StatefulSets with the template of their pods
@@ -6,8 +6,8 @@
 //! - [`listeners`]: the keys, ports and certificates of listeners
 //! - [`external`]: Services for clients outside Kubernetes
 //!
-//! Pods meet Kubernetes' *restricted* security standard and see a file system that they cannot
-//! change, but for their volume.
+//! Pods meet Kubernetes' *restricted* security standard. Their file system is read-only, except for
+//! their volume.
 
 mod access;
 mod configuration;
@@ -30,8 +30,8 @@ use crate::kubernetes::manifest::{Kind, Manifest};
 /// All objects of a cluster in the order in which they are written, without its Secret, which is
 /// applied only once ([`secret`]).
 ///
-/// `startup` is with what brokers are started, which differs from `cluster.startup` while a change
-/// waits.
+/// `startup` holds the settings that brokers start with. It differs from `cluster.startup` while a
+/// change waits.
 pub fn manifests(
     cluster: &ValidCluster,
     startup: &Startup,
@@ -69,7 +69,7 @@ pub fn empty_sets(cluster: &ValidCluster, startup: &Startup, layout: &Layout) ->
     empty.collect()
 }
 
-/// The brokers ask nothing of the API server, and get no token for it.
+/// The brokers do not use the API server, so they get no token for it.
 fn service_account(cluster: &ValidCluster) -> Manifest {
     let document = json!({ "automountServiceAccountToken": false });
     let name = cluster.names.brokers();

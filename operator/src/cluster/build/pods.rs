@@ -19,7 +19,7 @@ use crate::{
 /// The user and group of the brokers; the image has no other.
 const USER: u32 = 10_001;
 
-/// Seconds that a broker has to hand over its partitions and to write what is left.
+/// Seconds that a stopping broker has to hand over its partitions and to write its remaining data.
 const TERMINATION_SECONDS: u32 = 120;
 
 /// Pods are replaced only when the operator evicts them (`OnDelete`), and all begin at once
@@ -56,7 +56,7 @@ pub(super) fn stateful_set(
     Manifest::new(Kind::StatefulSet, &set.name, &cluster.origin, document)
 }
 
-/// Tells the pods of one zone from those of the others.
+/// The label that distinguishes the pods of one zone from those of other zones.
 const SET: &str = "kafka.odradek.io/set";
 
 fn selector(cluster: &ValidCluster, set: &BrokerSet) -> Value {
@@ -112,7 +112,7 @@ fn pod(cluster: &ValidCluster, startup: &Startup, set: &BrokerSet) -> Value {
         "nodeSelector": node_selector,
         "affinity": settings.affinity,
         "tolerations": settings.tolerations,
-        // Two brokers on one node are better than none, and a condition tells of them.
+        // Allow two brokers on one node rather than leave one unscheduled. A condition reports it.
         "topologySpreadConstraints": [{
             "maxSkew": 1,
             "topologyKey": "kubernetes.io/hostname",
@@ -133,7 +133,7 @@ fn pod(cluster: &ValidCluster, startup: &Startup, set: &BrokerSet) -> Value {
     }))
 }
 
-/// Leaves out the settings that nobody has made.
+/// Removes empty objects and lists.
 fn without_empty(mut document: Value) -> Value {
     if let Some(members) = document.as_object_mut() {
         members.retain(|_, value| *value != json!({}) && *value != json!([]));
@@ -141,8 +141,8 @@ fn without_empty(mut document: Value) -> Value {
     document
 }
 
-/// What a broker asks for if nobody says how much. Without any request Kubernetes would give its
-/// processor to every other pod first, and end it first when memory is short.
+/// The specified resources, or default requests. A pod without any request gets CPU time last, and
+/// Kubernetes ends it first when memory is short.
 fn resources(startup: &Startup) -> Value {
     let specified = startup.resources();
     if *specified == Resources::default() {
@@ -177,9 +177,9 @@ fn container(startup: &Startup) -> Value {
         "ports": container_ports(startup.network()),
         "resources": resources(startup),
         "volumeMounts": mounts,
-        // The last lines of the log are what the pod's status says about a failed start.
+        // After a failed start, the pod's status shows the last lines of the log.
         "terminationMessagePolicy": "FallbackToLogsOnError",
-        // The admin port answers from the first second on, however long a recovery takes.
+        // The admin port answers immediately, even during a long recovery.
         "startupProbe": probe("/livez", 1, 60),
         "livenessProbe": probe("/livez", 10, 6),
         "readinessProbe": probe("/readyz", 2, 3),

@@ -41,8 +41,8 @@ struct Repair<'a, B> {
     pod: &'a BrokerPod,
 }
 
-/// Takes at most one step, and returns whether it did: `observed` is then out of date. Adds to the
-/// obstacles of `plan` why a repair waits.
+/// Takes at most one step, and returns whether it did: `observed` is then out of date. If a repair
+/// waits, adds the reason to the obstacles of `plan`.
 pub(super) async fn repair<B: Brokers>(
     context: &Context<B>,
     resource: &KafkaCluster,

@@ -206,7 +206,7 @@ pub(crate) async fn alter_configs(client: &Client) -> anyhow::Result<()> {
         let config = topic_config(client).await?;
         let value = |key| config.get(key).and_then(|entry| entry.value.clone());
         let found = (value("max.message.bytes"), value("retention.ms"));
-        // What is not named goes back to its default.
+        // Keys that are not in the request go back to their defaults.
         if found == (Some("2000".to_owned()), Some("604800000".to_owned())) {
             return Ok(());
         }

@@ -1,4 +1,5 @@
-//! What all cases use: clients with their settings, the topic of the case, records in and out.
+//! Helpers for all cases: clients with their settings, the topic of the case, producing and
+//! consuming.
 
 use std::{
     thread,
@@ -22,13 +23,14 @@ const CASE: Duration = Duration::from_mins(2);
 
 pub(crate) type Record<'a> = FutureRecord<'a, [u8], [u8]>;
 
-/// The broker under test, and the names and the time of one case.
+/// The broker under test, and the names and the deadline of one case.
 pub(crate) struct Client {
     pub(crate) bootstrap: String,
-    /// Of the case's topic and group.
+    /// The name of the case's topic and group.
     pub(crate) name: String,
     pub(crate) admin: AdminClient<DefaultClientContext>,
-    /// Of the first record of [`Client::produce_values`]; young enough not to be deleted for age.
+    /// The timestamp of the first record of [`Client::produce_values`]; recent enough to survive
+    /// retention.
     pub(crate) first_timestamp: i64,
     deadline: Instant,
 }
@@ -220,7 +222,7 @@ impl Client {
         self.produce(records, &[]).await
     }
 
-    /// The settings of a consumer that looks for commits, and begins at the first record.
+    /// The settings of a consumer that starts at the committed offset, or else at the first record.
     pub(crate) fn consumer_config(&self, settings: &[(&str, &str)]) -> ClientConfig {
         let mut config = config(&self.bootstrap);
         config.set("group.id", &self.name);
@@ -335,7 +337,7 @@ pub(crate) fn config(bootstrap: &str) -> ClientConfig {
     config
 }
 
-/// The one result of an admin call that was given one thing.
+/// The only result of an admin call with one item.
 pub(crate) fn only<T, N: std::fmt::Debug>(results: Vec<Result<T, (N, Code)>>) -> anyhow::Result<T> {
     match results.into_iter().next() {
         Some(Ok(result)) => Ok(result),

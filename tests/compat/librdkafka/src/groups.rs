@@ -67,7 +67,7 @@ impl Member {
     }
 }
 
-/// Polls all members until their partitions are as wished.
+/// Polls all members until `reached` accepts their partitions.
 fn settle(
     client: &Client,
     members: &[&Member],
@@ -130,14 +130,14 @@ pub(crate) async fn member_death(client: &Client) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The victim of the case above.
+/// The member that the case above kills.
 pub(crate) fn member(client: &Client) -> anyhow::Result<()> {
     settle(client, &[&Member::join(client, &[])?], |_| false)?;
     Ok(())
 }
 
-/// A member among other clients: prints what it is assigned and what it reads, and leaves when its
-/// standard input ends.
+/// A member in a group with other clients. It prints its assignment and its records, and leaves
+/// when its standard input ends.
 pub(crate) fn mixed(client: &Client, assignor: &str) -> anyhow::Result<()> {
     let is_over = Arc::new(AtomicBool::new(false));
     let over = Arc::clone(&is_over);
@@ -251,7 +251,7 @@ pub(crate) async fn reset_latest(client: &Client) -> anyhow::Result<()> {
     client.produce_values(10).await?;
     let late = Member::join(client, &[("auto.offset.reset", "latest")])?;
     settle(client, &[&late], |found| found == [[0]])?;
-    // The end is looked up in the background, so it moves until the member has found it.
+    // The log end is looked up in the background, so keep producing until the member has found it.
     let offset = loop {
         client.produce_values(1).await?;
         if let Some(message) = poll(&late.0)? {

@@ -19,7 +19,7 @@ use anyhow::Context;
 
 use crate::client::Client;
 
-/// The client has no means for a case.
+/// The client does not support a case.
 #[derive(Debug)]
 struct Cannot(&'static str);
 
@@ -97,7 +97,7 @@ async fn run() -> anyhow::Result<()> {
         "error-unknown-group" => administration::unknown_group(&client).await,
         // Not a case: the other member of group-member-death.
         "member" => groups::member(&client),
-        // Nor these: members of the group of different clients.
+        // Not cases either: members of the group of different clients.
         "mixed-range" => groups::mixed(&client, "range"),
         "mixed-roundrobin" => groups::mixed(&client, "roundrobin"),
         "mixed-cooperative-sticky" => groups::mixed(&client, "cooperative-sticky"),

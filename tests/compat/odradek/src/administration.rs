@@ -19,7 +19,7 @@ use odradek_client::{
 
 use crate::client::{Client, SHORT, equal, only, refused, value};
 
-/// The one result of a call that was given one thing.
+/// The only result of a call with one item.
 fn one<K, T>(results: BTreeMap<K, Result<T, Error>>) -> anyhow::Result<T> {
     let (_, result) = results.into_iter().next().context("no result")?;
     Ok(result?)
@@ -49,7 +49,7 @@ pub(crate) async fn offsets(client: &Client) -> anyhow::Result<()> {
     equal(committed(client).await?, Some(2))?;
     one(admin.delete_group_offsets(&client.name, &[place]).await?)?;
     equal(committed(client).await?, None)?;
-    // With its last offset an empty group may be gone too, unless it is made again.
+    // An empty group may disappear with its last offset, so create it again.
     one(admin.alter_group_offsets(&client.name, &changed).await?)?;
     one(admin.delete_groups(&names).await)?;
     ensure!(!is_listed(client).await?, "it is still listed");
@@ -80,7 +80,7 @@ fn topic(client: &Client) -> ConfigResource {
     ConfigResource::Topic(client.name.clone())
 }
 
-/// One key of something's configuration.
+/// One key of a resource's configuration.
 async fn setting(client: &Client, of: ConfigResource, name: &str) -> anyhow::Result<ConfigValue> {
     let detail = ConfigDetail::default();
     let of = [of];
@@ -158,7 +158,7 @@ async fn change(client: &Client, changes: [(&str, ConfigChange); 2]) -> anyhow::
     one(client.admin.alter_configs(&changes).await)
 }
 
-/// Changes are answered when they are decided; the broker that is asked follows.
+/// Waits for these values: a broker may apply a change after the response to it.
 async fn settle(client: &Client, expected: &[(&str, &str)]) -> anyhow::Result<()> {
     for (name, expected) in expected {
         loop {

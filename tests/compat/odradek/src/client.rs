@@ -1,4 +1,5 @@
-//! What all cases use: clients with their settings, the topic of the case, records in and out.
+//! Helpers for all cases: clients with their settings, the topic of the case, producing and
+//! consuming.
 
 use std::{
     collections::BTreeMap,
@@ -23,13 +24,14 @@ const CASE: Duration = Duration::from_mins(2);
 /// Keys of a configuration and their values.
 pub(crate) type Settings<'a> = &'a [(&'a str, &'a str)];
 
-/// The broker under test, and the names and the time of one case.
+/// The broker under test, and the names and the deadline of one case.
 pub(crate) struct Client {
     pub(crate) bootstrap: String,
-    /// Of the case's topic and group.
+    /// The name of the case's topic and group.
     pub(crate) name: String,
     pub(crate) admin: Admin,
-    /// Of the first record of [`Client::produce_values`]; young enough not to be deleted for age.
+    /// The timestamp of the first record of [`Client::produce_values`]; recent enough to survive
+    /// retention.
     pub(crate) first_timestamp: i64,
     deadline: Instant,
 }
@@ -139,7 +141,7 @@ impl Client {
         self.produce((0..count).map(record).collect(), &[]).await
     }
 
-    /// A consumer in no group, which begins at the first record of what it is assigned.
+    /// A consumer without a group, which begins at the first record of its assigned partitions.
     pub(crate) fn reader(&self, settings: Settings<'_>) -> anyhow::Result<Consumer> {
         let properties = properties(&self.bootstrap, &[("auto.offset.reset", "earliest")]);
         let properties = with(properties, settings);

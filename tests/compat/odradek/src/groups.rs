@@ -62,7 +62,7 @@ impl Member {
     }
 }
 
-/// Polls all members until their partitions are as wished.
+/// Polls all members until `reached` accepts their partitions.
 async fn settle(
     client: &Client,
     members: &mut [&mut Member],
@@ -124,7 +124,7 @@ pub(crate) async fn member_death(client: &Client) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The victim of the case above.
+/// The member that the case above kills.
 pub(crate) async fn member(client: &Client) -> anyhow::Result<()> {
     settle(client, &mut [&mut Member::join(client, &[])?], |_| false).await?;
     Ok(())
@@ -212,7 +212,7 @@ pub(crate) async fn reset_latest(client: &Client) -> anyhow::Result<()> {
     client.produce_values(10).await?;
     let mut late = Member::join(client, &[("auto.offset.reset", "latest")])?;
     settle(client, &mut [&mut late], |found| found == [[0]]).await?;
-    // The end is looked up in the background, so it moves until the member has found it.
+    // The log end is looked up in the background, so keep producing until the member has found it.
     let offset = loop {
         client.produce_values(1).await?;
         if let Some(record) = late.consumer.poll(SHORT).await?.first() {

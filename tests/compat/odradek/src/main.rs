@@ -23,7 +23,7 @@ use crate::client::Client;
 /// Without idempotence, this keeps a batch in its place when it is sent again.
 const IN_ORDER: (&str, &str) = ("max.in.flight.requests.per.connection", "1");
 
-/// The client has no means for a case.
+/// The client does not support a case.
 #[derive(Debug)]
 struct Cannot(&'static str);
 
@@ -101,7 +101,7 @@ async fn run() -> anyhow::Result<()> {
         "error-unknown-group" => administration::unknown_group(&client).await,
         // Not a case: the other member of group-member-death.
         "member" => groups::member(&client).await,
-        // Nor these: members of the group of different clients, and who writes for them.
+        // Not cases either: members of the group of different clients, and their producer.
         "mixed-range" => mixed::member(&client, "range").await,
         "mixed-roundrobin" => mixed::member(&client, "roundrobin").await,
         "mixed-cooperative-sticky" => mixed::member(&client, "cooperative-sticky").await,

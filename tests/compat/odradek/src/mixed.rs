@@ -12,7 +12,7 @@ use crate::client::{Client, SHORT};
 
 const PARTITIONS: i32 = 6;
 
-/// Prints what it is assigned and what it reads.
+/// A member that prints its assignment and its records.
 pub(crate) async fn member(client: &Client, assignor: &str) -> anyhow::Result<()> {
     let mut consumer = client.subscriber(&[
         ("partition.assignment.strategy", assignor),
@@ -39,7 +39,7 @@ pub(crate) async fn member(client: &Client, assignor: &str) -> anyhow::Result<()
     Ok(())
 }
 
-/// Creates the topic and fills it at a steady pace; prints what was acknowledged.
+/// Creates the topic and fills it at a steady pace; prints the acknowledged records.
 pub(crate) async fn writer(client: &Client) -> anyhow::Result<()> {
     client.create_topic(PARTITIONS, &[]).await?;
     let producer = client.producer(&[])?;
@@ -63,11 +63,11 @@ pub(crate) async fn writer(client: &Client) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Told when standard input has ended.
+/// Completes when standard input ends.
 fn end_of_input() -> oneshot::Receiver<()> {
     let (sender, receiver) = oneshot::channel();
     std::thread::spawn(move || {
-        // An error ends it as well, and nobody may be waiting any more.
+        // An error also ends the input, and the receiver may be gone by then.
         let _ = io::copy(&mut io::stdin(), &mut io::sink());
         let _ = sender.send(());
     });

@@ -1,4 +1,4 @@
-//! What a user may do under each ACL, API by API, on any Kafka.
+//! Tests the rights of a user under each ACL, API by API, on any Kafka.
 //!
 //! `odradek-compat-rights ADMIN USER SEED CELLS` takes two addresses of one new broker. At the
 //! first, everybody is a super user. At the second, `alice` logs in by PLAIN with the password `a`.

@@ -66,7 +66,7 @@ impl Client for Administrator {
             Asked::Creation(topic) => {
                 let response = decode::<CreateTopicsRequest>(answer, CREATE_VERSION)?;
                 match response.topics.first().map(|topic| topic.error_code) {
-                    // An earlier request may have created it, whose answer was lost.
+                    // An earlier request with a lost response may have created the topic.
                     Some(ErrorCode::None | ErrorCode::TopicAlreadyExists) => {
                         world.history.created(topic);
                     }

@@ -1,6 +1,6 @@
 //! Drains and removes brokers, as an operator does with `odradek broker`, and later cancels that.
 //!
-//! No record may be lost because of it, whatever else fails at the same time.
+//! These operations must not lose a record, even with other faults at the same time.
 
 use bytes::Bytes;
 use odradek_protocol::messages::incremental_alter_configs::{
@@ -12,14 +12,14 @@ use crate::faults::Event;
 
 const VERSION: i16 = 1;
 
-/// Kafka's number for a broker's configuration.
+/// The resource type of a broker's configuration.
 const BROKER: i8 = 4;
 
 const CORDONED: &str = "cordoned.log.dirs";
 const DRAINED: &str = "broker.drained";
 const LEAVING: &str = "broker.leaving";
 
-/// What one request asks for.
+/// The operation of one request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Verb {
     Drain,
@@ -32,7 +32,8 @@ enum Verb {
 pub(crate) struct Attendant {
     brokers: usize,
     asked: Option<Verb>,
-    /// The broker that has less to do, if there is one: one at a time, as people do it.
+    /// The broker that is drained or removed, if any. Like a person, this client takes one at a
+    /// time.
     out: Option<usize>,
 }
 
@@ -71,7 +72,7 @@ impl Client for Attendant {
             world.is_removing = true;
             world.once_removed.insert(broker);
         }
-        // Also if the answer is lost.
+        // Remember the broker now, because the response may be lost.
         self.out = Some(broker);
         let (key, value) = match verb {
             Verb::Drain => (DRAINED, "true"),

@@ -1,8 +1,8 @@
-//! Commits growing positions of one group, and asks for them.
+//! Commits increasing offsets for one group, and fetches them.
 //!
-//! The position that the coordinator tells is the last one acknowledged, or one that was sent later
-//! and whose answer was lost. After a power loss it may be an earlier one: `__consumer_offsets` is
-//! not synced before a commit is acknowledged.
+//! The coordinator must return the last acknowledged offset, or a later one whose response was
+//! lost. After a power loss it may return an earlier one: `__consumer_offsets` is not synced before
+//! a commit is acknowledged.
 
 use bytes::Bytes;
 use odradek_protocol::{
@@ -29,9 +29,9 @@ const FETCH_VERSION: i16 = 7;
 pub(crate) struct Committer {
     asked: Option<Asked>,
     has_coordinator: bool,
-    /// The last position acknowledged; 0 before the first.
+    /// The last acknowledged offset; 0 before the first.
     acknowledged: i64,
-    /// The last position sent.
+    /// The last offset sent.
     sent: i64,
 }
 
@@ -115,7 +115,7 @@ impl Client for Committer {
         self.has_coordinator = false;
     }
 
-    /// Earlier positions may have come back.
+    /// After a power loss the coordinator may return earlier offsets.
     fn lose_power(&mut self) {
         self.acknowledged = 0;
     }

@@ -1,8 +1,8 @@
-//! The only member of a group. It joins once, commits growing positions for some time, and then
-//! only says that it lives.
+//! The only member of a group. It joins once, commits increasing offsets for some time, and then
+//! only sends heartbeats.
 //!
-//! Whichever broker coordinates the group: the member never has to join again, and in the end each
-//! position is the last one that was acknowledged, or one that was sent and has no answer.
+//! The member must never have to rejoin, even if the coordinator moves. At the end each committed
+//! offset must be the last acknowledged one, or one that was sent and got no response.
 
 use bytes::Bytes;
 use odradek_protocol::{
@@ -40,40 +40,40 @@ const SESSION_TIMEOUT_MS: i32 = 600_000;
 #[derive(Debug)]
 pub(crate) struct Member {
     group: String,
-    /// It commits until then.
+    /// The time at which the member stops committing.
     retires_ms: u64,
-    /// The host of the coordinator, as far as somebody has said.
+    /// The host of the coordinator, according to the last FindCoordinator response.
     coordinator: Option<usize>,
-    /// The coordinator is elsewhere, and nobody knows that yet.
+    /// The coordinator is on another host, and `destination` has not reported that yet.
     is_leaving: bool,
     asked: Option<Asked>,
-    /// What the coordinator calls it.
+    /// The id that the coordinator gave to this member.
     member_id: String,
     generation: i32,
-    /// Whether it has its assignment in that generation.
+    /// Whether the member has its assignment for `generation`.
     is_assigned: bool,
-    /// By partition of the first topic.
+    /// The commits for each partition of the first topic.
     positions: Vec<Position>,
-    /// The coordinator has told the right positions at the end.
+    /// Whether the coordinator returned the correct offsets at the end.
     has_told: bool,
 }
 
-/// What is known of one committed position.
+/// The member's knowledge of one committed offset.
 #[derive(Debug, Default, Clone)]
 struct Position {
-    /// The last one acknowledged; -1 before the first.
+    /// The last acknowledged offset; -1 before the first.
     acknowledged: i64,
-    /// The last one sent.
+    /// The last offset sent.
     sent: i64,
     open: Vec<OpenCommit>,
 }
 
-/// A commit without an answer: it is in force if it came later than the one acknowledged.
+/// A commit without a response. It takes effect if it arrived after the acknowledged commit.
 #[derive(Debug, Clone, Copy)]
 struct OpenCommit {
     position: i64,
     to: Option<Start>,
-    /// The process that got it had died when the last commit was sent.
+    /// The process that received this commit was already dead when the last commit was sent.
     is_over: bool,
 }
 
@@ -156,7 +156,7 @@ impl Member {
         encode(&request, HEARTBEAT_VERSION)
     }
 
-    /// Commits the next position of some partition.
+    /// Commits the next offset of a random partition.
     fn commit(&mut self, world: &mut World) -> (Asked, Bytes) {
         let partition = world.random.usize(..self.positions.len());
         let state = &mut self.positions[partition];
@@ -205,11 +205,11 @@ impl Member {
         encode(&request, FETCH_VERSION)
     }
 
-    /// The coordinator answers to a member of the group.
+    /// Handles an error code from the coordinator.
     fn hear(&mut self, code: ErrorCode, world: &World) -> Result<(), String> {
         match code {
             ErrorCode::None | ErrorCode::CoordinatorLoadInProgress => {}
-            // One that was deposed may not know of this member. The others must.
+            // A deposed coordinator may not know this member. At the end the coordinator must.
             ErrorCode::UnknownMemberId
             | ErrorCode::IllegalGeneration
             | ErrorCode::RebalanceInProgress
@@ -305,7 +305,7 @@ impl Client for Member {
                 let response = decode::<SyncGroupRequest>(answer, SYNC_VERSION)?;
                 self.is_assigned = response.error_code == ErrorCode::None;
                 if !self.is_assigned {
-                    // What the group was told may be in no log.
+                    // This generation of the group may not be in any log.
                     self.generation = -1;
                     self.coordinator = None;
                 }

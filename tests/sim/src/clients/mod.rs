@@ -1,7 +1,7 @@
-//! What is asked of the broker, and what is learned from its answers.
+//! The simulated clients: their requests, and the facts that they learn from the responses.
 //!
-//! A client is a state machine: it is asked for its next request, and told answers in the order of
-//! its requests. It does not know how they travel.
+//! A client is a state machine. The simulation asks it for its next request, and gives it the
+//! responses in the order of its requests. The client knows nothing about the network.
 
 pub(crate) mod administrator;
 pub(crate) mod attendant;
@@ -37,7 +37,7 @@ use operator::LostDisk;
 use remover::Leaving;
 use rescuer::Rescue;
 
-/// What clients look at and change.
+/// The shared state that clients read and change.
 #[derive(Debug)]
 pub(crate) struct World {
     pub(crate) now_ms: u64,
@@ -45,42 +45,42 @@ pub(crate) struct World {
     pub(crate) history: History,
     pub(crate) ledger: Ledger,
     pub(crate) events: BTreeMap<Event, u64>,
-    /// Where disks are full, so that failing requests are no surprise.
+    /// The hosts with a full disk. Requests to them are expected to fail.
     pub(crate) full_disks: BTreeSet<usize>,
-    /// The process that lives on each machine, if one does.
+    /// The running process of each machine, if any.
     pub(crate) processes: Vec<Option<Start>>,
-    /// Of new topics.
+    /// The replication factor of new topics.
     pub(crate) replication_factor: i16,
-    /// The broker that the client of the moment talks to.
+    /// The broker that the current client talks to.
     pub(crate) asked: usize,
-    /// Who leads, as far as clients know.
+    /// The leader of each partition, as far as clients know.
     leaders: BTreeMap<Place, usize>,
-    /// Nothing goes wrong any more, and all brokers are to be in service.
+    /// Whether the faults have ended, and all brokers should return to service.
     pub(crate) is_healing: bool,
     /// A voter of the metadata quorum that has to be replaced.
     pub(crate) lost_disk: Option<LostDisk>,
-    /// A broker that is taken out of the cluster.
+    /// A broker that is being removed from the cluster.
     pub(crate) leaving: Option<Leaving>,
-    /// A removal was asked for and is not cancelled, so a broker may lose its vote.
+    /// A removal was requested and is not cancelled, so a broker may lose its vote.
     pub(crate) is_removing: bool,
-    /// The hosts whose removal was ever asked for.
+    /// The hosts whose removal was ever requested.
     once_removed: BTreeSet<usize>,
     /// How many voters the last active controller had.
     pub(crate) voters: usize,
-    /// A partition that waits for a person.
+    /// A partition that waits for a manual unclean election.
     pub(crate) rescue: Option<Rescue>,
     /// The newest metadata.
     pub(crate) metadata: Arc<MetadataImage>,
-    /// Where no record was acknowledged since everything was healed.
+    /// The partitions without an acknowledged record since the faults ended.
     pub(crate) unwritten: BTreeSet<Place>,
-    /// What is left to be read at the end, when that has come.
+    /// The partitions that the final read has not finished. `None` before the final read.
     pub(crate) unread: Option<BTreeSet<Place>>,
-    /// Groups that have not told their positions at the end.
+    /// The groups whose committed offsets are not yet verified at the end.
     pub(crate) unproven: BTreeSet<String>,
 }
 
 impl World {
-    /// Nothing has happened yet.
+    /// The state at the start of a run.
     pub(crate) fn new(random: fastrand::Rng, history: History, replication_factor: i16) -> Self {
         Self {
             now_ms: 0,
@@ -107,12 +107,12 @@ impl World {
         }
     }
 
-    /// The process that the client of the moment talks to.
+    /// The process that the current client talks to.
     fn process(&self) -> Option<Start> {
         self.processes.get(self.asked).copied().flatten()
     }
 
-    /// Whether a process may still carry out what it was asked.
+    /// Whether a process is alive, so that it may still execute its requests.
     fn lives(&self, process: Start) -> bool {
         self.processes.contains(&Some(process))
     }
@@ -122,13 +122,13 @@ impl World {
         self.unwritten = self.history.places().into_iter().collect();
     }
 
-    /// Everything that is known must be found once more, by readers that finish.
+    /// Starts the final read, which must find every known record again.
     pub(crate) fn read_everything(&mut self) {
         self.history.look_for_everything();
         self.unread = Some(self.history.places().into_iter().collect());
     }
 
-    /// Whether everything was read once more.
+    /// Whether the final read and the checks of all groups are finished.
     pub(crate) fn is_read(&self) -> bool {
         self.unread.as_ref().is_some_and(BTreeSet::is_empty) && self.unproven.is_empty()
     }
@@ -139,23 +139,23 @@ impl World {
         Some(leader.0 as usize - 1)
     }
 
-    /// Some partition that the broker may lead.
+    /// A random partition, usually one that the current broker may lead.
     fn any_place(&mut self) -> Option<Place> {
         let mut places = self.history.places();
-        // Those who are wrong about the leader ask as well.
+        // Sometimes a client sends its request to the wrong leader.
         if self.random.u32(..30) > 0 {
             places.retain(|place| self.may_lead(*place));
         }
         self.random.choice(&places).copied()
     }
 
-    /// Whether the broker leads this partition, for all that is known.
+    /// Whether the current broker may lead this partition, as far as clients know.
     fn may_lead(&self, place: Place) -> bool {
         let leader = self.leaders.get(&place);
         leader.is_none_or(|leader| *leader == self.asked)
     }
 
-    /// The broker has answered for a partition. What that says of who leads it is remembered.
+    /// Updates the known leader of a partition from the error code of a response.
     fn hear_of(&mut self, place: Place, answer: ErrorCode) {
         match answer {
             ErrorCode::None => {
@@ -172,7 +172,7 @@ impl World {
         *self.events.entry(event).or_insert(0) += 1;
     }
 
-    /// A request failed.
+    /// Notes a failed request. It counts as an event if the broker's disk is full.
     pub(crate) fn refused(&mut self) {
         if self.full_disks.contains(&self.asked) {
             self.count(Event::FullDisk);
@@ -185,16 +185,16 @@ pub(crate) trait Client: std::fmt::Debug {
     /// The next request, if there is one now.
     fn next_request(&mut self, world: &mut World) -> Option<Bytes>;
 
-    /// The answer to the oldest request without one. Fails when a promise was broken.
+    /// Handles the response to the oldest unanswered request. Fails if an invariant is violated.
     fn take_answer(&mut self, answer: &Bytes, world: &mut World) -> Result<(), String>;
 
-    /// The connection is gone, and nobody knows what became of the requests without an answer.
+    /// The connection is lost. The outcome of the unanswered requests is unknown.
     fn lose_connection(&mut self, world: &mut World);
 
     /// The power failed.
     fn lose_power(&mut self) {}
 
-    /// The broker that the client wants to ask from now on, told once.
+    /// The broker that the client wants to use from now on. Each change is returned only once.
     fn destination(&mut self) -> Option<usize> {
         None
     }
@@ -212,7 +212,7 @@ fn encode<R: Request>(request: &R, api_version: i16) -> Bytes {
     encoded.bytes.into()
 }
 
-/// Reads the answer to a request of this kind.
+/// Decodes the response to a request of type `R`.
 fn decode<R: Request>(answer: &Bytes, api_version: i16) -> Result<R::Response, String> {
     let mut decoder = Decoder::new(answer);
     let unreadable = |error| format!("an answer to {} cannot be read: {error}", R::KEY);

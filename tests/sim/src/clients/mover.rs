@@ -1,5 +1,5 @@
-//! Moves partitions to other brokers, gives them more or fewer replicas, and calls that off, as a
-//! person does with `kafka-reassign-partitions.sh`.
+//! Moves partitions to other brokers, changes their number of replicas, and cancels such moves, as
+//! a person does with `kafka-reassign-partitions.sh`.
 
 use bytes::Bytes;
 use odradek_protocol::messages::alter_partition_reassignments::{
@@ -11,7 +11,7 @@ use crate::cluster::MIN_IN_SYNC;
 
 const VERSION: i16 = 1;
 
-/// Replicas that a partition gets.
+/// The maximum number of replicas that a move gives a partition.
 const REPLICAS_MAX: usize = 3;
 
 /// See the module's documentation.
@@ -22,7 +22,7 @@ pub(crate) struct Mover {
 }
 
 impl Mover {
-    /// In a cluster of so many brokers.
+    /// `brokers` is the number of brokers in the cluster.
     pub(crate) const fn new(brokers: usize) -> Self {
         Self {
             brokers,
@@ -66,7 +66,7 @@ impl Client for Mover {
     }
 
     fn take_answer(&mut self, answer: &Bytes, _world: &mut World) -> Result<(), String> {
-        // It may be refused: brokers are away, or there is nothing to call off.
+        // The request may be refused: brokers are down, or there is no move to cancel.
         decode::<AlterPartitionReassignmentsRequest>(answer, VERSION)?;
         self.has_asked = false;
         Ok(())

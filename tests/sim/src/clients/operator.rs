@@ -35,7 +35,7 @@ pub(crate) struct LostDisk {
 }
 
 impl LostDisk {
-    /// Finds a broker whose removal is complete, so that the quorum has forgotten it.
+    /// Finds a broker whose removal is complete, so that it is no longer a voter.
     pub(crate) fn of_removed(hosts: &[Host], world: &World) -> Option<Self> {
         if world.is_removing || world.metadata.brokers_staying().next().is_some() {
             return None;
@@ -103,7 +103,7 @@ impl Client for Operator {
     }
 
     fn take_answer(&mut self, answer: &Bytes, world: &mut World) -> Result<(), String> {
-        // An earlier request may have done it, whose answer was lost.
+        // An earlier request with a lost response may have made the change.
         match self.asked.take().ok_or("nothing was asked")? {
             Asked::ToRemove(disk) => {
                 let response = decode::<RemoveRaftVoterRequest>(answer, VERSION)?;

@@ -1,4 +1,4 @@
-//! Sends records with `acks=all`, several requests at a time, and remembers where they went.
+//! Sends records with `acks=all`, several requests at a time, and remembers their offsets.
 
 use std::collections::VecDeque;
 

@@ -1,4 +1,4 @@
-//! Reads partitions, some records at a time, and compares what it gets with what is known.
+//! Reads partitions, some records at a time, and compares the records with the history.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ const VERSION: i16 = 12;
 pub(crate) struct Reader {
     positions: BTreeMap<Place, i64>,
     asked: Option<Place>,
-    /// Reads what is left to be read at the end.
+    /// Whether this reader takes part in the final read.
     finishes: bool,
 }
 
@@ -80,7 +80,7 @@ impl Client for Reader {
         world.hear_of(place, partition.error_code);
         match partition.error_code {
             ErrorCode::None => {}
-            // A power loss took the end of the log.
+            // A power loss removed the end of the log.
             ErrorCode::OffsetOutOfRange => {
                 self.positions.remove(&place);
                 return Ok(());
@@ -106,7 +106,7 @@ impl Client for Reader {
             }
         }
         // A follower or a new leader may have an older high watermark (KIP-207). So the reader also
-        // waits for the last known record. If that record is lost, the reading fails at its limit.
+        // waits for the last known record. If that record is lost, the final read times out.
         let log = world.history.log(place);
         let expects_more = log.is_some_and(|log| log.records.range(*position..).next().is_some());
         if self.finishes

@@ -1,5 +1,5 @@
-//! Takes a broker out of the cluster, as a person does: its partitions move to others, it is
-//! stopped, and it is forgotten. Then it comes back as a new one, with an empty disk.
+//! Removes a broker from the cluster, as a person does: moves its partitions to other brokers,
+//! stops it, and unregisters it. Then the broker returns as a new one, with an empty disk.
 
 use std::sync::Arc;
 
@@ -21,23 +21,23 @@ use crate::cluster::MIN_IN_SYNC;
 const MOVE_VERSION: i16 = 1;
 const FORGET_VERSION: i16 = 0;
 
-/// A broker that is taken out.
+/// A broker that is being removed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Leaving {
     pub(crate) host: usize,
     pub(crate) stage: Stage,
 }
 
-/// How far that is.
+/// The progress of a removal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stage {
-    /// It has partitions.
+    /// The broker still has partitions.
     Moving,
-    /// It has none, and is to stop.
+    /// The broker has no partitions, and must stop.
     Stopping,
-    /// Its machine is off, and the cluster has to forget it.
+    /// The broker's machine is off, and the broker must be unregistered.
     Forgetting,
-    /// The cluster does not know it any more.
+    /// The broker is unregistered.
     Forgotten,
 }
 
@@ -53,13 +53,13 @@ enum Asked {
     ToForget,
 }
 
-/// A partition that the broker has, and that nobody takes from it yet.
+/// A partition on the broker that is not being moved away yet.
 enum Left {
     Topic {
         name: Arc<str>,
         partition: i32,
     },
-    /// All that is left is on its way to others.
+    /// All remaining partitions are being moved to other brokers.
     OnTheWay,
     Nothing,
 }
@@ -130,13 +130,13 @@ impl Client for Remover {
 
     fn take_answer(&mut self, answer: &Bytes, world: &mut World) -> Result<(), String> {
         match self.asked.take().ok_or("nothing was asked")? {
-            // What was refused is asked again.
+            // A refused move is requested again later.
             Asked::ToMove => {
                 decode::<AlterPartitionReassignmentsRequest>(answer, MOVE_VERSION)?;
             }
             Asked::ToForget => {
                 let response = decode::<UnregisterBrokerRequest>(answer, FORGET_VERSION)?;
-                // An earlier request may have done it, whose answer was lost.
+                // An earlier request with a lost response may have unregistered the broker.
                 let is_gone = matches!(
                     response.error_code,
                     ErrorCode::None | ErrorCode::BrokerIdNotRegistered

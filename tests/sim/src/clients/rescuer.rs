@@ -1,7 +1,7 @@
 //! Elects a leader for a partition whose last leader lost its disk while the others lost power.
 //!
-//! The controller then knows no complete replica, and waits for a person. This client takes the
-//! steps of docs/operations.md. No acknowledged record may be lost by them.
+//! The controller then knows no complete replica, and waits for a person. This client follows the
+//! steps in docs/operations.md. These steps must not lose an acknowledged record.
 
 use bytes::Bytes;
 use odradek_broker::simulation::{MetadataImage, SimulatedBroker};
@@ -33,7 +33,7 @@ pub(crate) struct Rescue {
 }
 
 impl Rescue {
-    /// Finds such a partition, if all its replicas can be looked at.
+    /// Finds such a partition, if the brokers of all its replicas are running and active.
     pub(crate) fn find(image: &MetadataImage, hosts: &[Host]) -> Option<Self> {
         let (topic, index, partition) = image.topics.iter().find_map(|topic| {
             let (index, partition) = (0..).zip(&topic.partitions).find(|(_, it)| {

@@ -1,6 +1,6 @@
 //! A transactional producer of either protocol. It commits, aborts, restarts in the middle of a
 //! transaction, sends requests late, and writes to a partition that it has not added. When the
-//! trouble ends, it leaves its transaction open.
+//! faults end, it leaves its transaction open.
 //!
 //! - [`requests`]: the steps of a transaction on the wire.
 
@@ -67,14 +67,15 @@ impl Transactor {
         let is_late = world.random.u32(..3) == 0;
         let steps = &mut self.steps;
         if !self.session.is_newer {
-            // In a used epoch a deposed coordinator may still know the partition, and confirm it.
+            // Only in an unused epoch: otherwise a deposed coordinator may still know the
+            // partition, and confirm it.
             if std::mem::take(&mut self.has_unused_epoch) {
                 steps.push_back(Step::UnaddedProduce);
             }
             steps.extend([Step::AddPartitions, Step::AddOffsets]);
         }
         steps.push_back(Step::Produce(0));
-        // The older protocol cannot tell a late end from the end of this transaction.
+        // The older protocol cannot tell a late EndTxn from the EndTxn of this transaction.
         if let Some((identity, is_commit)) = self.last_end
             && is_late
             && self.session.is_newer
@@ -216,7 +217,8 @@ impl Client for Transactor {
         if let Step::End { .. } = step {
             world.count(Event::UnansweredEnd);
         }
-        // In the older protocol only a new epoch keeps the request from the next transaction.
+        // In the older protocol only a new epoch keeps the lost request out of the next
+        // transaction.
         if !self.session.is_newer && !self.has_stopped {
             self.restart();
         }

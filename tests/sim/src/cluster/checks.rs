@@ -1,4 +1,4 @@
-//! What is looked at after each millisecond, and when the cluster is whole.
+//! The checks after each millisecond, and the test for a fully recovered cluster.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -17,7 +17,7 @@ use crate::{
     network::{self, Network},
 };
 
-/// The promises that are checked at every moment. See the module's documentation.
+/// The invariants that are checked after each millisecond.
 #[derive(Debug, Default)]
 pub(crate) struct Checks {
     leaders: OneLeader,
@@ -25,12 +25,12 @@ pub(crate) struct Checks {
     logs: CommittedLogs,
     images: MetadataImages,
     majority: QuorumMajority,
-    /// The log end of each replica at the last look, by topic id and partition.
+    /// The log end offset of each replica at the last check, by topic id and partition.
     log_ends: BTreeMap<(Start, Uuid, i32), i64>,
 }
 
 impl Checks {
-    /// Looks at every broker that serves.
+    /// Checks every broker that serves.
     pub(crate) fn look(
         &mut self,
         hosts: &[Host],
@@ -83,7 +83,7 @@ impl Checks {
         self.images.newest()
     }
 
-    /// What the cluster lacks, if it is not whole.
+    /// The reason why the cluster is not fully recovered, if there is one.
     pub(crate) fn missing(&self, hosts: &[Host]) -> Option<String> {
         let newest = self.images.newest();
         for (index, host) in hosts.iter().enumerate() {
@@ -107,7 +107,7 @@ impl Checks {
     }
 }
 
-/// Counts what is different in two images that follow each other.
+/// Counts the changes between two consecutive images.
 fn count_changes(before: &MetadataImage, now: &MetadataImage, world: &mut World) {
     if before.applied_epoch != now.applied_epoch {
         world.count(Event::NewController);

@@ -1,8 +1,8 @@
 //! One seed of a cluster: clients, network, brokers and checks, millisecond by millisecond.
 //!
-//! For [`TROUBLE_MS`] things go wrong. Then everything is healed. From there on the cluster has a
-//! bounded time until every partition has a leader, all its replicas in sync, and a new record.
-//! At last everything is read once more.
+//! Faults are injected for [`TROUBLE_MS`]. Then they end, and every partition has a limited time to
+//! get a leader, all its replicas in sync, and a new record. Last comes the final read of all
+//! records.
 
 mod checks;
 mod trouble;
@@ -43,19 +43,19 @@ use crate::{
 use checks::Checks;
 use trouble::Trouble;
 
-/// So long things go wrong, in virtual time.
+/// How long faults are injected, in virtual time.
 const TROUBLE_MS: u64 = 15_000;
 
-/// So long after that, every partition must be whole and writable again.
+/// The time after the faults within which every partition must be in sync and writable again.
 const HEALING_MS_MAX: u64 = 30_000;
 
-/// So long after that, everything must have been read once more.
+/// The time limit of the final read.
 const READING_MS_MAX: u64 = 20_000;
 
-/// A client that waits longer for an answer asks somebody else.
+/// A client that waits longer for a response closes its connection and reconnects.
 const PATIENCE_MS: u64 = 4_000;
 
-/// How often a person looks for partitions without a leader, and for forgotten voters.
+/// How often the simulated person looks for partitions without a leader, and for removed voters.
 const RESCUE_INTERVAL_MS: u64 = 100;
 
 /// Two clocks may be an hour apart.
@@ -66,13 +66,13 @@ const REPLICATION_FACTOR: i16 = 3;
 /// `min.insync.replicas`.
 pub(crate) const MIN_IN_SYNC: usize = 2;
 
-/// Groups with one member each.
+/// The number of groups. Each has one member.
 const GROUPS: usize = 6;
 
 /// Transactional ids, and whether each uses the newer protocol.
 const TRANSACTORS: [(char, bool); 3] = [('a', true), ('b', true), ('c', false)];
 
-/// Clients that stay while everything is read: members of groups, transactors and auditors.
+/// The number of clients that stay during the final read: group members, transactors and auditors.
 const LASTING_PEERS: usize = GROUPS + TRANSACTORS.len() + PARTITIONS as usize;
 
 const CLUSTER_ID: &str = "AAAAAAAAAAAAAAAAAAAAAQ";
@@ -83,7 +83,7 @@ pub(crate) struct Cluster {
     world: World,
     hosts: Vec<Host>,
     network: Network,
-    /// The [`LASTING_PEERS`] first.
+    /// The [`LASTING_PEERS`] come first.
     peers: Vec<Peer>,
     trouble: Trouble,
     checks: Checks,
@@ -91,11 +91,11 @@ pub(crate) struct Cluster {
     stage: Stage,
 }
 
-/// How far a run is.
+/// The stage of a run.
 #[derive(Debug)]
 enum Stage {
     Trouble,
-    /// Every partition must become whole, and then get a record.
+    /// Every partition must get a leader and all its replicas in sync, and then a new record.
     Healing {
         until_ms: u64,
         is_whole: bool,
@@ -109,7 +109,7 @@ impl Cluster {
     pub(crate) fn new(brokers: usize, seed: u64, trace: Trace) -> Self {
         let mut random = fastrand::Rng::with_seed(seed);
         let network = Network::new(random.fork());
-        // Then the power may fail everywhere at once.
+        // With synced records the power may fail on all machines at once.
         let is_synced = random.u32(..4) == 0;
         let mut hosts: Vec<_> = (0..brokers)
             .map(|host| {
@@ -167,7 +167,7 @@ impl Cluster {
         }
     }
 
-    /// Runs the seed to its end, or until something is wrong.
+    /// Runs the seed to its end, or until a check fails.
     pub(crate) fn run(mut self) -> Outcome {
         let result = self.go_through();
         Outcome::new(result, self.world, self.trace)
@@ -210,7 +210,7 @@ impl Cluster {
             .look(&self.hosts, &self.network, &mut self.world)
     }
 
-    /// Causes trouble, or sees whether it is over.
+    /// Injects faults, and moves the run to its next stage when it is time.
     fn go_on(&mut self) -> Result<(), String> {
         let now_ms = self.world.now_ms;
         match self.stage {
@@ -295,7 +295,7 @@ impl Cluster {
         };
     }
 
-    /// Lets a millisecond pass on one machine.
+    /// Advances one machine by a millisecond.
     fn tick(&mut self, host: usize) -> Result<(), String> {
         let now_ms = self.world.now_ms;
         let name = network::name(host);
@@ -342,7 +342,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// A process has died in the middle of what it did to the disk.
+    /// Handles a process that died in the middle of a disk operation.
     fn crash(&mut self, host: usize) {
         let now_ms = self.world.now_ms;
         let power_fails = self.trouble.has_died(host, self.hosts[host].starts());
@@ -371,7 +371,7 @@ impl Cluster {
         for peer in &mut self.peers {
             match peer.receive(&mut self.world, &mut self.trace) {
                 Ok(()) if !peer.has_lost_patience(now_ms, PATIENCE_MS) => {}
-                // Brokers that stop do so.
+                // A broker that stops closes its connections.
                 Ok(()) | Err(Interrupted::Closed(_)) => peer.disconnect(&mut self.world),
                 Err(Interrupted::BrokenPromise(problem)) => return Err(problem),
             }
@@ -386,8 +386,8 @@ fn group(number: usize) -> String {
     format!("group-{number}")
 }
 
-/// What a person would write for one broker of several, with times that fit into a short run.
-/// `is_synced` says whether records are on the disks of all replicas when they are acknowledged.
+/// The settings of one broker of the cluster, with times that fit into a short run. `is_synced`
+/// says whether all replicas sync records before they are acknowledged.
 fn settings(host: usize, brokers: usize, is_synced: bool) -> Vec<String> {
     let name = network::name(host);
     let controllers: Vec<_> = (0..brokers).map(controller).collect();
@@ -414,12 +414,12 @@ fn settings(host: usize, brokers: usize, is_synced: bool) -> Vec<String> {
     ]
 }
 
-/// Where other controllers reach the one on this host.
+/// The address of the controller listener on this host.
 fn controller(host: usize) -> String {
     format!("{}:{}", network::name(host), CLIENT_PORT + 1)
 }
 
-/// Every broker votes on the metadata.
+/// Every broker is a voter.
 fn voters(brokers: usize) -> InitialVoters {
     let voter = |host: usize| {
         let directory = uuid_text::encode(Uuid::from_u128(host as u128 + 1));

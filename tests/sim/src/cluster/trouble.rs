@@ -1,8 +1,8 @@
-//! What goes wrong in a cluster, and when.
+//! Injects faults into a cluster.
 //!
-//! Records are copied before they are acknowledged. In most seeds they are not synced: then at most
-//! one broker at a time may lack what a power loss took from it. Where they are synced, the power
-//! may fail anywhere, and everywhere at once.
+//! Records are replicated before they are acknowledged. In most seeds they are not synced. Then at
+//! most one broker at a time may lack records because of a power loss. In seeds with synced records
+//! the power may fail on any machine, also on all at once.
 
 use std::sync::Arc;
 
@@ -22,31 +22,31 @@ use crate::{
     trace::Trace,
 };
 
-/// What is done to one broker of a cluster.
+/// A fault for one broker of a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fault {
-    /// The process dies in the middle of what it writes.
+    /// The process dies in the middle of a write.
     ProcessDeath,
-    /// So does the machine.
+    /// The machine loses power in the middle of a write.
     PowerLoss,
     CleanStop,
-    /// All machines go off.
+    /// All machines lose power.
     Blackout,
     /// The disk is full for some seconds.
     FullDisk,
-    /// The disk does not answer for some seconds.
+    /// The disk hangs for some seconds.
     HangingDisk,
-    /// The disk is gone, and an empty one takes its place.
+    /// The disk is replaced by an empty one.
     LostDisk,
-    /// The broker is taken out of the cluster, and another one comes.
+    /// The broker is removed from the cluster, and a new one replaces it.
     Departure,
-    /// The process stands still.
+    /// The process is paused.
     Pause,
-    /// Others do not hear it, nor does it hear them.
+    /// The network drops all messages from and to the broker.
     Partition,
-    /// Others do not hear it.
+    /// The network drops all messages from the broker.
     Silence,
-    /// It does not hear others.
+    /// The network drops all messages to the broker.
     Deafness,
     /// All connections work again.
     Mending,
@@ -56,13 +56,13 @@ enum Fault {
 #[derive(Debug)]
 pub(crate) struct Trouble {
     next_ms: u64,
-    /// By host: the process is to die at one of its next operations, and the power to fail if this
-    /// is true.
+    /// By host: `Some` if the process will die at one of its next disk operations, and `Some(true)`
+    /// if the power will fail too.
     dying: Vec<Option<bool>>,
-    /// By host: how often it had started when its power failed or its disk was lost, until it has
-    /// again what was committed.
+    /// By host: its number of starts when it lost power or its disk. `None` once it has all
+    /// committed records again.
     lacks_records: Vec<Option<u64>>,
-    /// By host: until when its disk is full.
+    /// By host: the time until which its disk is full.
     full_until_ms: Vec<Option<u64>>,
     /// Records are synced before they are acknowledged.
     is_synced: bool,
@@ -87,7 +87,7 @@ impl Trouble {
         self.is_synced && self.has_lost_disk
     }
 
-    /// Lets something go wrong, if it is time for that.
+    /// Injects a fault, if one is due.
     pub(crate) fn cause(
         &mut self,
         hosts: &mut [Host],
@@ -156,7 +156,7 @@ impl Trouble {
         }
     }
 
-    /// The disk is gone, and with the next one the broker begins anew.
+    /// Replaces the disk by an empty one, on which the broker starts again.
     fn lose_disk(&mut self, at: usize, host: &mut Host, world: &mut World) {
         let lost = host.directory_id();
         self.has_lost_disk = true;
@@ -168,8 +168,8 @@ impl Trouble {
         world.lost_disk = Some(LostDisk { host, lost, new });
     }
 
-    /// Stops a broker that has no partitions any more, and lets another one take its place once the
-    /// cluster has forgotten it.
+    /// Stops a leaving broker that has no partitions any more. Replaces it by a new broker once it
+    /// is unregistered.
     fn see_off(&mut self, hosts: &mut [Host], world: &mut World) {
         let Some(leaving) = &mut world.leaving else {
             return;
@@ -190,7 +190,7 @@ impl Trouble {
         }
     }
 
-    /// Lets a process die at one of its next operations, if there is one.
+    /// Makes the process, if one runs, die at one of its next disk operations.
     fn kill(&mut self, at: usize, host: &Host, power_fails: bool, world: &mut World) {
         if !host.is_up() {
             return;
@@ -202,7 +202,7 @@ impl Trouble {
         host.disk().stop_after(world.random.usize(..60));
     }
 
-    /// Disks that are full until a time that `is_over` have room again.
+    /// Frees the full disks for whose end time `is_over` returns true.
     fn make_room(&mut self, hosts: &mut [Host], world: &mut World, is_over: impl Fn(u64) -> bool) {
         for (at, host) in hosts.iter_mut().enumerate() {
             if self.full_until_ms[at]
@@ -245,7 +245,8 @@ impl Trouble {
         }
     }
 
-    /// The process of start number `starts` has died. Gives whether its machine went off as well.
+    /// Notes that the process of start number `starts` has died. Returns whether the power failed
+    /// too.
     pub(crate) fn has_died(&mut self, at: usize, starts: u64) -> bool {
         let power_fails = self.dying[at].take().unwrap_or(false);
         if power_fails {
@@ -254,7 +255,7 @@ impl Trouble {
         power_fails
     }
 
-    /// Nothing new goes wrong; what is about to happen happens now.
+    /// Ends all faults. Pending kills happen now.
     pub(crate) fn end(&mut self, hosts: &mut [Host], world: &mut World) {
         self.make_room(hosts, world, |_| true);
         if let Some(leaving) = world.leaving.take()
@@ -281,11 +282,11 @@ impl Trouble {
     }
 }
 
-/// Whether a broker that lost power, or its disk, after `starts` starts has copied again what it
-/// lost.
+/// Whether a broker has replicated its lost records again. It lost power or its disk after `starts`
+/// starts.
 fn has_records(at: usize, host: &Host, starts: u64, newest: &Arc<MetadataImage>) -> bool {
     let id = BrokerId(at as i32 + 1);
-    // Its own image knows of this start. In an older one it may be in sync from before.
+    // The broker's own image includes this start. An older image may still list it as in sync.
     let own = host.broker().filter(|_| starts < host.starts());
     let own = own.map(SimulatedBroker::metadata);
     let is_in_sync = |image: &Arc<MetadataImage>| {

@@ -1,14 +1,14 @@
-//! What was acknowledged or shown stays where it is.
+//! A record that was acknowledged or read stays at its offset.
 //!
-//! Only a power loss may take records away, and only from the end of the log. Topics that sync
-//! before they acknowledge lose nothing that anybody was told of or has read.
+//! Only a power loss may remove records, and only from the end of the log. Topics that sync before
+//! they acknowledge lose no record that was acknowledged or read.
 
 use odradek_broker::simulation::PartitionOffsets;
 
 use crate::history::{History, Standing};
 
-/// Compares the logs after a start with what clients know. Gives whether a power loss took records
-/// that nobody had promised to keep.
+/// Compares the logs after a start with the history. Returns whether a power loss removed records
+/// that did not have to be synced.
 pub(crate) fn check_start(
     history: &mut History,
     partitions: &[PartitionOffsets],
@@ -24,7 +24,7 @@ pub(crate) fn check_start(
             let is_it = |it: &&PartitionOffsets| it.topic == name && it.partition == partition;
             let Some(found) = partitions.iter().find(is_it) else {
                 // A partition that was created on a full disk has no log until there is room. The
-                // last reading still has to find it.
+                // final read still has to find it.
                 if log.records.is_empty() {
                     continue;
                 }
@@ -44,7 +44,7 @@ pub(crate) fn check_start(
     Ok(has_lost)
 }
 
-/// After everything was read: every record that clients know must have been found.
+/// Checks that the final read found every record that clients know.
 pub(crate) fn check_end(history: &History) -> Result<(), String> {
     for topic in history
         .topics

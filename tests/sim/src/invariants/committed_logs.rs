@@ -14,9 +14,9 @@ use crate::trace::digest;
 /// See the module's documentation.
 #[derive(Debug, Default)]
 pub(crate) struct CommittedLogs {
-    /// What is committed, by the offset at which each batch begins.
+    /// The committed batches, by base offset.
     batches: BTreeMap<PartitionId, BTreeMap<i64, Batch>>,
-    /// How far each log was compared.
+    /// The offset up to which each log was compared.
     compared: BTreeMap<(Start, PartitionId), i64>,
 }
 
@@ -27,8 +27,8 @@ struct Batch {
 }
 
 impl CommittedLogs {
-    /// Compares what a broker has committed since the last time. `is_wanted` says which topics are
-    /// only ever appended to.
+    /// Compares the batches that a broker has committed since the last check. `is_wanted` selects
+    /// the append-only topics.
     pub(crate) fn check(
         &mut self,
         start: Start,

@@ -11,7 +11,7 @@ use super::PartitionId;
 pub(crate) struct HighWatermarks(BTreeMap<PartitionId, (i32, [i64; 2])>);
 
 impl HighWatermarks {
-    /// A broker says what it has.
+    /// Checks the partitions of one broker.
     pub(crate) fn check(&mut self, partitions: &[PartitionOffsets]) -> Result<(), String> {
         for partition in partitions.iter().filter(|partition| partition.is_leader) {
             let epoch = partition.leader_epoch;
@@ -24,7 +24,7 @@ impl HighWatermarks {
                     partition.topic, partition.partition, last.1
                 ));
             }
-            // A leader that was deposed and does not know it may be looked at last.
+            // A deposed leader that does not know of the new epoch may be checked last.
             if last.0 <= epoch {
                 *last = (epoch, now);
             }

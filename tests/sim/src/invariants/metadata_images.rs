@@ -1,7 +1,7 @@
 //! Brokers that have applied the same entries of the metadata log have the same image.
 //!
-//! The committed log itself is read, entry by entry, so that no state of the cluster is passed
-//! over, however short it was.
+//! The check reads the committed log entry by entry, so it misses no state of the cluster, not even
+//! a short one.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -18,8 +18,8 @@ impl Default for MetadataImages {
 }
 
 impl MetadataImages {
-    /// Reads what the log of this broker has and no broker had before. Gives each new image with
-    /// the one before it.
+    /// Reads the entries of this broker's log that no broker had before. Returns each new image
+    /// with the previous one.
     pub(crate) fn follow(
         &mut self,
         broker: &SimulatedBroker,
@@ -33,7 +33,7 @@ impl MetadataImages {
         pairs
     }
 
-    /// A broker has this image now.
+    /// Checks the current image of a broker.
     pub(crate) fn check(&mut self, image: &Arc<MetadataImage>) -> Result<(), String> {
         let index = image.applied_index;
         let known = self.0.entry(index).or_insert_with(|| Arc::clone(image));

@@ -1,4 +1,4 @@
-//! What must hold, one file for each promise.
+//! The invariants, one in each file.
 
 pub(crate) mod acknowledged_records;
 pub(crate) mod committed_logs;
@@ -22,7 +22,7 @@ use odradek_broker::simulation::PartitionOffsets;
 pub(crate) struct Start {
     /// The index of the machine.
     pub(crate) host: usize,
-    /// How often the machine had started a broker before.
+    /// How often the machine has started a broker, including this start.
     pub(crate) number: u64,
 }
 
@@ -32,7 +32,7 @@ impl fmt::Display for Start {
     }
 }
 
-/// A partition of a topic that may be deleted, so that another one gets its name.
+/// Identifies a partition by topic id, because the name of a deleted topic can be used again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct PartitionId {
     topic_id: u128,

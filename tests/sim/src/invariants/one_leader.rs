@@ -6,12 +6,12 @@ use odradek_broker::simulation::PartitionOffsets;
 
 use super::{PartitionId, Start};
 
-/// Who was seen leading, by partition and leader epoch.
+/// The observed leader, by partition and leader epoch.
 #[derive(Debug, Default)]
 pub(crate) struct OneLeader(BTreeMap<(PartitionId, i32), Start>);
 
 impl OneLeader {
-    /// A broker says what it leads.
+    /// Checks the partitions that one broker leads.
     pub(crate) fn check(
         &mut self,
         start: Start,

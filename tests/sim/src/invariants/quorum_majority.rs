@@ -9,7 +9,7 @@ use odradek_broker::simulation::SimulatedBroker;
 
 use crate::{clients::World, faults::Event, host::Host, network::Network};
 
-/// A controller may not know of a shorter absence: it collects answers for three seconds.
+/// A controller may not notice a shorter absence: it collects responses for three seconds.
 const UNNOTICED_MS: u64 = 3500;
 
 /// See the module's documentation.

@@ -1,4 +1,4 @@
-//! A replica that has every committed record leads as soon as there is one that lives.
+//! A partition has a leader as soon as a replica with every committed record is alive.
 
 use odradek_broker::simulation::MetadataImage;
 

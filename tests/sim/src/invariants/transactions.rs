@@ -10,14 +10,14 @@ use crate::history::PARTITIONS;
 /// The topic to which transactions write.
 pub(crate) const TOPIC: &str = "ledger";
 
-/// What producers did, and what a `read_committed` consumer saw.
+/// The transactions of the producers, and the records that a `read_committed` consumer saw.
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
-    /// By their numbers.
+    /// Indexed by transaction number.
     transactions: Vec<Transaction>,
     /// The stable offset of a producer's group, by producer and number of transactions so far.
     offsets: BTreeMap<(char, usize), i64>,
-    /// Producers that have begun a transaction since their group last told a stable offset.
+    /// Producers that have begun a transaction since their group last returned a stable offset.
     unchecked_groups: BTreeSet<char>,
     /// Partitions that the consumer has read up to their high watermarks.
     drained: BTreeSet<i32>,
@@ -30,7 +30,7 @@ struct Transaction {
     visible_in: BTreeSet<i32>,
 }
 
-/// How far the commit of a transaction has come, for its producer.
+/// The progress of a commit, as its producer sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Commit {
     NotSent,
@@ -54,7 +54,7 @@ impl Ledger {
         self.transactions[number].commit = commit;
     }
 
-    /// The group of `producer` has told its offset to a request with `require_stable`.
+    /// Notes the offset that the group of `producer` returned to a request with `require_stable`.
     pub(crate) fn note_offset(&mut self, producer: char, offset: i64) {
         self.unchecked_groups.remove(&producer);
         self.offsets

@@ -1,10 +1,10 @@
-//! Compares what was sent, acknowledged and shown with what the log holds in the end. Pure.
+//! Compares the sent, acknowledged and consumed records with the final log. It does no I/O.
 
 use std::collections::{BTreeMap, HashMap};
 
 use anyhow::ensure;
 
-/// Anomalies that are described in words; all are counted.
+/// The maximum number of anomalies that are described in words. All are counted.
 const EXAMPLES_MAX: usize = 20;
 
 /// A record as its producer numbered it.
@@ -15,27 +15,27 @@ pub(super) struct Id {
     pub(super) sequence: u64,
 }
 
-/// Where a record stands.
+/// The partition and offset of a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) struct Place {
     pub(super) partition: i32,
-    /// Negative where the producer was not told.
+    /// Negative if the producer did not get the offset.
     pub(super) offset: i64,
 }
 
-/// What all clients remember.
+/// The observations of all clients.
 #[derive(Debug, Clone, Default)]
 pub(super) struct History {
     /// How many records each writer sent.
     pub(super) sent: BTreeMap<u32, u64>,
     pub(super) acknowledged: Vec<(Id, Place)>,
-    /// What a consumer was shown while brokers were killed. `None` is a record of nobody's.
+    /// The records that the live consumer read during the kills. `None` is a record of no writer.
     pub(super) shown: Vec<(Option<Id>, Place)>,
-    /// What the topic holds in the end; each partition in the order of its offsets.
+    /// The final contents of the topic, each partition in offset order.
     pub(super) log: Vec<(Option<Id>, Place)>,
 }
 
-/// How often each promise was broken.
+/// The count of each kind of anomaly.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Anomalies {
     /// Acknowledged, and not in the log.
@@ -48,11 +48,11 @@ pub(super) struct Anomalies {
     pub(super) reordered: u64,
     /// In the log, and never sent.
     pub(super) phantom: u64,
-    /// Shown to the live consumer, and not in the log at that place.
+    /// Read by the live consumer, and not in the log at that offset.
     pub(super) taken_back: u64,
-    /// In the log, and never shown to the live consumer.
+    /// In the log, and never read by the live consumer.
     pub(super) unseen: u64,
-    /// The first of them in words.
+    /// Descriptions of the first anomalies.
     pub(super) examples: Vec<String>,
 }
 
@@ -92,7 +92,8 @@ impl Anomalies {
         found
     }
 
-    /// Checks what the log says by itself. Returns where each record stands first.
+    /// Checks the log for phantom, duplicated and reordered records. Returns the first place of
+    /// each record.
     fn check_log(&mut self, history: &History) -> HashMap<Id, Place> {
         let mut places = HashMap::new();
         let mut last: HashMap<(u32, i32), u64> = HashMap::new();
@@ -146,7 +147,7 @@ impl Anomalies {
 /// Fails unless the checker accepts a good history and finds each anomaly that is planted in it.
 pub(super) fn prove() -> anyhow::Result<()> {
     type Plant = fn(&mut History);
-    /// What is planted, how, and the counts that must come out.
+    /// The name of each planted anomaly, the function that plants it, and the expected counts.
     const PLANTS: &[(&str, Plant, [u64; 7])] = &[
         ("nothing", |_| (), [0; 7]),
         ("a lost record", lose, [1, 0, 0, 0, 0, 1, 0]),
@@ -215,7 +216,7 @@ fn lose(history: &mut History) {
     history.log.remove(1);
 }
 
-/// As after a truncation below the high watermark, when the writer did not go on.
+/// Simulates a truncation below the high watermark, with no later writes.
 fn lose_tail(history: &mut History) {
     history.log.truncate(2);
     history.shown.truncate(3);
@@ -229,7 +230,7 @@ fn exchange(history: &mut History) {
     (history.log[0].0, history.log[1].0) = (history.log[1].0, history.log[0].0);
 }
 
-/// One record more at the end of the log, which the consumer is shown too.
+/// Appends a record to the log. The live consumer reads it too.
 fn invent(history: &mut History, id: Option<Id>) {
     history.log.push((id, place(4)));
     history.shown.push((id, place(4)));

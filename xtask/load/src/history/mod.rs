@@ -1,12 +1,12 @@
-//! What producers and consumers see while somebody else kills brokers, and what is wrong with it.
+//! Records and checks the history of producers and consumers while another process kills brokers.
 //!
-//! - [`writer`]: idempotent producers that remember what was acknowledged, and where.
-//! - [`reader`]: consumers that remember what they were shown.
-//! - [`checker`]: compares these memories; pure.
+//! - [`writer`]: idempotent producers that remember each acknowledged record and its offset.
+//! - [`reader`]: consumers that remember the records that they read.
+//! - [`checker`]: compares these observations, without I/O.
 //!
 //! The program writes until its standard input ends. Then it waits for every outcome, reads the
-//! topic once more from the beginning, and reports what the checker finds. Before all that the
-//! checker has to find anomalies that were planted: one that finds nothing anywhere proves nothing.
+//! topic again from the beginning, and reports the checker's findings. First of all, the checker
+//! must find planted anomalies, which proves that it works.
 
 mod checker;
 mod reader;
@@ -63,7 +63,7 @@ pub(crate) fn run(broker: &str, arguments: &Arguments) -> anyhow::Result<Value> 
     }))
 }
 
-/// Lets the clients run until the input ends, and reads everything once more.
+/// Runs the clients until the input ends, and then reads the whole topic again.
 fn record(broker: &str, arguments: &Arguments) -> anyhow::Result<History> {
     let topic = &arguments.topic;
     let stop = AtomicBool::new(false);
@@ -82,7 +82,7 @@ fn record(broker: &str, arguments: &Arguments) -> anyhow::Result<History> {
         stop.store(true, Ordering::Relaxed);
         let written: Vec<_> = writers.into_iter().map(ScopedJoinHandle::join).collect();
         let log = Reader::new(broker, topic).and_then(Reader::read_to_end);
-        // The live reader must be told an end even if nobody knows it.
+        // The live reader needs a length to stop, even if the final read failed.
         length.get_or_init(|| log.as_ref().map_or(0, Vec::len));
         let shown = live.join().map_err(|_| anyhow!("a reader panicked"))?;
         input?;

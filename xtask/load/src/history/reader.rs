@@ -1,9 +1,9 @@
-//! A consumer of the whole topic that remembers what it was shown.
+//! A consumer of the whole topic that remembers the records that it read.
 //!
-//! librdkafka's consumer can deadlock when it lets go of a broker while it validates an offset
-//! (librdkafka issue 5476). So it runs on a thread that nobody waits for, and another consumer goes
-//! on from the same offsets if that thread stands still. A consumer that works and gets no records
-//! is not replaced: that would hide a fault of the brokers.
+//! librdkafka's consumer can deadlock when it drops a broker while it validates an offset
+//! (librdkafka issue 5476). So the consumer runs on a detached thread. If that thread hangs,
+//! another consumer continues from the same offsets. A consumer that works and gets no records is
+//! not replaced: that would hide a fault of the brokers.
 
 use std::{
     sync::{
@@ -38,7 +38,7 @@ type Record = (Option<Id>, Place);
 pub(super) struct Reader {
     broker: String,
     topic: String,
-    /// Records from the consumer's thread; `None` is only a sign of life.
+    /// Records from the consumer's thread. `None` only shows that the thread is alive.
     inbox: Receiver<Option<Record>>,
     shown: Vec<Record>,
     /// When the last record came, or the consumer started.
@@ -57,8 +57,8 @@ impl Reader {
         })
     }
 
-    /// Reads what comes until it was shown as many records as the topic turns out to have, or
-    /// nothing more comes.
+    /// Reads until it has `length` records, or no more records arrive. Another thread sets `length`
+    /// later.
     pub(super) fn read_until(mut self, length: &OnceLock<usize>) -> anyhow::Result<Vec<Record>> {
         loop {
             self.read_one()?;
@@ -69,7 +69,7 @@ impl Reader {
         }
     }
 
-    /// Reads up to the high watermarks of now.
+    /// Reads up to the current high watermarks.
     pub(super) fn read_to_end(mut self) -> anyhow::Result<Vec<Record>> {
         let length = self.length()?;
         self.last = Instant::now();
@@ -111,7 +111,7 @@ impl Reader {
     }
 }
 
-/// Starts a consumer behind the records that were `shown`.
+/// Starts a consumer that continues after the records in `shown`.
 fn start(broker: &str, topic: &str, shown: &[Record]) -> anyhow::Result<Receiver<Option<Record>>> {
     let next = shown.iter().map(|(_, at)| (at.partition, at.offset + 1));
     let consumer = consume::assigned(broker, topic, &next.collect())?;
@@ -120,7 +120,8 @@ fn start(broker: &str, topic: &str, shown: &[Record]) -> anyhow::Result<Receiver
     Ok(inbox)
 }
 
-/// Ends when nobody listens. Errors are about brokers that are gone; librdkafka goes on by itself.
+/// Ends when the receiver is dropped. Ignores errors: they are about dead brokers, and librdkafka
+/// recovers by itself.
 fn forward(consumer: &BaseConsumer, outbox: &Sender<Option<Record>>) {
     loop {
         let message = consumer.poll(Duration::from_millis(100));

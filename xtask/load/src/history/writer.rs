@@ -1,4 +1,4 @@
-//! An idempotent producer with acks=all that remembers what was acknowledged.
+//! An idempotent producer with acks=all that remembers the acknowledged records.
 
 use std::{
     sync::{
@@ -24,14 +24,14 @@ use crate::client::{self, Detached};
 /// Longer than any fault lasts: a record that has no outcome by then is a failure of the brokers.
 const DELIVERY_LIMIT: Duration = Duration::from_mins(2);
 
-/// Records of one writer without an outcome. Less than a fault takes at the usual rate would make
-/// the writer pause.
+/// The maximum number of pending records of one writer. It must cover a whole fault at the usual
+/// rate, or the writer would pause.
 const PENDING_MAX: usize = 100_000;
 
-/// What is left of a value after writer and sequence.
+/// The rest of a value, after writer and sequence.
 const PADDING: &str = "................................................................";
 
-/// What a writer remembers.
+/// The records that a writer sent, and their acknowledgements.
 #[derive(Debug)]
 pub(super) struct Written {
     pub(super) writer: u32,
@@ -50,15 +50,15 @@ struct Outcomes {
 struct Memory(Mutex<Outcomes>);
 
 impl ClientContext for Memory {
-    /// A new producer epoch is printed with its reason, because the batches that are in doubt at
-    /// that moment are stored twice.
+    /// Prints a new producer epoch with its reason, because batches with an unknown outcome at that
+    /// moment are stored twice.
     fn log(&self, _: RDKafkaLogLevel, facility: &str, message: &str) {
         if facility == "ERRSEQ" || message.contains("epoch bump") {
             eprintln!("librdkafka: {message}");
         }
     }
 
-    /// Lost connections are part of the exercise.
+    /// Ignores errors: lost connections are expected.
     fn error(&self, _: KafkaError, _: &str) {}
 }
 
@@ -83,12 +83,12 @@ impl ProducerContext for Memory {
     }
 }
 
-/// A record's value: who wrote it, and its number.
+/// A record's value: its writer and its sequence number.
 fn value(id: Id) -> String {
     format!("{} {} {PADDING}", id.writer, id.sequence)
 }
 
-/// Reads what [`value`] wrote.
+/// Parses the output of [`value`].
 pub(super) fn id(value: &[u8]) -> Option<Id> {
     let mut words = std::str::from_utf8(value).ok()?.split(' ');
     let id = Id {
@@ -98,8 +98,8 @@ pub(super) fn id(value: &[u8]) -> Option<Id> {
     (words.next() == Some(PADDING)).then_some(id)
 }
 
-/// Writes `rate` records per second until it shall stop, and waits for all outcomes. A record that
-/// is refused for good is an error: the faults leave a majority of brokers alive.
+/// Writes `rate` records per second until `stop` is set, and waits for all outcomes. A record that
+/// fails permanently is an error: the faults leave a majority of brokers alive.
 pub(super) fn write(
     broker: &str,
     topic: &str,

@@ -1,16 +1,16 @@
-//! The accounts of one client: what it knows to be committed. Pure.
+//! The accounts of one client, as far as it knows them to be committed. No I/O.
 //!
-//! **Invariant:** the balances add up to what was there at the beginning.
+//! **Invariant:** the sum of the balances never changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What every account has at the beginning.
+/// The initial balance of every account.
 const BALANCE: i64 = 1000;
 
-/// One transfer in so many is aborted on purpose.
+/// One in this many transfers is aborted on purpose.
 const ABORTED_ONE_IN: u32 = 10;
 
-/// What an account's newest record says.
+/// The value of an account's newest record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Entry {
     pub(super) balance: i64,
@@ -24,25 +24,25 @@ pub(super) type Balances = BTreeMap<String, Entry>;
 /// Keys and entries, in the order of each partition.
 pub(super) type Journal = Vec<(String, Entry)>;
 
-/// What became of a transaction.
+/// The outcome of a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Outcome {
     Committed,
     Aborted,
-    /// The client cannot tell.
+    /// The client does not know the outcome.
     Doubtful,
 }
 
-/// New entries of two accounts, which count together or not at all.
+/// New entries of two accounts, which are committed together or not at all.
 #[derive(Debug, Clone)]
 pub(super) struct Transfer {
     entries: [(usize, Entry); 2],
     keys: [String; 2],
-    /// Otherwise it is aborted on purpose.
+    /// Whether the transfer should be committed. Otherwise it is aborted on purpose.
     pub(super) is_meant: bool,
 }
 
-/// How many transactions ended in which way.
+/// The number of transactions with each outcome.
 #[derive(Debug, Default)]
 pub(super) struct Counts {
     pub(super) committed: u64,
@@ -56,7 +56,7 @@ pub(super) struct Desk {
     number: usize,
     accounts: Vec<Entry>,
     transfers: u64,
-    /// Nobody knows yet whether it is committed.
+    /// A transfer whose outcome is not known yet.
     doubtful: Option<Transfer>,
     /// The entries that were committed since the last comparison.
     journal: Journal,
@@ -106,12 +106,12 @@ impl Desk {
         format!("{}-{account}", self.number)
     }
 
-    /// Whether it has to be compared before it can go on.
+    /// Whether the desk needs a comparison before its next transfer.
     pub(super) fn is_in_doubt(&self) -> bool {
         self.doubtful.is_some()
     }
 
-    /// Some money from one account to another.
+    /// Plans a transfer of a random amount between two accounts.
     pub(super) fn next_transfer(&mut self) -> Transfer {
         let count = self.accounts.len();
         let from = self.random.usize(0..count);
@@ -132,7 +132,7 @@ impl Desk {
         }
     }
 
-    /// Notes what became of a transfer.
+    /// Notes the outcome of a transfer.
     pub(super) fn settle(&mut self, transfer: Transfer, outcome: Outcome) {
         match outcome {
             Outcome::Committed => {
@@ -154,14 +154,15 @@ impl Desk {
         }
     }
 
-    /// Compares with what is committed. A doubtful transfer is settled by that: it is there whole,
-    /// or not at all. `journal` has the entries of all desks since the last comparison; it shows
-    /// faults that a later transfer has overwritten. Returns the differences.
+    /// Compares the accounts with the committed records, and returns the differences. This also
+    /// resolves a doubtful transfer, which must be there completely or not at all. `journal` has
+    /// the entries of all desks since the last comparison. It shows faults that a later transfer
+    /// has overwritten.
     pub(super) fn compare(&mut self, committed: &Balances, journal: &Journal) -> Vec<String> {
         if let Some(doubtful) = self.doubtful.take() {
             let mut entries = doubtful.entries.iter().zip(&doubtful.keys);
             if entries.any(|((_, entry), key)| committed.get(key) == Some(entry)) {
-                // Half of it is found below.
+                // If only half of the transfer is committed, the checks below report it.
                 self.apply(&doubtful);
             }
         }

@@ -1,12 +1,12 @@
 //! Clients that move money in transactions while another program kills brokers.
 //!
-//! - [`desk`]: the accounts of one client, and what their records must say; pure.
+//! - [`desk`]: the accounts of one client, and their expected records; no I/O.
 //! - [`teller`]: a client that moves money: librdkafka, Java's, or this project's own.
 //! - [`reader`]: reads the committed records.
 //!
 //! Each client has its own accounts. One transaction writes the new balances of two accounts, under
 //! the accounts' keys, to both [`TOPICS`]. For each line of standard input all clients pause, and
-//! the committed records are compared with what the clients know. The program ends with its input.
+//! the committed records are compared with the clients' own state. The program ends with its input.
 
 mod desk;
 mod reader;
@@ -37,7 +37,8 @@ const TOPICS: [&str; 2] = ["accounts", "journal"];
 /// Accounts of each client.
 const ACCOUNTS: usize = 20;
 
-/// Limits the load. Committed transactions follow each other at once, while markers are under way.
+/// Limits the load. There is no pause after a commit, so the next transaction begins while the
+/// markers are in flight.
 const PAUSE_AFTER_ABORT: Duration = Duration::from_millis(500);
 
 #[derive(Debug, clap::Args)]
@@ -47,11 +48,11 @@ pub(crate) struct Arguments {
     java_class_path: Option<String>,
 }
 
-/// What the clients and their supervisor share.
+/// The state that the clients and their supervisor share.
 #[derive(Debug)]
 struct Bank {
     desks: Vec<(Client, Mutex<Desk>)>,
-    /// No client begins a transaction.
+    /// While this is set, no client begins a transaction.
     is_paused: AtomicBool,
     is_closed: AtomicBool,
 }
@@ -85,7 +86,7 @@ pub(crate) fn run(broker: &str, arguments: &Arguments) -> anyhow::Result<Value> 
     })
 }
 
-/// Answers each line with a report, and the end of the input with the last one.
+/// Prints a report for each line of input, and returns a last report when the input ends.
 fn supervise(bank: &Bank, broker: &str) -> anyhow::Result<Value> {
     let mut audited = Ends::new();
     for line in std::io::stdin().lock().lines() {
@@ -116,8 +117,8 @@ impl Bank {
         Ok(())
     }
 
-    /// Pauses the clients, and compares the committed records with what the clients know. `audited`
-    /// is how far the journal was compared.
+    /// Pauses the clients, and compares the committed records with the clients' own state.
+    /// `audited` holds the offsets up to which the journal was compared.
     fn audit(&self, broker: &str, audited: &mut Ends) -> anyhow::Result<Value> {
         self.is_paused.store(true, Ordering::Relaxed);
         let desks = self
@@ -151,7 +152,7 @@ impl Bank {
     }
 }
 
-/// The thread of a client reports its panic.
+/// Ignores poisoning, because the join of the client's thread reports the panic.
 fn lock(desk: &Mutex<Desk>) -> MutexGuard<'_, Desk> {
     desk.lock().unwrap_or_else(PoisonError::into_inner)
 }

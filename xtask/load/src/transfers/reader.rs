@@ -16,14 +16,14 @@ use rdkafka::{
 use super::desk::{Journal, entry};
 use crate::client::{self, Detached};
 
-/// How long the end of the last transactions may take to reach every partition, and the reading: a
-/// broker may have to come back for that.
+/// The time limit for the last markers to reach every partition, and for the read. A broker may
+/// have to restart first.
 const LIMIT: Duration = Duration::from_mins(2);
 
-/// How long a broker may take for one answer.
+/// The timeout of one request.
 const ANSWER_LIMIT: Duration = Duration::from_secs(10);
 
-/// The end of each partition.
+/// The end offset of each partition.
 pub(super) type Ends = BTreeMap<i32, i64>;
 
 fn consumer(broker: &str, isolation: &str) -> anyhow::Result<Detached<BaseConsumer>> {
@@ -78,7 +78,7 @@ pub(super) fn read(broker: &str, topic: &str, next: &mut Ends) -> anyhow::Result
                 next.insert(message.partition(), message.offset() + 1);
             }
             Some(Err(KafkaError::PartitionEOF(partition))) => left.retain(|it| *it != partition),
-            // Brokers come and go; the client goes on by itself.
+            // Errors are expected while brokers restart. The client recovers by itself.
             Some(Err(_)) | None => {}
         }
     }

@@ -1,4 +1,4 @@
-//! A client that writes each transfer in one transaction, and goes on whatever happens to brokers.
+//! A client that writes each transfer in one transaction, and continues after any broker failure.
 
 use std::{
     io::{BufRead, BufReader, Write},
@@ -31,10 +31,10 @@ use tokio::{runtime::Runtime, time::timeout};
 use super::{TOPICS, desk::Outcome};
 use crate::client::{self, Detached};
 
-/// How long one call may take. It is repeated as long as the client says that this may help.
+/// The timeout of one call. A call is retried while its error is retriable.
 const CALL_LIMIT: Duration = Duration::from_secs(30);
 
-/// How often a call is repeated before the brokers are to blame.
+/// The maximum number of attempts of a call. More failures count as a fault of the brokers.
 const ATTEMPTS_MAX: usize = 20;
 
 /// Keys and values.
@@ -47,9 +47,10 @@ const SHORT_PATIENCE: Duration = Duration::from_millis(500);
 pub(super) enum Client {
     Librdkafka,
     Own,
-    /// Our client in an application that restarts when a transaction is slow, and so is in doubt.
+    /// Our client in an application that restarts when a transaction is slow, and so does not learn
+    /// its outcome.
     Impatient,
-    /// With its class path.
+    /// Java's client, with its class path.
     Java(String),
 }
 
@@ -139,7 +140,8 @@ impl Java {
     }
 }
 
-/// Lost connections are part of the exercise, and a transaction tells its failures at its end.
+/// Ignores errors: lost connections are expected, and a transaction reports its failures at its
+/// end.
 struct Quiet;
 
 impl ClientContext for Quiet {
@@ -186,14 +188,14 @@ impl Librdkafka {
             Ok(outcome) => Ok(outcome),
             Err(error) => {
                 eprintln!("librdkafka restarts: {error}");
-                // Taking the id over settles what was open.
+                // A new producer with the same transactional id ends the open transaction.
                 self.producer = Self::producer(&self.broker, &self.id)?;
                 Ok(Outcome::Doubtful)
             }
         }
     }
 
-    /// An error ends the producer.
+    /// After an error the producer must be replaced.
     fn attempt(&self, records: &Records, is_commit: bool) -> KafkaResult<Outcome> {
         self.producer.begin_transaction()?;
         for (topic, key, value) in in_each_topic(records) {
@@ -208,14 +210,14 @@ impl Librdkafka {
                 Err(error) => return Err(error),
             }
         }
-        // Otherwise the records would not reach a log. Their errors do not matter.
+        // Without a flush the records would not reach a log. Their errors do not matter.
         let _ = self.producer.flush(CALL_LIMIT);
         repeated(|| self.producer.abort_transaction(CALL_LIMIT))?;
         Ok(Outcome::Aborted)
     }
 }
 
-/// Calls again while librdkafka says that this may help.
+/// Retries the call while librdkafka reports a retriable error.
 fn repeated(call: impl Fn() -> KafkaResult<()>) -> KafkaResult<()> {
     let mut attempts = 0;
     loop {
@@ -274,7 +276,7 @@ impl Own {
     }
 }
 
-/// An error ends the producer.
+/// After an error the producer must be replaced.
 async fn attempt(
     producer: &mut TransactionalProducer,
     records: &Records,
@@ -284,9 +286,9 @@ async fn attempt(
     for (topic, key, value) in in_each_topic(records) {
         let record = ProducerRecord::new(topic, value.clone()).key(key.clone());
         match transaction.send(record).await {
-            // Whether it arrives is told by the commit.
+            // The commit reports whether the record arrived.
             Ok(delivery) if is_commit => drop(delivery),
-            // Otherwise the record would not reach a log.
+            // Wait before the abort, or the record would not reach a log.
             Ok(delivery) => drop(delivery.wait().await),
             Err(error) if error.remedy == Remedy::Close => return Err(error),
             Err(_) => {

@@ -1,4 +1,4 @@
-//! What differs from Apache Kafka's tools on Apache Kafka, and whether that is known.
+//! Finds the differences from Apache Kafka's tools on Apache Kafka, and checks that they are known.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,10 +11,10 @@ use super::{
 };
 use crate::{compat::Subject, workspace};
 
-/// What each step of each scenario said to one combination.
+/// The output of each step of each scenario, for one combination of tools and broker.
 pub(super) type Transcript = Vec<Vec<Option<Said>>>;
 
-/// One stream of one command that is not as it is with Apache Kafka alone.
+/// One stream of one command that differs from Apache Kafka's tools on Apache Kafka.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Difference {
     pub(super) scenario: String,
@@ -30,11 +30,11 @@ pub(super) struct Difference {
 pub(crate) struct Comparison {
     /// Commands that were compared.
     pub(super) commands: usize,
-    /// Those that no list explains.
+    /// Differences that the script does not list.
     pub(super) unknown: Vec<Difference>,
-    /// What is listed and was not seen.
+    /// Differences that the script lists, but that did not occur.
     pub(super) stale: Vec<String>,
-    /// The commands of each reason that was seen, and with whom the difference comes.
+    /// The listed differences that occurred, by reason: cause, stream and command.
     pub(super) known: BTreeMap<String, BTreeSet<(Whose, Stream, String)>>,
 }
 
@@ -101,12 +101,12 @@ impl Comparison {
         }
     }
 
-    /// How much is not as it should be.
+    /// The number of unknown differences and stale entries.
     pub(crate) fn failures(&self) -> usize {
         self.unknown.len() + self.stale.len()
     }
 
-    /// For a terminal.
+    /// The text for a terminal.
     pub(crate) fn text(&self) -> String {
         let mut lines = Vec::new();
         // Two combinations often differ in the same way.
@@ -137,7 +137,7 @@ impl Comparison {
         lines.join("\n")
     }
 
-    /// For docs/compatibility.md.
+    /// The text for docs/compatibility.md.
     pub(crate) fn markdown(&self) -> anyhow::Result<String> {
         let reasons = reasons()?;
         let mut text = format!(
@@ -159,7 +159,7 @@ impl Comparison {
     }
 }
 
-/// Whether that is where and how the difference shows.
+/// Whether a listed difference applies to this combination and stream.
 fn explains(listed: &Listed, side: Side, stream: Stream) -> bool {
     let concerned = match listed.whose {
         Whose::Tools => side.tools == Subject::Odradek,
@@ -183,7 +183,7 @@ pub(super) fn reasons() -> anyhow::Result<BTreeMap<String, String>> {
     Ok(toml::from_str(&text)?)
 }
 
-/// Every reason that a scenario gives has a sentence, and every sentence is used.
+/// Checks that every reason in a scenario has a sentence, and that every sentence is used.
 pub(super) fn check_reasons(scenarios: &[Scenario]) -> anyhow::Result<()> {
     let reasons = reasons()?;
     let steps = scenarios.iter().flat_map(|scenario| &scenario.steps);
@@ -269,7 +269,7 @@ mod tests {
     fn a_listed_difference_is_known_where_it_is_listed() {
         let comparison = compare(&[listed(Whose::Tools)], "b\n");
         assert_eq!((comparison.failures(), comparison.known.len()), (0, 1));
-        // The difference is that of the tools: our broker has no part in it.
+        // The tools cause the difference, so an entry for the broker does not explain it.
         assert_eq!(compare(&[listed(Whose::Broker)], "b\n").unknown.len(), 1);
     }
 

@@ -1,12 +1,12 @@
 //! The command line: one script of commands, with both sets of tools on both brokers.
 //!
-//! What Apache Kafka's tools say on Apache Kafka is what the other three combinations have to say;
-//! where they do not, the script lists it with a reason.
+//! The output of Apache Kafka's tools on Apache Kafka is the reference. The other three
+//! combinations must match it, unless the script lists the difference with a reason.
 //!
 //! - [`parse`]: the script
 //! - [`play`]: one combination, from the first command to the last
-//! - [`view`]: what of an output can be compared
-//! - [`compare`]: what differs, and whether that is known
+//! - [`view`]: the comparable part of an output
+//! - [`compare`]: the differences, known or not
 
 pub(super) mod compare;
 mod parse;
@@ -37,7 +37,7 @@ use crate::{
     workspace,
 };
 
-/// Whose tools, on whose broker.
+/// A combination of tools and broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Side {
     tools: Subject,
@@ -45,7 +45,7 @@ pub(super) struct Side {
 }
 
 impl Side {
-    /// The reference first.
+    /// All combinations. The reference comes first.
     const ALL: [Self; 4] = [
         Self::new(Subject::Kafka, Subject::Kafka),
         Self::new(Subject::Odradek, Subject::Kafka),
@@ -63,27 +63,27 @@ impl Side {
     }
 }
 
-/// Both brokers, alike in what shows in the output of tools, and without the pause in which a new
-/// group waits for more members: each console consumer would wait for it.
+/// Settings for both brokers, so that tools print the same for them. A new group does not wait for
+/// more members, because each console consumer would wait that long.
 const SETTINGS: &[&str] = &["group.initial.rebalance.delay.ms=0"];
 
 /// The names of the scenarios for three brokers begin with this.
 const CLUSTER_PREFIX: &str = "three-";
 
-/// What a run of the script needs.
+/// The programs, folder and port for a run of the script.
 pub(super) struct Ground {
     pub(super) peer: Peer,
     /// The broker's program.
     pub(super) odradek: PathBuf,
     /// `target/compat`.
     pub(super) folder: PathBuf,
-    /// Where to look for free ports.
+    /// The first port at which to look for free ports.
     pub(super) port: u16,
     /// Whether to play the scenarios for three brokers instead of those for one.
     pub(super) is_cluster: bool,
 }
 
-/// Plays the scenarios of these names, or all, in all combinations at the same time.
+/// Plays the named scenarios, or all, in all combinations at the same time.
 pub(super) fn run(ground: &Ground, names: &[String]) -> anyhow::Result<Comparison> {
     let mut scenarios = parse::all()?;
     compare::check_reasons(&scenarios)?;
@@ -209,7 +209,7 @@ impl Ground {
     }
 }
 
-/// Everything that was said, for whoever wants to look.
+/// Writes all commands with their output to a file, for debugging.
 fn write(path: &Path, scenarios: &[Scenario], transcript: &Transcript) -> anyhow::Result<()> {
     let mut text = String::new();
     for (scenario, said) in scenarios.iter().zip(transcript) {

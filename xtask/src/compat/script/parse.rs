@@ -1,7 +1,7 @@
-//! The script: what is typed, and what is known to differ.
+//! Parses the script: the commands, and their known differences.
 //!
-//! Plain text under `tests/compat/script`, one thing a line, told by its first character;
-//! tests/compat/script/README.md explains it to whoever writes one.
+//! The script is plain text under `tests/compat/script`. The first character of a line gives its
+//! kind. tests/compat/script/README.md explains the format.
 
 use std::{fs, time::Duration};
 
@@ -16,27 +16,27 @@ pub(super) struct Scenario {
     pub(super) steps: Vec<Step>,
 }
 
-/// One line that does something, with the lines that say more about it.
+/// One line with an action, and the lines that modify it.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Step {
-    /// As written, without the first character.
+    /// The line as written, without its first character.
     pub(super) text: String,
     pub(super) action: Action,
-    /// Of standard input.
+    /// The text for standard input.
     pub(super) input: Option<String>,
     pub(super) views: Vec<View>,
     pub(super) until: Option<Until>,
     pub(super) listed: Vec<Listed>,
 }
 
-/// What a step does.
+/// The action of a step.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Action {
     /// Runs a tool to its end.
     Run(Vec<String>),
-    /// Starts a tool under a name of the script's.
+    /// Starts a tool in the background, under a name that the script chooses.
     Start(String, Vec<String>),
-    /// Sends a signal to what runs under that name, and waits for its end.
+    /// Sends a signal to the tool with that name, and waits for its end.
     Stop(String, Signal),
     /// Writes a file into the folder of the scenario.
     Write(String),
@@ -48,20 +48,20 @@ pub(super) enum Signal {
     Terminate,
 }
 
-/// How standard output is looked at before it is compared.
+/// A transformation of standard output before it is compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum View {
     /// Lines in any order.
     Sorted,
-    /// Every number is the same: times, speeds, sizes.
+    /// All numbers count as equal: times, speeds, sizes.
     Shape,
     /// Only the first line.
     Head,
-    /// Not at all.
+    /// The output is ignored.
     Nothing,
 }
 
-/// Repeat a command until it says something: what it asks about takes a while.
+/// Repeats a command until its output contains a text, or no longer contains it.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Until {
     Says(String),
@@ -82,11 +82,11 @@ pub(super) struct Listed {
 pub(super) enum Whose {
     /// Our tools, on either broker.
     Tools,
-    /// Our broker, under either tools.
+    /// Our broker, with either set of tools.
     Broker,
 }
 
-/// What is compared of a command.
+/// A part of a command's result that is compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Stream {
     Exit,
@@ -104,10 +104,10 @@ impl Stream {
     }
 }
 
-/// How long `until` may take, and a command that does not end by itself.
+/// The time limit of `until`, and of a command that does not end by itself.
 pub(super) const PATIENCE: Duration = Duration::from_secs(40);
 
-/// The scenarios of all files, those of one file in its order.
+/// The scenarios of all files. Within a file they keep their order.
 pub(super) fn all() -> anyhow::Result<Vec<Scenario>> {
     let mut scenarios = Vec::new();
     for file in workspace::files()? {
@@ -168,7 +168,7 @@ fn add(scenarios: &mut Vec<Scenario>, line: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What the line does, if it is one that does something.
+/// The action of a line, if it has one.
 fn action(mark: &str, rest: &str) -> anyhow::Result<Option<Action>> {
     let named = || rest.split_once(' ').context("a name and more");
     Ok(Some(match mark {

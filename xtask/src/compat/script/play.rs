@@ -19,17 +19,17 @@ use super::{
 };
 use crate::{process::wait_at_most, tools::Tools};
 
-/// What a command said, as it is compared.
+/// The result of a command, in the form in which it is compared.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Said {
-    /// The exit code, or how else it ended.
+    /// The exit code, or another description of how the command ended.
     pub(super) exit: String,
     pub(super) output: String,
     /// The first line of standard error.
     pub(super) errors: String,
 }
 
-/// A set of tools, a broker, and a folder for what the script writes.
+/// A set of tools, a broker, and a folder for the script's files.
 pub(super) struct Stage<'a> {
     pub(super) tools: &'a Tools,
     pub(super) surroundings: Surroundings<'a>,
@@ -42,13 +42,13 @@ struct Started {
     files: Streams,
 }
 
-/// Where a tool's streams go.
+/// The files that receive a tool's output streams.
 struct Streams {
     output: PathBuf,
     errors: PathBuf,
 }
 
-/// How a tool ended, and all it said.
+/// The exit code and the complete output of a tool.
 struct Ended {
     exit: String,
     output: String,
@@ -56,7 +56,7 @@ struct Ended {
 }
 
 impl Stage<'_> {
-    /// What each step said; `None` for those that say nothing.
+    /// Plays a scenario. Returns the result of each step, or `None` for a step without one.
     pub(super) fn play(&self, scenario: &Scenario) -> anyhow::Result<Vec<Option<Said>>> {
         let folder = self.folder.join(scenario.name.replace(' ', "-"));
         fs::create_dir_all(&folder)?;
@@ -159,14 +159,14 @@ impl Stage<'_> {
             .spawn()
             .with_context(|| format!("start {command:?}"))?;
         if let (Some(text), Some(mut stdin)) = (input, child.stdin.take()) {
-            // A tool that ends before it has read everything has said why.
+            // A tool may end before it has read its input. Its output then says why.
             let _ = stdin.write_all(text.as_bytes());
         }
         Ok(Started { child, files })
     }
 
-    /// The words of the script as a command: `B` is the option that names the broker, `DATA` the
-    /// folder of its data.
+    /// Turns the words of the script into a command. `B` stands for the option that names the
+    /// broker, and `DATA` for the broker's data folder.
     fn command(&self, words: &[String]) -> anyhow::Result<Command> {
         let (tool, rest) = words.split_first().context("name a tool")?;
         let mut command = self.tools.command(tool)?;

@@ -6,10 +6,10 @@ use regex::Regex;
 
 use super::parse::View;
 
-/// Texts that are different each time, and what stands for them.
+/// Patterns of texts that differ in each run, and their replacements.
 static CHANGING: LazyLock<Vec<(Regex, &str)>> = LazyLock::new(|| {
     [
-        // Moments: of a log line, of the tools, in ms since 1970 as long as it is this century.
+        // Timestamps: of a log line, of the tools, and in ms since 1970 within this century.
         (r"(?m)^\[\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3}\] ", ""),
         (r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d:\d{3}", "MOMENT"),
         (r"\b[12]\d{12}\b", "MOMENT"),
@@ -20,7 +20,7 @@ static CHANGING: LazyLock<Vec<(Regex, &str)>> = LazyLock::new(|| {
             r#"((?:TopicId|Cluster ID): |ClusterId: +|"directoryId": ")[A-Za-z0-9_-]{22}"#,
             "${1}ID",
         ),
-        // Names of groups that a tool makes up.
+        // Group names that a tool generates.
         (r"\b(console|perf)-consumer-\d{1,5}\b", "$1-consumer-N"),
     ]
     .map(|(pattern, instead)| (compile(pattern), instead))
@@ -34,7 +34,7 @@ static TRACE: LazyLock<Regex> = LazyLock::new(|| {
     compile(&format!(r"(?m)^(?:{below}|{exception})\n"))
 });
 
-/// How a line of a log begins, which exception it was, and which logger wrote it.
+/// The parts of a log line that are removed: its prefix, the exception class, and the logger.
 static LOG: LazyLock<Vec<Regex>> = LazyLock::new(|| {
     [
         r#"^(?:ERROR|Exception in thread "main") "#,
@@ -45,31 +45,31 @@ static LOG: LazyLock<Vec<Regex>> = LazyLock::new(|| {
     .into()
 });
 
-/// What is not about the command: an invitation to try something else, and what a client tells of
-/// its attempts before one succeeds.
+/// Lines that are not about the command: the hint to try KIP-848, and a client's warnings about
+/// failed attempts before one succeeds.
 static ASIDE: LazyLock<Regex> =
     LazyLock::new(|| compile(r"\(KIP-848\)|^(?:WARN|ERROR) \[[A-Za-z]+ clientId="));
 
-/// Lists in the order of a hash table, behind the words that introduce them.
+/// Lists in hash table order, after the words that introduce them.
 static HASHED: LazyLock<Regex> =
     LazyLock::new(|| compile(r"(Configs: |Valid states are: |one of these options: )(\S[^\t\n]*)"));
 
 /// A number, with the blanks that fill its column.
 static NUMBER: LazyLock<Regex> = LazyLock::new(|| compile(r"\d+(\.\d+)? *"));
 
-/// What fills a column whose width depends on numbers.
+/// The padding of a column whose width depends on numbers.
 static BLANKS: LazyLock<Regex> = LazyLock::new(|| compile("  +"));
 
 fn compile(pattern: &str) -> Regex {
     Regex::new(pattern).expect("it was tried by the tests")
 }
 
-/// Where a combination ran, which shows in its output.
+/// The port and folder of a combination, which appear in its output.
 #[derive(Debug)]
 pub(super) struct Surroundings<'a> {
     /// The broker's port.
     pub(super) port: u16,
-    /// The broker's data.
+    /// The broker's data folder.
     pub(super) data: &'a Path,
 }
 
@@ -79,7 +79,7 @@ impl Surroundings<'_> {
         let text = self.without_changing(text);
         let text = match TRACE.replace_all(&text, "") {
             Cow::Borrowed(text) => text.to_owned(),
-            // A blank line follows on a trace.
+            // A blank line follows a stack trace.
             Cow::Owned(text) => format!("{}\n", text.trim_end()),
         };
         let mut text = in_order(&text);
@@ -117,7 +117,7 @@ impl Surroundings<'_> {
     }
 }
 
-/// Sorts what comes in the order of a hash table.
+/// Sorts the lists that are printed in hash table order.
 fn in_order(text: &str) -> String {
     let sorted = HASHED.replace_all(text, |found: &regex::Captures<'_>| {
         let mut items: Vec<_> = found[2].split(',').map(str::trim).collect();

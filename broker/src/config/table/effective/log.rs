@@ -1,5 +1,4 @@
-//! The keys about logs: where they are, how long records stay, what is compacted and when, how soon
-//! they are on the disk.
+//! The log keys: data folder, retention, compaction and flushing.
 
 use super::super::{Key, Kind};
 use super::{COUNT, DURATION_MS, LONG, PERIOD_MS, POSITIVE, SEGMENT_BYTES, key};

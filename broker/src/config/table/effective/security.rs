@@ -1,9 +1,10 @@
-//! Keys of TLS and SASL. Behind `listener.name.NAME.` most of them count for one listener.
+//! The TLS and SASL keys. Most of them can be set for one listener with the prefix
+//! `listener.name.NAME.`.
 
 use super::{COUNT, DURATION_MS, PERIOD_MS, key};
 use crate::config::table::{Key, Kind};
 
-/// The keys, in the order in which a listener is protected.
+/// The keys, in the order in which they are needed to secure a listener.
 pub(super) const KEYS: &[Key] = &[
     key(
         "ssl.keystore.location",

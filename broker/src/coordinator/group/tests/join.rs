@@ -1,4 +1,4 @@
-//! JoinGroup: who is let in, and what a member's coming causes.
+//! JoinGroup: which members are admitted, and the effects of a join.
 
 use super::*;
 
@@ -148,7 +148,8 @@ fn who_has_no_protocol_in_common_with_the_others_is_not_let_in() {
     }
     assert_eq!(world.group.state(), GroupState::Stable);
     assert!(world.leave(&members[0], None));
-    // An empty group takes any type, but not none.
+    // An empty group accepts any protocol type, but the type and the protocol list must not be
+    // empty.
     for (protocol_type, names, refused) in [
         ("", &["x"][..], true),
         ("connect", &[], true),

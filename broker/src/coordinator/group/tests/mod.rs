@@ -31,7 +31,7 @@ fn just_before(time: Duration) -> Duration {
     time.saturating_sub(MOMENT)
 }
 
-/// Heartbeats of these members for that time.
+/// Lets `time` pass while these members send heartbeats.
 fn live(world: &mut World, members: &[String], time: Duration) {
     let step = Duration::from_secs(3);
     let mut left = time;

@@ -1,4 +1,4 @@
-//! Heartbeats, commits, leaving, dying.
+//! Heartbeats, commits, LeaveGroup and session timeouts.
 
 use super::*;
 
@@ -63,7 +63,7 @@ fn a_member_that_waits_does_not_die_of_it() {
     let joined = world.join_as(&members[0]);
     live(&mut world, &members[1..], just_before(REBALANCE));
     assert!(!world.joins.contains_key(&joined));
-    // The other one sends heartbeats and does not join: it is out.
+    // The other member sends heartbeats but does not rejoin, so it is removed.
     world.pass(MOMENT);
     assert_eq!(world.join_answer(joined).members.len(), 1);
     assert_error!(world.heartbeat(&members[1]), Err(GroupError::UnknownMember));

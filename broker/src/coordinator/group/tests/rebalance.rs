@@ -1,4 +1,4 @@
-//! From one generation to the next, and its time limits.
+//! Rebalances and their timeouts.
 
 use super::*;
 
@@ -26,7 +26,8 @@ fn the_first_members_of_a_group_gather_and_the_delay_is_extended_up_to_the_rebal
         world.pass(MOMENT);
     }
     world.pass(DELAY);
-    // 60 seconds and 3 for each: one generation for all who came.
+    // The rebalance timeout is 60 seconds and each delay is 3, so one generation has all members
+    // that joined in time.
     assert_eq!(world.join_answer(first).generation, 1);
     assert_eq!(world.join_answer(first).members.len(), 20);
 }

@@ -1,4 +1,4 @@
-//! Members with a lasting name.
+//! Static members, which have a group instance id.
 
 use super::*;
 
@@ -55,7 +55,7 @@ fn a_static_leader_that_comes_back_is_told_not_to_assign_if_it_can_be() {
         let answer = world.join_answer(back);
         assert_eq!(answer.skip_assignment, can_skip_assignment);
         assert_eq!(answer.members.len(), members);
-        // Who would assign if it were leader is not told that it is.
+        // A client that cannot skip the assignment is not told that it is the leader.
         let leads = answer.leader == answer.member_id;
         assert_eq!(leads, can_skip_assignment);
         assert_eq!(leads, answer.leader != former);
@@ -89,7 +89,7 @@ fn what_waits_in_the_name_of_a_former_self_is_fenced() {
     let sync = world.sync(&follower, &[]);
     let back = world.join(static_request("two"));
     assert_error!(world.sync_error(sync), GroupError::FencedInstance);
-    // The leader may have assigned to the former self already, so there is another generation.
+    // The leader may have assigned to the old member id already, so there is another generation.
     assert_eq!(world.group.state(), GroupState::PreparingRebalance);
     let leader = world.join_answer(second).member_id.to_string();
     world.join(JoinRequest {
@@ -113,7 +113,8 @@ fn a_static_member_may_miss_a_rebalance_until_its_session_ends() {
         protocols: protocols(&["range"]),
         ..static_request("one")
     });
-    // The session timeout is the shorter one: it dies while the rebalance waits for it.
+    // The session timeout is shorter than the rebalance timeout, so the member expires while the
+    // rebalance waits for it.
     live(&mut world, &first, SESSION + MOMENT);
     assert_error!(
         world.heartbeat_with(&second, Some("two"), 1),

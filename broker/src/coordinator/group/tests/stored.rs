@@ -1,4 +1,4 @@
-//! What a group is after the broker's death, and how its offsets age.
+//! A group's state after a broker restart, and the age of its offsets.
 
 use super::*;
 
@@ -48,7 +48,7 @@ fn offsets_age_from_when_the_group_is_not_in_use() {
     let mut world = World::new();
     assert_eq!(world.group.offsets_age(), OffsetsAge::SinceCommit);
     let members = world.stable(1);
-    // Their metadata is no subscription, so they may be subscribed to anything.
+    // Their metadata is not a valid subscription, so they may be subscribed to any topic.
     assert_eq!(world.group.offsets_age(), OffsetsAge::Never);
     assert!(world.group.is_subscribed_to("any"));
     world.pass(Duration::from_secs(1));

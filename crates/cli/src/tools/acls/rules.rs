@@ -1,4 +1,4 @@
-//! Which rules the options mean. Pure; mistakes are told in the words of Kafka's tool.
+//! Turns the options into ACL rules. Pure. Error messages match those of Kafka's tool.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use odradek_protocol::acl::{
 
 use super::{Options, printed};
 
-/// Resources with the rules about them. Without a rule, the resource itself is meant.
+/// The rules for each resource. An empty list selects all rules of the resource.
 pub(super) type Wanted = BTreeMap<AclResource, Vec<AclBinding>>;
 
 /// Reads `--resource-pattern-type`.
@@ -48,7 +48,7 @@ pub(super) fn principal(text: &str) -> Result<String, String> {
     }
 }
 
-/// What is to be listed, added or removed.
+/// The rules to list, add or remove.
 pub(super) fn wanted(options: &Options) -> Result<Wanted, String> {
     check(options)?;
     let resources = resources(options);
@@ -162,7 +162,7 @@ fn resources(options: &Options) -> Vec<AclResource> {
     named.chain(cluster).collect()
 }
 
-/// The operations for a resource of that type; `None` if the role that is set up does not need it.
+/// The operations for this resource type; `None` if `--producer` or `--consumer` needs none on it.
 fn operations(options: &Options, resource_type: i8) -> Result<Option<Vec<i8>>, String> {
     use Operation::{Create, Describe, IdempotentWrite, Read, Write};
     let resource_type = ResourceType::from_number(resource_type).expect("it is one of ours");

@@ -1,4 +1,4 @@
-//! `--alter`: sets keys, and gives others back their defaults.
+//! `--alter`: sets keys, or resets them to their defaults.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use super::{
 };
 use crate::output;
 
-/// Keys with what becomes of them.
+/// The change for each key.
 type Changes = BTreeMap<String, ConfigChange>;
 
 pub(super) async fn run(options: &Options) -> Result<(), Failure> {
@@ -35,7 +35,7 @@ pub(super) async fn run(options: &Options) -> Result<(), Failure> {
     Ok(())
 }
 
-/// What would otherwise be waited for in vain, or done without effect.
+/// Refuses an unknown broker (the request would time out) and unknown loggers (no effect).
 async fn check(admin: &Admin, resource: &ConfigResource, changes: &Changes) -> Result<(), Failure> {
     if let ConfigResource::Broker(id) | ConfigResource::BrokerLoggers(id) = resource
         && !admin.describe_cluster().await?.brokers.contains_key(id)
@@ -81,7 +81,7 @@ pub(super) fn changes(options: &Options) -> Result<Changes, Failure> {
     Ok(changes)
 }
 
-/// Reads `k1=v1,k2=[v1,v2]`; of a key that comes twice the last value counts.
+/// Reads `k1=v1,k2=[v1,v2]`. If a key occurs twice, the last value wins.
 fn added(text: &str) -> Result<BTreeMap<String, String>, UsageError> {
     let pairs = outside_brackets(text);
     let pairs = pairs
@@ -96,7 +96,7 @@ fn added(text: &str) -> Result<BTreeMap<String, String>, UsageError> {
     pairs.collect()
 }
 
-/// The parts between those commas that stand in no brackets.
+/// Splits at the commas that are outside brackets.
 fn outside_brackets(text: &str) -> Vec<&str> {
     let mut depth = 0_usize;
     let parts = text.split(|character| {

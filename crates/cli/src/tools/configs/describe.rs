@@ -1,4 +1,4 @@
-//! `--describe`: what is configured, one key a line.
+//! `--describe`: prints the configuration, one key per line.
 
 use std::collections::BTreeSet;
 
@@ -61,9 +61,9 @@ pub(super) async fn run(options: &Options) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Whether it has to exist. All keys of a group or of client metrics can be told before anything is
-/// configured, and a broker refuses a topic that is not there; a broker that is not there refuses
-/// nothing.
+/// Whether the tool must first check that the resource exists. With `--all` only brokers need the
+/// check, because a missing broker sends no error. A missing topic gets an error from the broker.
+/// Groups and client metrics can be described before they are configured.
 const fn is_looked_for(resource: &ConfigResource, all: bool) -> bool {
     let is_of_broker = matches!(
         resource,
@@ -72,8 +72,7 @@ const fn is_looked_for(resource: &ConfigResource, all: bool) -> bool {
     is_of_broker || !all
 }
 
-/// Whether there is such a thing. Kafka makes no difference between client metrics that do not
-/// exist and those of which nothing is configured.
+/// Whether the resource exists. In Kafka, client metrics without configuration do not exist.
 async fn exists(admin: &Admin, resource: &ConfigResource) -> Result<bool, Error> {
     Ok(match resource {
         ConfigResource::Topic(name) => admin.list_topics().await?.contains_key(name.as_str()),
@@ -91,8 +90,8 @@ async fn every_metrics(admin: &Admin) -> Result<BTreeSet<ConfigResource>, Error>
     admin.list_config_resources(&kinds).await
 }
 
-/// The groups that there are, and those that will be: a group can be configured before it has a
-/// member. Brokers before Kafka 4.1 tell only of the former.
+/// All existing groups, and groups that are configured but have no member yet. Brokers before Kafka
+/// 4.1 list only existing groups.
 async fn every_group(admin: &Admin) -> Result<BTreeSet<ConfigResource>, Error> {
     let groups = admin.list_groups(&GroupFilter::default()).await?;
     let mut every: BTreeSet<_> = groups.into_keys().map(ConfigResource::Group).collect();
@@ -105,7 +104,7 @@ async fn every_group(admin: &Admin) -> Result<BTreeSet<ConfigResource>, Error> {
     Ok(every)
 }
 
-/// What stands above the keys.
+/// The title line above the keys.
 fn title(resource: &ConfigResource, all: bool) -> String {
     match resource {
         ConfigResource::BrokerDefaults => {

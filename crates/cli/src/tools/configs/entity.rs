@@ -1,4 +1,4 @@
-//! Whose configuration is meant, from the many ways to say so. Pure.
+//! Finds the entity that the options select. Several options can name the same entity. Pure.
 
 use odradek_client::admin::{
     configs::ConfigResource,
@@ -31,22 +31,22 @@ const BROKER_LOGGERS: &str = "broker-loggers";
 const DESCRIBE: &str = "--describe";
 const ALTER: &str = "--alter";
 
-/// Whose configuration is described.
+/// The resources to describe.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Selection {
-    /// That of one resource.
+    /// One resource.
     One(ConfigResource),
-    /// That of each topic.
+    /// All topics.
     EveryTopic,
-    /// That of each broker, and what holds for all of them.
+    /// All brokers, and the broker defaults.
     EveryBroker,
-    /// That of all client metrics.
+    /// All client metrics.
     EveryMetrics,
-    /// That of each group.
+    /// All groups.
     EveryGroup,
 }
 
-/// What is wrong with the options. The sentences are those of Kafka's tool, where it has one.
+/// Invalid options. The messages match those of Kafka's tool, where it has one.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum UsageError {
     #[error("At least one entity type must be specified")]
@@ -105,7 +105,7 @@ pub(super) enum UsageError {
     NotKeyValue,
 }
 
-/// Which of its kind an entity is.
+/// An entity's name, the default entity, or neither.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Which {
     Named(String),
@@ -113,7 +113,7 @@ enum Which {
     Unsaid,
 }
 
-/// The users, client ids or addresses that are meant; `None` if the entities are of another kind.
+/// The selected users, client ids or addresses; `None` if the entities are of another kind.
 pub(super) fn with_quotas(entities: &Entities) -> Result<Option<QuotaFilter>, UsageError> {
     let said = said(entities)?;
     the_only(said.clone())?;
@@ -137,7 +137,7 @@ pub(super) fn with_quotas(entities: &Entities) -> Result<Option<QuotaFilter>, Us
     Ok(Some(filter))
 }
 
-/// Whose configuration is to be described.
+/// The resources that `--describe` selects.
 pub(super) fn to_describe(entities: &Entities) -> Result<Selection, UsageError> {
     let (kind, which) = the_only(said(entities)?)?;
     Ok(match (kind, &which) {
@@ -149,7 +149,7 @@ pub(super) fn to_describe(entities: &Entities) -> Result<Selection, UsageError> 
     })
 }
 
-/// Whose configuration is to be changed.
+/// The resource that `--alter` selects.
 pub(super) fn to_alter(entities: &Entities) -> Result<ConfigResource, UsageError> {
     let (kind, which) = the_only(said(entities)?)?;
     resource(kind, which, ALTER)
@@ -184,7 +184,7 @@ fn broker_id(kind: &'static str, name: String) -> Result<i32, UsageError> {
         .map_err(|_| UsageError::NotABrokerId { kind, name })
 }
 
-/// Every entity that the options name, in either way.
+/// Every entity that the options name, with `--entity-type` or with an option such as `--topic`.
 fn said(entities: &Entities) -> Result<Vec<(&'static str, Which)>, UsageError> {
     let mut said = Vec::new();
     let mut names = entities.names.0.iter();

@@ -1,4 +1,4 @@
-//! `--entity-type users`: what users log in with by SCRAM.
+//! `--entity-type users`: SCRAM credentials.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use odradek_client::{
 use super::{Failure, Options, alter, entity::UsageError};
 use crate::output;
 
-/// How often a password is hashed if nobody says.
+/// The default number of SCRAM iterations.
 const ITERATIONS_DEFAULT: u32 = 4096;
 
 /// Prints the mechanisms of one user, or of all.
@@ -18,7 +18,7 @@ pub(super) async fn describe(options: &Options, name: Option<&str>) -> Result<()
     let names: Vec<_> = name.into_iter().collect();
     for (user, known) in options.admin().describe_scram_users(&names).await? {
         let known = match known {
-            // Somebody without a credential has nothing to describe, and is no mistake.
+            // A user without a credential is skipped. That is not an error.
             Err(error) if error.code() == Some(odradek_client::ErrorCode::ResourceNotFound) => {
                 continue;
             }
@@ -36,7 +36,7 @@ pub(super) async fn describe(options: &Options, name: Option<&str>) -> Result<()
     Ok(())
 }
 
-/// Sets and removes what a user logs in with.
+/// Sets and removes the SCRAM credentials of a user.
 pub(super) async fn alter(options: &Options, name: &str) -> Result<(), Failure> {
     let alterations = alterations(alter::changes(options)?)?;
     options.admin().alter_scram_user(name, &alterations).await?;
@@ -63,7 +63,7 @@ fn alterations(
     changes.collect()
 }
 
-/// Reads `iterations=8192,password=secret`, of which the first part may be missing.
+/// Reads `iterations=8192,password=secret`. `iterations` is optional.
 fn password(mechanism: ScramHash, text: &str) -> Result<(odradek_client::Secret, u32), UsageError> {
     let malformed = || UsageError::MalformedCredential(Mechanism::Scram(mechanism).name());
     let (iterations, rest) = match text.strip_prefix("iterations=") {

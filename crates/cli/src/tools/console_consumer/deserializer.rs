@@ -1,4 +1,4 @@
-//! Bytes of keys, values and headers as text, as Kafka's deserializers and Java show them. Pure.
+//! Converts keys, values and headers to text, as Kafka's deserializers and Java do. Pure.
 
 use std::{fmt::Display, io::Write};
 
@@ -7,9 +7,9 @@ use crate::java_number::java_number;
 /// How bytes are shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Deserializer {
-    /// As they are.
+    /// Unchanged.
     Bytes,
-    /// As UTF-8, with a sign for what is not.
+    /// As UTF-8, with a replacement character for invalid bytes.
     String,
     Boolean,
     Short,
@@ -18,11 +18,11 @@ pub(crate) enum Deserializer {
     Float,
     Double,
     Uuid,
-    /// There must be none.
+    /// The data must be null.
     Void,
 }
 
-/// Bytes that are no such value.
+/// The bytes are not valid for the deserializer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum DeserializeError {
     #[error("Size of data received by {name} is not {expected}")]
@@ -54,7 +54,7 @@ impl Deserializer {
         ("VoidDeserializer", Self::Void),
     ];
 
-    /// By the name of Java's class.
+    /// Finds a deserializer by its Java class name.
     pub(crate) fn find(class: &str) -> Result<Self, String> {
         let name = class.strip_prefix(PACKAGE).unwrap_or(class);
         let known = Self::ALL.iter().find(|(known, _)| *known == name);
@@ -67,7 +67,7 @@ impl Deserializer {
         })
     }
 
-    /// Appends what `bytes` stand for. What an error leaves in `out` is nothing to show.
+    /// Appends `bytes` as text. After an error, the content of `out` must not be printed.
     pub(crate) fn write(self, bytes: &[u8], out: &mut Vec<u8>) -> Result<(), DeserializeError> {
         match self {
             Self::Bytes => out.extend_from_slice(bytes),
@@ -115,7 +115,7 @@ fn exactly<const SIZE: usize>(
     })
 }
 
-/// A UUID travels as its text; Java shows it in small letters.
+/// A UUID is serialized as text. Java prints it in lower case.
 fn uuid(bytes: &[u8]) -> Result<String, DeserializeError> {
     let text = String::from_utf8_lossy(bytes);
     let mut groups = text.split('-').map(str::len);

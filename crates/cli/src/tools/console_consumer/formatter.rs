@@ -1,7 +1,7 @@
-//! How a record becomes a line. Pure.
+//! Formats a record as a line. Pure.
 //!
-//! The names of properties, the order of the fields and what stands for an absent one are those of
-//! Kafka's default formatter. Nothing is allocated for a record that is only bytes.
+//! Property names, the field order and the placeholders for absent fields match Kafka's default
+//! formatter. A record that is printed as raw bytes needs no allocation.
 
 use std::io::Write;
 
@@ -9,7 +9,7 @@ use odradek_client::consumer::record::{ConsumerRecord, TimestampType};
 
 use super::deserializer::{DeserializeError, Deserializer};
 
-/// What is shown of a record, and how.
+/// The fields of a record to print, and their format.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Formatter {
     /// Shows nothing at all: records are only counted.
@@ -24,7 +24,7 @@ pub(crate) struct Formatter {
     header: Deserializer,
 }
 
-/// A part of a record, in the order in which they are shown.
+/// The fields of a record, in print order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Field {
     Timestamp,
@@ -49,7 +49,7 @@ impl Field {
         Self::Value,
     ];
 
-    /// The property that shows or hides it.
+    /// The field that this `print.*` property shows or hides.
     fn find(property: &str) -> Option<Self> {
         match property {
             "print.timestamp" => Some(Self::Timestamp),
@@ -65,13 +65,13 @@ impl Field {
     }
 }
 
-/// The formatter that Kafka's tool has when none is named, by its name now and its old one.
+/// The current and the old class name of Kafka's default formatter.
 pub(crate) const DEFAULT_FORMATTERS: [&str; 2] = [
     "org.apache.kafka.tools.consumer.DefaultMessageFormatter",
     "kafka.tools.DefaultMessageFormatter",
 ];
 
-/// The one that shows nothing.
+/// The class names of the formatter that prints nothing.
 pub(crate) const SILENT_FORMATTERS: [&str; 2] = [
     "org.apache.kafka.tools.consumer.NoOpMessageFormatter",
     "kafka.tools.NoOpMessageFormatter",
@@ -94,7 +94,7 @@ impl Default for Formatter {
 }
 
 impl Formatter {
-    /// By the name of Kafka's class.
+    /// Finds a formatter by its Java class name.
     pub(crate) fn find(class: &str) -> Result<Self, String> {
         let is_silent = SILENT_FORMATTERS.contains(&class);
         if !is_silent && !DEFAULT_FORMATTERS.contains(&class) {
@@ -110,7 +110,7 @@ impl Formatter {
         })
     }
 
-    /// Sets a property. One that means nothing is refused with `None`.
+    /// Sets a property. Returns `None` if the property is unknown.
     pub(crate) fn set(&mut self, property: &str, value: &str) -> Option<Result<(), String>> {
         if let Some(field) = Field::find(property) {
             self.shows[field as usize] = value.trim().eq_ignore_ascii_case("true");
@@ -138,7 +138,7 @@ impl Formatter {
         Some(Ok(()))
     }
 
-    /// Sets what keys and values are, where that is said.
+    /// Sets the deserializers for keys and values. `None` keeps the current one.
     pub(crate) fn deserialize_with(
         &mut self,
         key: Option<Deserializer>,

@@ -1,7 +1,7 @@
-//! From the first contact with the cluster to the last record that is shown.
+//! Subscribes, polls and prints records.
 //!
-//! **Invariant:** a record that was not shown is not committed: whatever ends the reading, the
-//! positions go back to the first such record of each partition.
+//! **Invariant:** a record that was not printed is not committed. Whenever the reading ends, the
+//! consumer seeks back to the first unprinted record of each partition.
 
 use std::{io, time::Duration};
 
@@ -17,29 +17,28 @@ use crate::{Outcome, output, signals::EndSignals, suggest};
 /// How long one poll waits.
 const POLL: Duration = Duration::from_millis(500);
 
-/// How long a topic that does not exist may take to appear: a broker that creates what is asked
-/// for has done so by then.
+/// How long to wait for a missing topic. This is enough for a broker to auto-create it.
 const APPEARANCE: Duration = Duration::from_secs(3);
 
-/// What is read.
+/// The topics or the partition to read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Source {
     /// A topic, shared with the group.
     Topic(String),
     /// The topics whose names match, shared with the group.
     Pattern(String),
-    /// One partition, from there on.
+    /// One partition, from a start position.
     Partition(String, i32, Start),
 }
 
-/// Where a partition is read from.
+/// The start position in a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Start {
     At(i64),
     Spec(OffsetSpec),
 }
 
-/// What is shown, and how long.
+/// The source, the format and the limits of the reading.
 #[derive(Debug)]
 pub(crate) struct Reading {
     pub(crate) source: Source,
@@ -48,9 +47,9 @@ pub(crate) struct Reading {
     pub(crate) records_max: Option<u64>,
     /// How long to wait for a record.
     pub(crate) patience: Option<Duration>,
-    /// Whether a record that cannot be shown is passed over.
+    /// Whether a record that cannot be formatted is skipped.
     pub(crate) skips_errors: bool,
-    /// Records shown or passed over so far.
+    /// Records printed or skipped so far.
     pub(crate) count: u64,
 }
 
@@ -68,7 +67,7 @@ pub(crate) enum Failure {
 }
 
 impl Reading {
-    /// Shows records until there is a reason to end.
+    /// Prints records until a limit is reached, a signal arrives or an error occurs.
     pub(crate) async fn run(
         &mut self,
         admin: &Admin,
@@ -107,7 +106,7 @@ impl Reading {
         Ok(Outcome::Done)
     }
 
-    /// Says what is to be read; whether that is a topic that does not exist yet.
+    /// Subscribes or assigns. Returns true if the source is a topic that does not exist yet.
     async fn begin(&self, admin: &Admin, consumer: &Consumer) -> Result<bool, Error> {
         match &self.source {
             Source::Topic(topic) => {
@@ -116,7 +115,7 @@ impl Reading {
                 Ok(is_missing)
             }
             Source::Pattern(pattern) => {
-                // Nothing else would tell that no broker is there.
+                // Without this request, an unreachable cluster would cause no error.
                 admin.list_topics().await?;
                 consumer.subscribe_pattern(pattern)?;
                 Ok(false)
@@ -173,14 +172,15 @@ impl Reading {
         match failure {
             None => Ok(()),
             Some(failure) => {
-                // As Kafka counts.
+                // Kafka's tool also counts the failed record.
                 self.count += 1;
                 Err(failure.into())
             }
         }
     }
 
-    /// Appends the lines of as many records as are wanted; how many that were, and why not more.
+    /// Appends lines up to the record limit. Returns the number of records handled, and the error
+    /// that stopped the formatting, if any.
     fn format(
         &self,
         records: &[ConsumerRecord],
@@ -221,7 +221,8 @@ async fn is_missing(admin: &Admin, topic: &str) -> Result<bool, Error> {
 
 /// Writes to standard output and empties the buffer.
 ///
-/// Whoever reads slowly (a pager) must not keep the consumer from telling its group that it lives.
+/// Runs on another thread, so that a slow reader (a pager) does not block the consumer's
+/// heartbeats.
 #[expect(
     clippy::disallowed_methods,
     reason = "the one write at a time is what the thread is for"
@@ -235,10 +236,10 @@ async fn write(lines: &mut Vec<u8>) -> io::Result<()> {
     written
 }
 
-/// Makes the first of these records of each partition the next one to read.
+/// Seeks each partition back to its first record in `records`.
 fn go_back(consumer: &Consumer, records: &[ConsumerRecord]) {
     for record in records.iter().rev() {
-        // It fails where the partition has gone to another member, who reads them.
+        // This fails if the partition has moved to another member. That member reads the records.
         let _ = consumer.seek(&record.topic, record.partition, record.offset);
     }
 }

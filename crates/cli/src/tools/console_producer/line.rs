@@ -1,14 +1,14 @@
-//! How a line of input becomes a record: headers, key and value, with separators between. Pure.
+//! Parses an input line into a record: headers, key and value, with separators between them. Pure.
 //!
-//! The names of properties and the sentences about what is wrong are Kafka's: scripts know them.
-//! Lines are bytes, whatever they hold; only the keys of headers have to be text.
+//! Property names and error messages match Kafka's, because scripts rely on them. A line may
+//! contain any bytes; only header keys have to be text.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use odradek_client::producer::record::ProducerRecord;
 
-/// The form of the lines.
+/// The format of the input lines.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct LineFormat {
     parse_headers: bool,
@@ -17,9 +17,9 @@ pub(crate) struct LineFormat {
     headers_key_separator: String,
     parse_key: bool,
     key_separator: String,
-    /// Take what has not this form for a value.
+    /// If a separator is missing, use the rest of the line as the value instead of failing.
     ignore_error: bool,
-    /// A field that reads so is null.
+    /// A field equal to this text is null.
     null_marker: Option<String>,
 }
 
@@ -38,12 +38,12 @@ impl Default for LineFormat {
     }
 }
 
-/// Two fields of a form would look the same.
+/// Two separators, or a separator and the null marker, are equal.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0} and {1} may not be equal")]
 pub(crate) struct AmbiguousFormat(&'static str, &'static str);
 
-/// A line that has not the form that was promised.
+/// A line does not match the format.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum LineError {
     #[error("No {part} found on line number {number}: '{line}'")]
@@ -58,11 +58,11 @@ pub(crate) enum LineError {
     NullHeaderKey { marker: String },
 }
 
-/// A header on its way into a record.
+/// The key and the value of a header.
 type Header = (String, Option<Bytes>);
 
 impl LineFormat {
-    /// From the properties of Kafka's line reader; also gives the names of those that it ignores.
+    /// Reads the properties of Kafka's line reader. Also returns the names of unknown properties.
     pub(crate) fn from_properties(
         properties: impl IntoIterator<Item = (String, String)>,
     ) -> Result<(Self, Vec<String>), AmbiguousFormat> {
@@ -85,7 +85,7 @@ impl LineFormat {
         Ok((format, unknown))
     }
 
-    /// Kafka checks these also where they are not used.
+    /// Refuses equal separators. Like Kafka, it also checks separators that are not used.
     fn check(&self) -> Result<(), AmbiguousFormat> {
         let delimiter = ("headers.delimiter", &self.headers_delimiter);
         let separator = ("headers.separator", &self.headers_separator);
@@ -110,7 +110,7 @@ impl LineFormat {
         }
     }
 
-    /// Makes a record of a line, which is the `number`th and comes without its end.
+    /// Parses a line without its line ending. `number` is the line number, for errors.
     pub(crate) fn record(
         &self,
         topic: &Arc<str>,
@@ -162,7 +162,7 @@ impl LineFormat {
             rest = after;
         }
         pairs.push(rest);
-        // As Java splits: what is empty at the end does not count, unless there is nothing else.
+        // Like Java's `split`: drop trailing empty parts, but keep at least one part.
         while 1 < pairs.len() && pairs.last().is_some_and(Bytes::is_empty) {
             pairs.pop();
         }
@@ -196,7 +196,7 @@ impl LineFormat {
     }
 }
 
-/// What Java takes for `true`.
+/// Parses a boolean as Java does.
 fn is_true(text: &str) -> bool {
     text.trim().eq_ignore_ascii_case("true")
 }
@@ -205,7 +205,7 @@ fn text(bytes: &Bytes) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-/// What is before and after the first separator. An empty one is before the first byte.
+/// Splits at the first separator. An empty separator matches before the first byte.
 fn split_once(bytes: &Bytes, separator: &str) -> Option<(Bytes, Bytes)> {
     let separator = separator.as_bytes();
     let at = match separator {
@@ -229,7 +229,7 @@ mod tests {
         LineFormat::from_properties(each).unwrap().0
     }
 
-    /// Headers, key and value of a line, as a reader would write them.
+    /// The headers, the key and the value of a line, as readable text.
     fn parts(format: &LineFormat, line: &'static str) -> Result<String, LineError> {
         let record = format.record(&Arc::from("t"), &Bytes::from(line), 3)?;
         let shown = |field: Option<Bytes>| field.map_or_else(|| "null".to_owned(), |it| text(&it));

@@ -1,4 +1,4 @@
-//! `--delete` and `--delete-offsets`: groups, or some of what they have committed.
+//! `--delete` and `--delete-offsets`: deletes groups, or some of their committed offsets.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,7 +48,7 @@ pub(super) async fn groups(admin: &Admin, groups: &Groups) -> Result<Outcome, Fa
     Ok(Outcome::Failed)
 }
 
-/// What is said of each partition, or of a topic that has none.
+/// The result for each partition, or for a topic whose partitions are unknown.
 type Statuses = BTreeMap<(String, Option<i32>), Result<(), Error>>;
 
 fn told_of(partition: &TopicPartition) -> (String, Option<i32>) {

@@ -1,4 +1,4 @@
-//! `--describe`: asks what is to be shown of each group, and shows it.
+//! `--describe`: prints the offsets, the members or the state of each group.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +22,7 @@ use super::{
 };
 use crate::{output, table::Table};
 
-/// Describes groups. One that is named and does not exist is an error of the whole command.
+/// Describes groups. The whole command fails if a named group does not exist.
 pub(super) async fn describe(admin: &Admin, groups: &Groups, view: View) -> Result<(), Failure> {
     let described = described(admin, groups).await?;
     match view.subject {
@@ -49,7 +49,7 @@ async fn described(admin: &Admin, groups: &Groups) -> Result<Vec<GroupDescriptio
     for (_, result) in admin.describe_groups(&ids).await {
         match result {
             Ok(group) => described.push(group),
-            // It was there when the groups were listed; the others are shown all the same.
+            // The group was deleted after the listing. The other groups are still shown.
             Err(error)
                 if matches!(groups, Groups::All)
                     && error.code() == Some(ErrorCode::GroupIdNotFound) =>
@@ -78,8 +78,8 @@ async fn offsets(admin: &Admin, groups: &[GroupDescription], verbose: bool) -> R
     Ok(())
 }
 
-/// Where the partitions end that any of the groups reads or has read. One whose topic is gone, or
-/// has no leader, has no end.
+/// The end offsets of all partitions that the groups are assigned or have committed. A partition is
+/// left out if its topic is gone or it has no leader.
 async fn ends(
     admin: &Admin,
     groups: &[GroupDescription],
@@ -98,7 +98,7 @@ async fn ends(
     Ok(ends.collect())
 }
 
-/// Says on standard error why there is less to see than one might expect.
+/// Warns on standard error if the group is empty or rebalancing, which explains missing output.
 fn warn_of_state(group: &GroupDescription) {
     let id = &group.id;
     match group.state {

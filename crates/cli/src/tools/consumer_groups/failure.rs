@@ -1,5 +1,4 @@
-//! Why the tool could not do what was asked for, in the words of Kafka's tool where scripts may
-//! look at them.
+//! The errors of the tool. Messages that scripts may parse match those of Kafka's tool.
 
 use std::path::PathBuf;
 
@@ -7,10 +6,10 @@ use odradek_client::{Error, ErrorCode, TopicPartition};
 
 use super::offsets_file::FileError;
 
-/// What Kafka's tool calls "command failed".
+/// An error that Kafka's tool reports as "command failed".
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Failure {
-    /// A broker refused, or there is none.
+    /// A broker refused the request, or no broker is reachable.
     #[error("{}", exception(.0))]
     Client(#[from] Error),
     /// A topic that was named does not exist.
@@ -19,7 +18,7 @@ pub(super) enum Failure {
     /// Partitions that were named do not exist.
     #[error("The partitions \"{}\" do not exist", names(.0))]
     NoSuchPartitions(Vec<TopicPartition>),
-    /// A shift begins at what is committed.
+    /// A shift needs a committed offset.
     #[error("Cannot shift offset for partition {0} since there is no current committed offset")]
     NothingCommitted(TopicPartition),
     /// A file of offsets cannot be read.
@@ -28,12 +27,12 @@ pub(super) enum Failure {
         path: PathBuf,
         error: std::io::Error,
     },
-    /// A file of offsets makes no sense.
+    /// A file of offsets is invalid.
     #[error("{}: {error}", path.display())]
     File { path: PathBuf, error: FileError },
 }
 
-/// An error as Java prints it: a refusal by the name of its exception, then a sentence.
+/// Formats an error as Java does: a broker's error gets the exception name, then the message.
 pub(super) fn exception(error: &Error) -> String {
     match error.code() {
         Some(code) => {
@@ -44,7 +43,7 @@ pub(super) fn exception(error: &Error) -> String {
     }
 }
 
-/// The broker's own sentence, or else the one that Kafka's client has for the code.
+/// The broker's error message, or else the message that Kafka's client has for the error code.
 pub(super) fn sentence(error: &Error) -> String {
     let Error::Refused { code, message, .. } = error else {
         return error.to_string();

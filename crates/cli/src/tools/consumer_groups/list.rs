@@ -36,7 +36,7 @@ pub(super) async fn list(admin: &Admin, listing: &Listing) -> Result<(), Failure
     Ok(())
 }
 
-/// Whether consumers are in the group, or nobody ever was: then only offsets were committed.
+/// Whether this is a consumer group, or a group that never had members and only has offsets.
 pub(super) fn is_of_consumers(group: &GroupListing) -> bool {
     matches!(group.protocol_type.as_str(), "" | "consumer")
 }

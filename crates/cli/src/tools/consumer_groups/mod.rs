@@ -1,14 +1,14 @@
 //! `kafka-consumer-groups`: list, describe and delete groups of consumers, move their offsets.
 //!
-//! - `options`: what is typed, and the one action that it asks for
+//! - `options`: the command line, and the one action that it selects
 //! - `list`; `describe` with `tables`; `delete`: the actions
-//! - `reset`: the action; `reset_plan`: where it moves a partition to; `time`: times and durations
-//!   of options; `offsets_file`: plans as lines of a file
-//! - `partitions`: which partitions there are
-//! - `failure`: why it could not be done
+//! - `reset`: the action; `reset_plan`: computes the new offsets; `time`: parses times and
+//!   durations; `offsets_file`: reads and writes plans as a file
+//! - `partitions`: finds the existing partitions
+//! - `failure`: errors
 //!
-//! Lines that scripts look at are those of Kafka's tool. Where that one says "Error" and exits with
-//! 0, this one exits with 1.
+//! Lines that scripts parse match those of Kafka's tool. Where Kafka's tool prints "Error" and
+//! exits with 0, this tool exits with 1.
 
 mod delete;
 mod describe;
@@ -35,7 +35,7 @@ use self::{
 };
 use crate::{Outcome, output, usage};
 
-/// What Kafka's tool says to whoever leaves open whether a reset is meant.
+/// The warning of Kafka's tool for a reset with neither `--dry-run` nor `--execute`.
 const UNDECIDED: &str = "WARN: No action will be performed as the --execute option is missing. In \
                          version 5.0, this command will require either --dry-run or --execute to \
                          be specified. You should add the --dry-run option explicitly if you are \
@@ -58,7 +58,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
     };
     match perform(&Admin::new(config), action).await {
         Ok(outcome) => outcome,
-        // Kafka's tool takes it for a mistake of the command line.
+        // Kafka's tool treats this as a usage error.
         Err(failure @ Failure::NothingCommitted(_)) => {
             output::flush();
             usage::refuse::<Options>(&failure.to_string())
@@ -88,8 +88,8 @@ async fn perform(admin: &Admin, action: Action) -> Result<Outcome, Failure> {
     Ok(Outcome::Done)
 }
 
-/// Says whether a consumer of this project could subscribe to that. Kafka's brokers read nearly the
-/// same expressions.
+/// Prints whether this project's consumer accepts `regex` for a subscription. Kafka's brokers
+/// accept nearly the same syntax.
 fn validate(regex: &str) -> Outcome {
     match Regex::new(regex) {
         Ok(_) => {
@@ -98,7 +98,7 @@ fn validate(regex: &str) -> Outcome {
         }
         Err(error) => {
             let text = error.to_string();
-            // Above it stands the expression with a mark below the place.
+            // The last line is the reason. The lines above it show the expression and the position.
             let reason = text.lines().last().unwrap_or_default();
             let reason = reason.strip_prefix("error: ").unwrap_or(reason);
             output::line(&format!(
@@ -109,7 +109,7 @@ fn validate(regex: &str) -> Outcome {
     }
 }
 
-/// The ids of the groups that are meant.
+/// The ids of the selected groups.
 async fn group_ids(admin: &Admin, groups: &Groups) -> Result<Vec<String>, Failure> {
     match groups {
         Groups::Named(ids) => Ok(ids.clone()),
@@ -125,12 +125,12 @@ async fn group_ids(admin: &Admin, groups: &Groups) -> Result<Vec<String>, Failur
     }
 }
 
-/// An error where Kafka's tool has it: on standard output, after an empty line.
+/// Prints an error as Kafka's tool does: on standard output, after an empty line.
 fn print_error(text: &str) {
     output::line(&format!("\nError: {text}"));
 }
 
-/// A line on standard error, after everything that was printed before it.
+/// Flushes standard output, then prints a line on standard error.
 fn complain(text: &str) {
     output::flush();
     output::error(text);

@@ -1,7 +1,7 @@
 //! Offsets as lines of a file: `--export` writes them, `--from-file` reads them. Pure.
 //!
-//! A line is `topic,partition,offset`, or `group,topic,partition,offset` where there are several
-//! groups. A group's name may hold anything: one with a comma or a quote stands in quotes.
+//! A line is `topic,partition,offset`, or `group,topic,partition,offset` if there are several
+//! groups. A group id may contain any character. It is quoted if it contains a comma or a quote.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use odradek_client::{TopicPartition, admin::group_offsets::ByPartition};
 /// The new offsets of each group.
 pub(super) type Plans = BTreeMap<String, ByPartition<i64>>;
 
-/// What is wrong with a file.
+/// Why a file is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum FileError {
     #[error("line {0}: expected topic,partition,offset or group,topic,partition,offset")]
@@ -21,7 +21,7 @@ pub(super) enum FileError {
     Twice(usize),
 }
 
-/// Reads a file. Lines without a group are those of `only`, if there is only one.
+/// Reads a file. Lines without a group belong to `only`, the single selected group.
 pub(super) fn parse(text: &str, only: Option<&str>) -> Result<Plans, FileError> {
     let mut plans = Plans::new();
     for (line, number) in text.lines().zip(1..) {
@@ -55,7 +55,7 @@ fn position(topic: &str, partition: &str, offset: &str) -> Option<(TopicPartitio
     Some((TopicPartition::new(topic, partition), offset))
 }
 
-/// The fields of a line; nothing if quotes are not closed, or closed in the middle of a field.
+/// The fields of a line; `None` if quotes are not closed, or closed in the middle of a field.
 fn fields(line: &str) -> Option<Vec<String>> {
     let mut fields = Vec::new();
     let mut rest = line;
@@ -75,7 +75,7 @@ fn fields(line: &str) -> Option<Vec<String>> {
     }
 }
 
-/// What stands before the closing quote, and what follows it.
+/// Returns the text before the closing quote, and the rest after it.
 fn unquoted(mut rest: &str) -> Option<(String, &str)> {
     let mut field = String::new();
     loop {
@@ -91,7 +91,7 @@ fn unquoted(mut rest: &str) -> Option<(String, &str)> {
     }
 }
 
-/// Writes a file, with the groups if there may be several.
+/// Formats the lines of a file. `with_group` adds the group column.
 pub(super) fn format(plans: &Plans, with_group: bool) -> Vec<String> {
     let mut lines = Vec::new();
     for (group, plan) in plans {

@@ -1,6 +1,6 @@
-//! The options as they are typed, and the one action that they ask for.
+//! The command-line options, and the one action that they select.
 //!
-//! What clap cannot tell apart is checked here, with the sentences of Kafka's tool.
+//! Combinations that clap cannot check are checked here, with the messages of Kafka's tool.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -124,7 +124,7 @@ pub(crate) struct Options {
     pub(super) timeout: Option<u32>,
 }
 
-/// What is asked for.
+/// The action that the options select.
 #[derive(Debug)]
 pub(super) enum Action {
     List(Listing),
@@ -138,23 +138,23 @@ pub(super) enum Action {
     ValidateRegex(String),
 }
 
-/// Which groups are listed, and with which columns.
+/// The filters and the columns of `--list`.
 #[derive(Debug, Default)]
 pub(super) struct Listing {
-    /// Shown if present; empty for any.
+    /// `Some` adds the STATE column. An empty list matches all states.
     pub(super) states: Option<Vec<GroupState>>,
-    /// Shown if present; empty for any.
+    /// `Some` adds the TYPE column. An empty list matches all types.
     pub(super) types: Option<Vec<GroupType>>,
 }
 
-/// The groups that are meant.
+/// The selected groups.
 #[derive(Debug)]
 pub(super) enum Groups {
     All,
     Named(Vec<String>),
 }
 
-/// What of a group is shown.
+/// The table that `--describe` prints for a group.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct View {
     pub(super) subject: Subject,
@@ -168,7 +168,7 @@ pub(super) enum Subject {
     State,
 }
 
-/// Which offsets are moved, and to where.
+/// The options of `--reset-offsets`.
 #[derive(Debug)]
 pub(super) struct Reset {
     pub(super) groups: Groups,
@@ -177,17 +177,17 @@ pub(super) struct Reset {
     pub(super) export: bool,
 }
 
-/// Where a reset takes its partitions and offsets from.
+/// The source of the partitions and offsets of a reset.
 #[derive(Debug)]
 pub(super) enum Target {
     File(PathBuf),
     Spec(Scope, Spec),
 }
 
-/// The partitions that are meant.
+/// The selected partitions.
 #[derive(Debug)]
 pub(super) enum Scope {
-    /// What the group has committed.
+    /// All partitions for which the group has committed offsets.
     Committed,
     Topics(Vec<TopicScope>),
 }
@@ -196,11 +196,11 @@ pub(super) enum Scope {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct TopicScope {
     pub(super) topic: String,
-    /// Absent for all.
+    /// `None` means all partitions.
     pub(super) partitions: Option<Vec<i32>>,
 }
 
-/// Options that do not go together, or of which one is missing.
+/// Conflicting or missing options.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Misuse {
     #[error(
@@ -235,7 +235,7 @@ pub(super) enum Misuse {
 }
 
 impl Options {
-    /// The action, if the options make one.
+    /// The action, if the options select exactly one.
     pub(super) fn action(self) -> Result<Action, Misuse> {
         let actions = [
             self.list,
@@ -369,7 +369,7 @@ impl Options {
         }
     }
 
-    /// Whether it is said neither to do it nor only to show it.
+    /// Whether `--reset-offsets` is given with neither `--execute` nor `--dry-run`.
     pub(super) fn is_undecided_reset(&self) -> bool {
         self.reset_offsets && !self.execute && !self.dry_run
     }

@@ -1,7 +1,7 @@
-//! Which partitions there are.
+//! Finds the partitions that exist.
 //!
-//! It is asked before anything else is asked about them: of a partition that does not exist, a
-//! broker says that it may come into being, and the client would wait for it.
+//! The tool checks this before any other request. For a missing partition the broker returns a
+//! retriable error, so the client would keep waiting for it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,11 +12,11 @@ use odradek_client::{Admin, Error, TopicPartition, admin::offsets::OffsetSpec};
 
 use super::{failure::Failure, options::TopicScope};
 
-/// The partitions of topics that were asked about, or why there are none.
+/// The partitions of each requested topic, or the topic's error.
 pub(super) struct Existing(BTreeMap<String, Result<BTreeSet<i32>, Error>>);
 
 impl Existing {
-    /// Asks about topics.
+    /// Describes `topics`.
     pub(super) async fn of<'a>(
         admin: &Admin,
         topics: impl Iterator<Item = &'a str>,
@@ -31,7 +31,7 @@ impl Existing {
         Ok(Self(partitions.collect()))
     }
 
-    /// Whether there is that partition.
+    /// Whether the partition exists.
     pub(super) fn has(&self, partition: &TopicPartition) -> bool {
         let partitions = self
             .0
@@ -40,7 +40,8 @@ impl Existing {
         partitions.is_some_and(|it| it.contains(&partition.partition))
     }
 
-    /// Those that are meant: all of a topic, or those that are named, which may not exist.
+    /// The partitions that `scope` selects: all of its topic, or the named ones, which may not
+    /// exist.
     pub(super) fn meant(&self, scope: &TopicScope) -> Result<Vec<TopicPartition>, Error> {
         let topic = &scope.topic;
         let partitions = match (&scope.partitions, self.0.get(topic)) {
@@ -77,7 +78,7 @@ impl Existing {
     }
 }
 
-/// The offset of each partition that there is; absent where no record is as late as asked for.
+/// The offset of each partition; `None` if no record is at or after the requested time.
 pub(super) async fn find_offsets(
     admin: &Admin,
     partitions: &BTreeSet<TopicPartition>,

@@ -76,8 +76,8 @@ fn read(path: &Path, groups: &Groups) -> Result<Plans, Failure> {
     })
 }
 
-/// The groups without members, those that do not exist yet among them. The others are complained
-/// of: their members would go on from where they are.
+/// The groups without members, including groups that do not exist yet. Prints an error for each
+/// other group, because its members would continue from their current positions.
 async fn idle(admin: &Admin, groups: &[String]) -> Result<(Vec<String>, Outcome), Failure> {
     let (mut idle, mut outcome) = (Vec::new(), Outcome::Done);
     for (group, described) in admin.describe_groups(groups).await {
@@ -127,7 +127,7 @@ async fn of_spec(
     planned(admin, &partitions, &wanted, &committed, time).await
 }
 
-/// Offsets of a file are those of `--to-offset`, one for each partition.
+/// Treats each offset in the file like `--to-offset` for its partition.
 async fn of_file(admin: &Admin, wanted: &ByPartition<i64>) -> Result<ByPartition<i64>, Failure> {
     let existing = Existing::of(admin, wanted.keys().map(|it| &*it.topic)).await?;
     existing.check(wanted.keys())?;
@@ -144,7 +144,7 @@ async fn of_file(admin: &Admin, wanted: &ByPartition<i64>) -> Result<ByPartition
     .await
 }
 
-/// Plans each partition and prints what there is to say about it.
+/// Computes the new offset of each partition, and prints any warning.
 async fn planned(
     admin: &Admin,
     partitions: &BTreeSet<TopicPartition>,

@@ -1,60 +1,60 @@
-//! Where a reset moves one partition to. Pure.
+//! Computes the new offset of one partition in a reset. Pure.
 //!
-//! **Invariant:** a planned offset lies between where the partition begins and where it ends; only
-//! what is already committed is kept as it is.
+//! **Invariant:** a planned offset lies between the start and the end of the partition. The only
+//! exception is `--to-current`, which keeps the committed offset.
 
 use std::time::Duration;
 
 use odradek_client::TopicPartition;
 
-/// Where offsets are to be moved.
+/// The target of a reset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Spec {
     Earliest,
     Latest,
-    /// Where they are, or to the end where nothing is committed.
+    /// The committed offset, or the end if nothing is committed.
     Current,
     Offset(i64),
-    /// By so many records, back if negative.
+    /// Shifts by this number of records, backwards if negative.
     ShiftBy(i64),
-    /// To the first record of that time or later, in ms since the Unix epoch.
+    /// The first record at or after this time, in ms since the Unix epoch.
     Time(i64),
-    /// The same, that long before now.
+    /// Like `Time`, for the time this long before now.
     Ago(Duration),
 }
 
-/// What is known of a partition.
+/// The known offsets of a partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Known {
     /// The first offset that can be read.
     pub(super) begin: i64,
     /// The offset of the next record; `begin <= end`.
     pub(super) end: i64,
-    /// What the group has committed.
+    /// The group's committed offset.
     pub(super) committed: Option<i64>,
-    /// The first offset of the time asked for, if any record is that late.
+    /// The first offset at or after the requested time, if there is one.
     pub(super) at_time: Option<i64>,
 }
 
-/// A new offset, and what there is to say about it.
+/// A new offset, with an optional remark.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Planned {
     pub(super) offset: i64,
     pub(super) remark: Option<Remark>,
 }
 
-/// Why a new offset is not the one that was asked for.
+/// Why the new offset differs from the requested one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Remark {
     /// The partition begins later than this offset.
     TooLow(i64),
     /// The partition ends before this offset.
     TooHigh(i64),
-    /// No record is as late as the time asked for.
+    /// No record is at or after the requested time.
     NothingThatLate,
 }
 
-/// A group cannot be moved relative to nothing.
+/// A shift is impossible without a committed offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct NothingCommitted;
 
@@ -87,7 +87,7 @@ const fn exactly(offset: i64) -> Planned {
     }
 }
 
-/// That offset as far as the partition has it.
+/// Clamps `offset` to the range of the partition.
 fn within(offset: i64, known: Known) -> Planned {
     let remark = if offset < known.begin {
         Some(Remark::TooLow(offset))
@@ -97,14 +97,14 @@ fn within(offset: i64, known: Known) -> Planned {
         None
     };
     Planned {
-        // The end counts where a broker tells of an end before the beginning.
+        // If a broker reports an end before the start, the end wins.
         offset: offset.max(known.begin).min(known.end),
         remark,
     }
 }
 
 impl Planned {
-    /// The line about it, in Kafka's words.
+    /// The warning for the remark, worded as in Kafka's tool.
     pub(super) fn warning(self, at: &TopicPartition) -> Option<Warning> {
         let offset = self.offset;
         let text = match self.remark? {
@@ -129,7 +129,7 @@ impl Planned {
     }
 }
 
-/// A line beside the result.
+/// A warning line, and the stream that it goes to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Warning {
     /// Kafka's tool prints it to standard output.
@@ -139,8 +139,8 @@ pub(super) enum Warning {
 }
 
 impl Spec {
-    /// The time that is asked for, in ms since the Unix epoch. What lies before the epoch is the
-    /// epoch: negative numbers mean other things on the wire.
+    /// The requested time, in ms since the Unix epoch. An earlier time becomes 0, because negative
+    /// timestamps have special meanings in the protocol.
     pub(super) fn timestamp_ms(self, now_ms: i64) -> Option<i64> {
         let ms = match self {
             Self::Time(ms) => ms,

@@ -12,7 +12,7 @@ use odradek_client::{
 
 use crate::table::{Column, Table};
 
-/// Where a group is in one partition, and who reads it.
+/// A group's position in one partition, and the member that reads it.
 #[derive(Debug)]
 pub(super) struct PositionRow<'a> {
     partition: &'a TopicPartition,
@@ -21,8 +21,8 @@ pub(super) struct PositionRow<'a> {
     reader: Option<&'a GroupMember>,
 }
 
-/// A row for each partition that somebody reads, busiest members first, then those that were only
-/// committed.
+/// One row for each assigned partition, busiest members first. Then one row for each unassigned
+/// partition with a committed offset.
 pub(super) fn positions<'a>(
     group: &'a GroupDescription,
     committed: &'a ByPartition<CommittedOffset>,
@@ -85,8 +85,8 @@ pub(super) fn offsets(group: &str, rows: &[PositionRow<'_>], verbose: bool) -> T
     table
 }
 
-/// Members and what they read. Epochs belong to a protocol in which the coordinator assigns
-/// (KIP-848); members of the classic one have none.
+/// The members and their assignments. Epochs exist only with server-side assignment (KIP-848);
+/// members of the classic protocol have none.
 pub(super) fn members(group: &GroupDescription, verbose: bool) -> Table {
     let some_are_static = group.members.iter().any(|it| it.instance_id.is_some());
     let mut columns = vec![
@@ -132,7 +132,7 @@ pub(super) fn members(group: &GroupDescription, verbose: bool) -> Table {
     table
 }
 
-/// The group itself.
+/// The state of the group.
 pub(super) fn state(group: &GroupDescription, verbose: bool) -> Table {
     let mut columns = vec![
         Column::growing("GROUP", 15),

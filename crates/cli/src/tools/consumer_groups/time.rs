@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use jiff::{Span, SpanRelativeTo, Timestamp};
 
-/// Reads `YYYY-MM-DDTHH:mm:SS.sss`, with `Z`, `+hh`, `+hhmm` or `+hh:mm` behind it; without one of
-/// these it is UTC. Gives ms since the Unix epoch.
+/// Reads `YYYY-MM-DDTHH:mm:SS.sss`, optionally followed by `Z`, `+hh`, `+hhmm` or `+hh:mm`. The
+/// default is UTC. Returns ms since the Unix epoch.
 pub(super) fn parse_datetime(text: &str) -> Result<i64, String> {
     let (_, time) = text
         .split_once('T')

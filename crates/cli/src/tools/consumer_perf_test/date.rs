@@ -1,19 +1,19 @@
-//! Dates in a form that is written as for Java's SimpleDateFormat. Pure.
+//! Formats dates with a pattern of Java's SimpleDateFormat. Pure.
 //!
-//! They are in UTC. Of Java's letters those are known that make a date of numbers: y M d H m s S.
+//! Dates are in UTC. Only the numeric pattern letters are supported: y M d H m s S.
 
 use std::fmt::Write;
 
 use jiff::{Timestamp, tz::TimeZone};
 
-/// The form of a date.
+/// A date pattern.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct DateFormat(Vec<Part>);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Part {
     Text(String),
-    /// With as many digits at least.
+    /// A number, padded to this minimum number of digits.
     Number(Unit, usize),
 }
 
@@ -29,14 +29,14 @@ enum Unit {
 }
 
 impl DateFormat {
-    /// Reads a form such as `yyyy-MM-dd HH:mm:ss:SSS`; what is between quotes is text.
+    /// Reads a pattern such as `yyyy-MM-dd HH:mm:ss:SSS`. Text in single quotes is literal.
     pub(crate) fn parse(pattern: &str) -> Result<Self, String> {
         let mut parts = Vec::new();
         let mut rest = pattern.chars().peekable();
         while let Some(first) = rest.next() {
             if first == '\'' {
                 let quoted: String = rest.by_ref().take_while(|it| *it != '\'').collect();
-                // Two quotes are one.
+                // Two quotes in a row stand for one quote.
                 parts.push(Part::Text(if quoted.is_empty() {
                     "'".to_owned()
                 } else {
@@ -67,9 +67,9 @@ impl DateFormat {
         Ok(Self(parts))
     }
 
-    /// A time, in ms since the Unix epoch, in this form.
+    /// Formats a time, given in ms since the Unix epoch.
     pub(crate) fn show(&self, time_ms: i64) -> String {
-        // What is beyond the years that a date can have is shown as the epoch.
+        // A time outside the supported years is shown as the epoch.
         let time = Timestamp::from_millisecond(time_ms).unwrap_or_default();
         let time = time.to_zoned(TimeZone::UTC).datetime();
         let mut text = String::new();
@@ -82,7 +82,7 @@ impl DateFormat {
                 Part::Number(unit, digits) => (*unit, *digits),
             };
             let number = match unit {
-                // As Java: two digits are the last two, any other number the whole year.
+                // As in Java: `yy` is the last two digits, any other length is the whole year.
                 Unit::Year if digits == 2 => time.year().rem_euclid(100),
                 Unit::Year => time.year(),
                 Unit::Month => time.month().into(),

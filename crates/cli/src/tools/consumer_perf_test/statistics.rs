@@ -1,19 +1,19 @@
-//! How fast records were read, in the lines of Kafka's tool. Pure: times are since the begin of
-//! the test.
+//! Consumer throughput, in the format of Kafka's tool. Pure: times count from the start of the
+//! test.
 
 use std::time::Duration;
 
-/// What Kafka's tools call a MB.
+/// The size of one MB in Kafka's tools.
 const MB: f64 = 1_048_576.0;
 
-/// What was read by some time.
+/// The totals at one point in time.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub(crate) struct Progress {
-    /// When.
+    /// The time since the start of the test.
     pub(crate) at: Duration,
-    /// Keys and values.
+    /// The bytes of keys and values.
     pub(crate) bytes: u64,
-    /// How many.
+    /// The number of records.
     pub(crate) records: u64,
     /// The part of the time in which no partition was assigned.
     pub(crate) joining: Duration,
@@ -30,13 +30,13 @@ pub(crate) const INTERVAL_HEADER: &str = "time, threadId, data.consumed.in.MB, M
     fetch.nMsg.sec";
 
 impl Progress {
-    /// The columns behind the dates of a summary: everything.
+    /// The columns after the dates of a summary, for the whole test.
     pub(crate) fn summary(&self) -> String {
         self.columns(&Self::default())
     }
 
-    /// The columns behind the date of an interval, which began at `before`: amounts from the
-    /// begin, rates of the interval.
+    /// The columns after the date of an interval that began at `before`. Amounts count from the
+    /// start of the test; rates are for the interval.
     pub(crate) fn interval(&self, before: &Self) -> String {
         format!("0, {}", self.columns(before))
     }
@@ -62,7 +62,7 @@ impl Progress {
     }
 }
 
-/// In whole milliseconds, as they are shown.
+/// Divides by whole milliseconds, to match the printed times.
 fn per_second(amount: f64, time: Duration) -> f64 {
     match time.as_millis() {
         0 => 0.0,

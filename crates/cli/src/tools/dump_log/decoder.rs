@@ -6,7 +6,7 @@ use odradek_protocol::records::{BatchRecords, Record};
 
 use super::group_records;
 
-/// What to take keys and values for.
+/// How to decode keys and values.
 #[derive(Debug, Clone)]
 pub(super) enum Decoder {
     /// Simple values.
@@ -15,7 +15,7 @@ pub(super) enum Decoder {
     GroupRecords,
 }
 
-/// A value by itself.
+/// The type of a simple key or value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Primitive {
     Text,
@@ -24,7 +24,7 @@ pub(super) enum Primitive {
     Double,
 }
 
-/// A key or a value is something else.
+/// A key or a value cannot be decoded.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum NotDecoded {
     #[error("{found} bytes are too few for a number of {expected}")]
@@ -52,7 +52,7 @@ impl FromStr for Primitive {
 }
 
 impl Decoder {
-    /// What to print of a record's key and value.
+    /// A record's key and value as text.
     pub(super) fn contents(
         &self,
         records: &BatchRecords,

@@ -1,8 +1,8 @@
 //! The records of `__consumer_offsets` as JSON, in the form of Kafka's tool: each field that the
 //! version of the record has, under Kafka's name.
 //!
-//! Groups of the classic protocol only. Records of others (KIP-848, KIP-932) are named by their
-//! number and passed over.
+//! Only groups of the classic protocol are decoded. For other records (KIP-848, KIP-932) only the
+//! record type is printed.
 
 use bytes::{Buf, Bytes};
 use odradek_protocol::{
@@ -44,9 +44,9 @@ struct Payload<T> {
     data: T,
 }
 
-// A field that is an option is left out where the version of the record lacks it.
+// An `Option` field is left out if the record's version lacks it.
 
-/// Null where a text is absent.
+/// A string that is printed as null if it is absent.
 #[derive(Debug, Serialize)]
 struct Nullable(Option<String>);
 
@@ -91,7 +91,7 @@ struct MemberData {
     assignment: Embedded<Assignment>,
 }
 
-/// What members tell each other: read, or as base64 if it is not consumers' language.
+/// A subscription or an assignment: decoded for the consumer protocol, otherwise as base64.
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
 enum Embedded<T> {
@@ -125,7 +125,7 @@ struct Partitions {
     partitions: Vec<i32>,
 }
 
-/// What to print of a record: its key, and its value or that there is none.
+/// A record as text: its key, and its value or `<DELETE>`.
 pub(super) fn contents(
     offset: i64,
     key: &Bytes,
@@ -259,7 +259,7 @@ fn json(value: &impl Serialize) -> String {
     serde_json::to_string(value).expect("texts and numbers are always JSON")
 }
 
-/// Bytes as JSON has them: base64 with padding (RFC 4648).
+/// Encodes bytes for JSON: base64 with padding (RFC 4648).
 fn base64(bytes: &[u8]) -> String {
     const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     let mut text = String::new();

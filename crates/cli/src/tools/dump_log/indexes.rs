@@ -1,5 +1,5 @@
-//! `.index`, `.timeindex` and `.txnindex` files. Entries of the first two are compared with the
-//! segment beside them: each must point to a batch, and say what is true of it.
+//! `.index`, `.timeindex` and `.txnindex` files. Entries of the first two are compared with their
+//! segment: each entry must point to a batch and match it.
 
 use std::{
     fs,
@@ -16,14 +16,14 @@ use super::{
 };
 use crate::output;
 
-/// What to do with an index.
+/// Options for dumping an index.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct How {
     /// Only check it the way a broker does when it opens it.
     pub(super) only_sanity: bool,
-    /// Print the entries, and not only those that are wrong.
+    /// Print all entries, not only the wrong ones.
     pub(super) print_entries: bool,
-    /// The largest batch to look for where an entry points, in bytes.
+    /// The maximum size of a batch that an entry points to, in bytes.
     pub(super) batch_bytes_max: u32,
 }
 
@@ -138,13 +138,14 @@ pub(super) fn dump_aborted_transactions(path: &Path) -> Result<(), DumpError> {
     Ok(())
 }
 
-/// The batch where an entry of the offset index points, if one begins there that is not too large.
+/// The batch that an offset index entry points to. `None` if no batch begins there, or it is too
+/// large.
 fn pointed_to(
     segment: &Segment<'_>,
     entry: OffsetEntry,
     how: How,
 ) -> Result<Option<FoundBatch>, DumpError> {
-    // What is no batch is no match: the entry is wrong, and not the file.
+    // No batch at this position is a mismatch of the entry, not an error of the segment.
     let found = match segment.batch_at(u64::from(entry.position)) {
         Err(DumpError::Batch { .. }) | Ok(Some(Found::Unreadable { .. }) | None) => None,
         Ok(Some(Found::Batch(batch))) => Some(batch),
@@ -153,7 +154,8 @@ fn pointed_to(
     Ok(found.filter(|batch| batch.end() - batch.position <= u64::from(how.batch_bytes_max)))
 }
 
-/// The batch with that offset, or the first behind it: looked for from where the offset index says.
+/// The batch that contains `offset`, or the first one after it. The offset index gives the position
+/// where the search starts.
 fn batch_with(
     segment: &Segment<'_>,
     offsets: &[u8],
@@ -176,7 +178,7 @@ fn batch_with(
     Ok(None)
 }
 
-/// What is wrong with a time index.
+/// The problems found in a time index.
 #[derive(Debug, Default)]
 struct TimeFindings {
     mismatches: Vec<String>,
@@ -230,7 +232,7 @@ impl TimeFindings {
     }
 }
 
-/// The largest timestamp of a batch's records, or what its header says if they cannot be read.
+/// The largest timestamp of a batch's records, or the header's maximum if they cannot be read.
 fn newest_timestamp(batch: &FoundBatch, segment: &Segment<'_>) -> i64 {
     let records = batch.records(segment.path).ok();
     let timestamps = records.and_then(|records| {
@@ -241,8 +243,8 @@ fn newest_timestamp(batch: &FoundBatch, segment: &Segment<'_>) -> i64 {
     newest.flatten().unwrap_or(batch.header.max_timestamp)
 }
 
-/// Whether an entry is one of the zeros that stand behind the last one in a file that was laid out
-/// in advance: only the first entry may point to the segment's begin.
+/// Whether an entry is zero padding after the last entry of a preallocated file. Only the first
+/// entry may point to the start of the segment.
 const fn is_unwritten(number: usize, offset: i64, base: i64) -> bool {
     0 < number && offset == base
 }

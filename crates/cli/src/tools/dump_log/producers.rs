@@ -1,5 +1,5 @@
-//! `.snapshot`: what a log remembers of its producers. Apache Kafka writes one row for each, its
-//! last batch; we write up to five, oldest first.
+//! `.snapshot`: the producer state of a log. Apache Kafka writes one row per producer, for its last
+//! batch. We write up to five, oldest first.
 
 use std::{fs, path::Path};
 
@@ -8,7 +8,7 @@ use odradek_storage::producer_state::{SnapshotRow, snapshot_rows};
 use super::{DumpError, optional};
 use crate::output;
 
-/// Prints each row, or tells that the file is damaged: a broker then reads more of the log instead.
+/// Prints each row, or reports a damaged file. A broker would then read more of the log instead.
 pub(super) fn dump(path: &Path) -> Result<(), DumpError> {
     let bytes = fs::read(path).map_err(DumpError::unreadable(path))?;
     match snapshot_rows(&bytes) {

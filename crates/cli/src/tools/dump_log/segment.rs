@@ -1,5 +1,5 @@
-//! `.log` files, batch by batch. A batch whose header can be read is printed, whatever is wrong
-//! with it; what cannot be read is told, and the next batch begins where this one's length says.
+//! `.log` files, batch by batch. Every batch with a readable header is printed, even if it is
+//! damaged. An unreadable batch is reported, and skipped by its length field.
 
 use std::{fs::File, os::unix::fs::FileExt, path::Path};
 
@@ -19,22 +19,22 @@ const MAGIC_AT: usize = 16;
 /// The shortest batch that any format had, without base offset and length.
 const BATCH_BYTES_MIN: i32 = 14;
 
-/// What to print of a segment.
+/// Options for dumping a segment.
 #[derive(Debug, Clone)]
 pub(super) struct How {
-    /// Each record, and not only each batch.
+    /// Print each record, not only each batch.
     pub(super) records: bool,
-    /// Of a record its offset, times and sizes.
+    /// Print each record's offset, times and sizes.
     pub(super) record_metadata: bool,
-    /// Of a record its key and value.
+    /// Print each record's key and value with this decoder.
     pub(super) contents: Option<Decoder>,
     /// How much of the file to read.
     pub(super) bytes_max: u64,
-    /// Whether to tell what follows the last whole batch.
+    /// Whether to report bytes after the last whole batch.
     pub(super) tells_trailing: bool,
 }
 
-/// A segment's file, read where it is asked for.
+/// A segment file, read by position.
 #[derive(Debug)]
 pub(super) struct Segment<'a> {
     pub(super) path: &'a Path,
@@ -42,11 +42,11 @@ pub(super) struct Segment<'a> {
     end: u64,
 }
 
-/// What a segment has at some position.
+/// The content of a segment at one position.
 #[derive(Debug)]
 pub(super) enum Found {
     Batch(FoundBatch),
-    /// Something as long as a batch.
+    /// A batch with a usable length and an unreadable header.
     Unreadable {
         end: u64,
         error: DumpError,
@@ -58,7 +58,7 @@ pub(super) enum Found {
 pub(super) struct FoundBatch {
     pub(super) position: u64,
     pub(super) header: BatchHeader,
-    /// The whole batch: what the length in its header says.
+    /// The whole batch, as long as its header says.
     bytes: Bytes,
 }
 
@@ -74,10 +74,11 @@ impl<'a> Segment<'a> {
         })
     }
 
-    /// The batch that begins there; `None` where no whole one does.
+    /// The batch at `position`; `None` if no whole batch begins there.
     ///
     /// # Errors
-    /// If the file cannot be read, or nobody knows where the next batch begins.
+    /// If the file cannot be read, or the length is invalid, so that the next batch cannot be
+    /// found.
     pub(super) fn batch_at(&self, position: u64) -> Result<Option<Found>, DumpError> {
         let damaged = |reason| DumpError::Batch {
             path: self.path.to_owned(),
@@ -143,7 +144,7 @@ impl FoundBatch {
         self.position + self.bytes.len() as u64
     }
 
-    /// The offset of its last record, as far as its header can be believed.
+    /// The offset of the last record, according to the header.
     pub(super) fn last_offset(&self) -> i64 {
         let delta = i64::from(self.header.last_offset_delta);
         self.header.base_offset.wrapping_add(delta)
@@ -165,7 +166,7 @@ impl FoundBatch {
         BatchRecords::read(&batch).map_err(|error| self.bad_record(path, 1, error.to_string()))
     }
 
-    /// Says which record is damaged, counted from 1.
+    /// The error for a damaged record. `ordinal` counts from 1.
     pub(super) fn bad_record(&self, path: &Path, ordinal: usize, reason: String) -> DumpError {
         DumpError::Record {
             path: path.to_owned(),
@@ -199,7 +200,7 @@ pub(super) fn dump(path: &Path, how: &How) -> Result<(), DumpError> {
     })
 }
 
-/// Prints batches up to the first that is not whole, and returns where that begins.
+/// Prints batches up to the first incomplete one, and returns its position.
 fn dump_batches(
     segment: &Segment<'_>,
     how: &How,
@@ -258,7 +259,7 @@ fn batch_line(batch: &FoundBatch) -> String {
     )
 }
 
-/// The sequence number of the record at that distance from the first; -1 stays -1.
+/// The sequence number of the record at `offset_delta`; -1 stays -1.
 fn sequence(header: &BatchHeader, offset_delta: i32) -> i32 {
     if header.base_sequence < 0 {
         return header.base_sequence;
@@ -334,13 +335,13 @@ fn marker_text(marker: EndTransactionMarker) -> String {
     format!("endTxnMarker: {outcome} coordinatorEpoch: {epoch}")
 }
 
-/// What is wrong with a segment.
+/// The problems found in a segment.
 #[derive(Debug, Default)]
 struct Findings {
     last_offset: Option<i64>,
-    /// Offsets that do not follow each other: where compaction was at work, or damage.
+    /// Non-consecutive offsets, caused by compaction or by damage.
     gaps: Vec<(i64, i64)>,
-    /// Batches of which not everything could be printed.
+    /// The number of batches that could not be printed completely.
     damaged_batches: usize,
 }
 
@@ -354,7 +355,7 @@ impl Findings {
         self.last_offset = Some(offset);
     }
 
-    /// Tells of damage beside the lines to which it belongs.
+    /// Reports damage at once, so that it appears next to the related output.
     fn damaged(&mut self, error: &DumpError) {
         self.damaged_batches += 1;
         output::flush();

@@ -1,11 +1,11 @@
-//! Which partitions are meant. Pure.
+//! Selects partitions by the options. Pure.
 
 use crate::topic_filter::TopicFilter;
 
-/// Partitions of any cluster.
+/// A filter for partitions.
 #[derive(Debug)]
 pub(crate) struct Selection {
-    /// One of them has to match.
+    /// A partition is selected if any rule matches.
     rules: Vec<Rule>,
 }
 
@@ -20,7 +20,7 @@ struct Rule {
 #[derive(Debug, PartialEq, Eq)]
 enum Partitions {
     These(Vec<i32>),
-    /// From the first, up to but without the second.
+    /// From the first number (inclusive) to the second (exclusive).
     Range(Option<i32>, Option<i32>),
 }
 
@@ -56,7 +56,7 @@ impl Selection {
         Ok(Self { rules })
     }
 
-    /// Whether that partition is meant.
+    /// Whether the partition is selected.
     pub(crate) fn contains(&self, topic: &str, partition: i32) -> bool {
         self.rules.iter().any(|rule| {
             let is_meant = match &rule.partitions {

@@ -1,6 +1,6 @@
 //! Adding a controller to the metadata quorum, and removing one.
 //!
-//! Who is added is read from the controller's own files, so that nobody has to copy ids.
+//! The ids of a new controller are read from its own files, so that nobody has to copy them.
 
 use std::path::Path;
 
@@ -18,7 +18,7 @@ use crate::{
 struct Controller {
     node_id: i32,
     directory_id: Uuid,
-    /// Where other controllers reach it, each with its name.
+    /// The name and the advertised address of each controller listener.
     listeners: Vec<(String, Address)>,
 }
 
@@ -60,7 +60,7 @@ pub(super) async fn add(connection: &ClientOptions, dry_run: bool) -> Result<(),
     Ok(())
 }
 
-/// Reads the options that say who leaves.
+/// Parses the ids of the controller to remove.
 pub(super) fn parse(node_id: i32, directory_id: &str) -> Result<(i32, Uuid), String> {
     if node_id < 0 {
         return Err(format!("--controller-id is negative: {node_id}"));
@@ -81,7 +81,7 @@ pub(super) async fn remove(
         let removed = admin.remove_raft_voter(node_id, directory_id).await;
         removed.map_err(|error| error.to_string())?;
     }
-    // The second blank of each is Kafka's.
+    // Both texts end with an extra space, as in Kafka's output.
     let done = if dry_run {
         "DRY RUN of removing "
     } else {
@@ -94,9 +94,9 @@ pub(super) async fn remove(
     Ok(())
 }
 
-/// An even number of controllers survives no more failures than one less.
+/// Warns of an even number of voters, which tolerates no more failures than one voter fewer.
 async fn warn_if_even(admin: &Admin, more: isize) {
-    // Whatever is wrong with the cluster, the change itself will tell.
+    // Ignore errors here: the change itself will report them.
     let Ok(quorum) = admin.describe_quorum().await else {
         return;
     };
@@ -119,7 +119,7 @@ fn read(file: &PropertiesFile) -> Result<Controller, String> {
     })
 }
 
-/// What the controller's folder was called when it was formatted.
+/// Reads the directory id that formatting wrote to the controller's `meta.properties`.
 fn directory_id(file: &PropertiesFile) -> Result<Uuid, String> {
     let folder = ["metadata.log.dir", "log.dirs", "log.dir"]
         .into_iter()
@@ -135,7 +135,7 @@ fn directory_id(file: &PropertiesFile) -> Result<Uuid, String> {
     id.ok_or_else(|| format!("{shown} has no directory.id."))
 }
 
-/// The listeners that are for controllers, as others dial them.
+/// The controller listeners, with their advertised addresses.
 fn listeners(file: &PropertiesFile) -> Result<Vec<(String, Address)>, String> {
     let names = file.get("controller.listener.names");
     let names: Vec<_> = names

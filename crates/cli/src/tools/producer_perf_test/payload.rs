@@ -1,17 +1,17 @@
-//! What the records of the test hold.
+//! The values of the test records.
 
 use std::fs;
 
 use bytes::Bytes;
 
-/// Random letters from which values are cut. So many that those of a batch hardly ever overlap:
-/// otherwise compression would look better than it is.
+/// The size of the pool of random letters that values are cut from. It is large, so that values in
+/// one batch rarely overlap. Otherwise compression would look better than it is.
 const POOL_BYTES: usize = 8 * 1024 * 1024;
 
 /// Values of records.
 #[derive(Debug)]
 pub(crate) enum Payload {
-    /// That many random letters.
+    /// `size` random letters.
     Random { size: usize, pool: Bytes },
     /// One of these, at random.
     OneOf(Vec<Bytes>),
@@ -20,7 +20,7 @@ pub(crate) enum Payload {
 }
 
 impl Payload {
-    /// Values of that size.
+    /// Random values of `size` bytes.
     pub(crate) fn random(size: usize) -> Self {
         let letters = std::iter::repeat_with(|| fastrand::u8(b'A'..=b'Z'));
         Self::Random {
@@ -39,7 +39,7 @@ impl Payload {
         Ok(Self::OneOf(parts))
     }
 
-    /// The value of a record, the `number`th from 0 on.
+    /// The value of record `number`, counted from 0.
     pub(crate) fn value(&self, number: u64) -> Bytes {
         match self {
             Self::Random { size, pool } => {
@@ -55,7 +55,7 @@ impl Payload {
     }
 }
 
-/// What is empty at the end does not count, as where Java splits.
+/// Splits `text` and drops trailing empty parts, like Java's `split`.
 fn parts(text: &str, delimiter: &str) -> Vec<Bytes> {
     let delimiter = delimiter.replace("\\n", "\n").replace("\\t", "\t");
     let mut parts: Vec<_> = text

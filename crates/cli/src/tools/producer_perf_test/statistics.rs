@@ -1,15 +1,15 @@
-//! How fast records were acknowledged, in the lines of Kafka's tool. Pure: times are since the
-//! begin of the test.
+//! Producer throughput and latency, in the format of Kafka's tool. Pure: times count from the start
+//! of the test.
 
 use std::time::Duration;
 
-/// Latencies kept for percentiles: enough for the 99.9th, few enough for any length of a test.
+/// The most latencies kept for percentiles. This is enough for the 99.9th, and limits the memory.
 const SAMPLES_MAX: u64 = 500_000;
 
-/// What Kafka's tools call a MB.
+/// The size of one MB in Kafka's tools.
 const MB: f64 = 1_048_576.0;
 
-/// Records of some time.
+/// The totals of one period.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 struct Sum {
     begun: Duration,
@@ -34,7 +34,7 @@ impl Sum {
         self.latency_ms_max = self.latency_ms_max.max(latency_ms);
     }
 
-    /// Records and MB, each per second.
+    /// Records per second and MB per second.
     fn rates(&self, now: Duration) -> (f64, f64) {
         let seconds = now.saturating_sub(self.begun).as_secs_f64();
         let records = self.records as f64;
@@ -50,20 +50,20 @@ fn per(amount: f64, seconds: f64) -> f64 {
     if amount == 0.0 { 0.0 } else { amount / seconds }
 }
 
-/// All records from some time on.
+/// The statistics of all records since a start time.
 #[derive(Debug)]
 pub(crate) struct Statistics {
     name: &'static str,
     sum: Sum,
     window: Sum,
-    /// Every how many records one latency is kept.
+    /// One latency is kept for every `sample_every` records.
     sample_every: u64,
     samples: Vec<u32>,
 }
 
 impl Statistics {
-    /// Begins to count. `name` is what the summary calls the records, of which that many are
-    /// expected.
+    /// Starts counting. `name` is the word for the records in the summary. `records` is their
+    /// expected number.
     pub(crate) fn begin(name: &'static str, records: u64, now: Duration) -> Self {
         Self {
             name,
@@ -74,7 +74,7 @@ impl Statistics {
         }
     }
 
-    /// One record more was acknowledged.
+    /// Counts one acknowledged record.
     pub(crate) fn add(&mut self, latency: Duration, bytes: u64) {
         let latency_ms = latency.as_millis() as u64;
         if self.sum.records.is_multiple_of(self.sample_every) {
@@ -85,7 +85,7 @@ impl Statistics {
         self.window.add(latency_ms, bytes);
     }
 
-    /// The line about what came since the last of these lines.
+    /// The line for the current reporting window. Starts the next window.
     pub(crate) fn window_line(&mut self, now: Duration) -> String {
         let window = std::mem::replace(&mut self.window, Sum::begin(now));
         let (records, mb) = window.rates(now);
@@ -98,12 +98,12 @@ impl Statistics {
         )
     }
 
-    /// When the next of these lines is due.
+    /// The end of the current reporting window.
     pub(crate) fn window_ends(&self, interval: Duration) -> Duration {
         self.window.begun + interval
     }
 
-    /// The line about all of it.
+    /// The summary line for all records.
     pub(crate) fn summary_line(&mut self, now: Duration) -> String {
         self.samples.sort_unstable();
         let (records, mb) = self.sum.rates(now);
@@ -120,7 +120,7 @@ impl Statistics {
         )
     }
 
-    /// Of samples that are sorted.
+    /// The samples must be sorted.
     fn percentile(&self, thousandths: usize) -> u32 {
         let index = self.samples.len() * thousandths / 1_000;
         self.samples.get(index).copied().unwrap_or_default()

@@ -1,7 +1,7 @@
-//! A plan that spreads partitions evenly over the brokers that somebody names.
+//! A plan that spreads partitions evenly over the given brokers.
 //!
-//! Only the refusals are Kafka's. Its tool deals all partitions out anew; here a partition stays
-//! where it is unless it has to move.
+//! Only the error messages match Kafka's. Kafka's tool assigns all partitions again. Here a
+//! partition stays where it is unless it has to move.
 
 use odradek_client::{TopicPartition, admin::offsets::ByPartition};
 use odradek_placement::moves::{Goal, Host, NoRoom, Partition, plan};
@@ -33,7 +33,7 @@ impl From<NoRoom> for PlacementError {
     }
 }
 
-/// Brokers for each partition, as many as it has now, preferred leader first.
+/// The new replicas of each partition, preferred leader first. The replication factor is kept.
 pub(super) fn spread(
     current: &ByPartition<Vec<i32>>,
     brokers: &[Broker],

@@ -1,4 +1,4 @@
-//! Which partition shall live where: the file of JSON, read and printed. Its form is Kafka's.
+//! Reads and prints the reassignment JSON file, in Kafka's format.
 
 use std::collections::BTreeSet;
 
@@ -8,28 +8,28 @@ use serde_json::Value;
 
 use crate::json_file::{self, JsonError};
 
-/// In place of a directory: whichever the broker chooses.
+/// Used instead of a directory to let the broker choose.
 pub(super) const ANY_DIRECTORY: &str = "any";
 
-/// The only version of the file's form.
+/// The only version of the file format.
 const VERSION: i64 = 1;
 
-/// Where partitions shall live, or do.
+/// The planned or current assignment of partitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Plan {
     pub(super) partitions: ByPartition<Planned>,
 }
 
-/// Where one partition shall live, or does.
+/// The planned or current assignment of one partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Planned {
     /// The brokers, preferred leader first.
     pub(super) replicas: Vec<i32>,
-    /// The directory on each of them, in their order.
+    /// The log directory of each replica, in the same order.
     pub(super) log_dirs: Vec<String>,
 }
 
-/// What is wrong with a plan.
+/// Why a plan is invalid.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum PlanError {
     #[error(transparent)]
@@ -102,7 +102,7 @@ impl Plan {
         })
     }
 
-    /// Refuses what can never be carried out.
+    /// Refuses an empty plan, empty replica lists and duplicate replicas.
     pub(super) fn check(&self) -> Result<(), PlanError> {
         if self.partitions.is_empty() {
             return Err(PlanError::Empty);
@@ -129,7 +129,7 @@ impl Plan {
         }
     }
 
-    /// The file.
+    /// The plan as JSON.
     pub(super) fn to_json(&self) -> String {
         let partitions =
             self.partitions
@@ -147,7 +147,7 @@ impl Plan {
         serde_json::to_string(&file).expect("names and numbers are always JSON")
     }
 
-    /// The topics it speaks of.
+    /// The topics in the plan.
     pub(super) fn topics(&self) -> BTreeSet<String> {
         self.partitions
             .keys()
@@ -155,7 +155,7 @@ impl Plan {
             .collect()
     }
 
-    /// The brokers it wants replicas on.
+    /// The brokers that have replicas in the plan.
     pub(super) fn brokers(&self) -> BTreeSet<i32> {
         let planned = self.partitions.values();
         planned.flat_map(|it| it.replicas.iter().copied()).collect()
@@ -163,7 +163,7 @@ impl Plan {
 }
 
 impl Planned {
-    /// Whether its replica on that broker is in that directory.
+    /// Whether the replica on `broker` is in `directory`.
     pub(super) fn is_in(&self, broker: i32, directory: &str) -> bool {
         let mut replicas = self.replicas.iter().zip(&self.log_dirs);
         replicas.any(|(id, log_dir)| *id == broker && log_dir == directory)
@@ -190,7 +190,7 @@ pub(super) fn parse_topics(text: &str) -> Result<BTreeSet<String>, PlanError> {
     }
 }
 
-/// A file need not say its version, but may say no other.
+/// The version is optional. If it is present, it must be the supported one.
 fn check_version(file: &Value) -> Result<(), PlanError> {
     match file.get("version") {
         Some(version) if version.as_i64() != Some(VERSION) => {

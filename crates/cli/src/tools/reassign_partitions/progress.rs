@@ -1,4 +1,4 @@
-//! How far moves have come.
+//! The progress of reassignments.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -13,7 +13,7 @@ use crate::{
     tools::{joined, throttle},
 };
 
-/// Lists every move under way.
+/// Lists all reassignments in progress.
 pub(super) async fn list(admin: &Admin) -> Result<(), Failure> {
     let ongoing = admin.list_reassignments(None).await?;
     if ongoing.is_empty() {
@@ -27,8 +27,8 @@ pub(super) async fn list(admin: &Admin) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Tells how far each partition of a plan has come. When all have come to rest, the throttles go,
-/// unless they shall stay.
+/// Prints the state of each partition of a plan. If none is still moving, removes the throttles,
+/// unless `preserve_throttles` is set.
 pub(super) async fn verify(
     admin: &Admin,
     plan: &Plan,
@@ -48,7 +48,7 @@ pub(super) async fn verify(
     Ok(())
 }
 
-/// The replicas of the partitions of a plan that there are.
+/// The current replicas of the plan's topics. Missing topics are skipped.
 async fn present(admin: &Admin, plan: &Plan) -> Result<ByPartition<Vec<i32>>, Failure> {
     let topics: Vec<_> = plan.topics().into_iter().collect();
     let mut present = ByPartition::new();

@@ -1,7 +1,7 @@
-//! Carries a plan out: begins moves, a few at a time for each broker, and waits for them.
+//! Executes a plan: starts moves, a few at a time for each broker, and waits for them.
 //!
-//! Nothing depends on this process. What has begun goes on in the cluster without it, and the next
-//! plan holds what is left.
+//! This process may end at any time. Started moves continue in the cluster, and the next plan
+//! contains the remaining ones.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,19 +22,19 @@ use crate::{
     tools::{joined, reason},
 };
 
-/// Between two looks at the cluster.
+/// The time between two progress checks.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// After so long without a byte somebody should know.
+/// The tool warns if no byte was copied for this long.
 const STALL_LIMIT: Duration = Duration::from_secs(30);
 
-/// Moves that have begun.
+/// Moves in progress.
 type Moving<'a> = BTreeMap<TopicPartition, Move<'a>>;
 
-/// How far a plan has come.
+/// The progress of a plan.
 struct Execution<'a> {
     admin: &'a Admin,
-    /// Not begun yet.
+    /// Moves that have not started yet.
     left: Vec<Move<'a>>,
     moving: Moving<'a>,
     arrived: BTreeSet<TopicPartition>,
@@ -42,12 +42,12 @@ struct Execution<'a> {
     refused: usize,
     bar: ProgressBar,
     copied: u64,
-    /// When `copied` last grew, or somebody was told that it does not.
+    /// When `copied` last grew, or the last stall warning was printed.
     copied_at: Instant,
 }
 
-/// Carries out what is `left`, so that no broker copies more than `most` partitions at a time, and
-/// waits for the end of these moves and of those under way.
+/// Executes the moves in `left`. No broker copies more than `most` partitions at a time. Waits
+/// until these moves and the ones in `under_way` are complete.
 pub(super) async fn carry_out(
     admin: &Admin,
     under_way: Vec<Move<'_>>,
@@ -88,9 +88,10 @@ fn by_partition(moves: Vec<Move<'_>>) -> Moving<'_> {
 }
 
 impl<'a> Execution<'a> {
-    /// Looks what has arrived, begins what may begin, and pauses. Returns whether all is done.
+    /// Notes completed moves, starts the next ones, and sleeps. Returns whether all are done.
     ///
-    /// To be dropped only with the whole execution: it may have begun moves that it has not noted.
+    /// Cancel this only together with the whole execution: it may have started moves that it has
+    /// not recorded.
     async fn go_on(&mut self, most: usize) -> Result<bool, Error> {
         let under_way = self.admin.list_reassignments(None).await?;
         let known = std::mem::take(&mut self.moving).into_iter();
@@ -113,7 +114,7 @@ impl<'a> Execution<'a> {
         Ok(false)
     }
 
-    /// Asks for these moves. One that is refused keeps no other from its way.
+    /// Starts these moves. A refused move does not stop the others.
     async fn begin(&mut self, moves: Vec<Move<'a>>) {
         if moves.is_empty() {
             return;
@@ -132,7 +133,7 @@ impl<'a> Execution<'a> {
         }
     }
 
-    /// Shows how much was copied, and says when nothing is.
+    /// Updates the progress bar, and warns if the copying has stalled.
     async fn watch(&mut self) {
         let receiving = self.moving.values().flat_map(Move::new_brokers).copied();
         let receiving: BTreeSet<i32> = receiving.collect();
@@ -162,7 +163,7 @@ impl<'a> Execution<'a> {
         }
     }
 
-    /// Why nothing is copied, as far as that can be told.
+    /// The stall warning, with the likely cause.
     fn stall(&self, silent: &[i32]) -> String {
         let waits_for = |it: &&Move<'_>| it.new_brokers().any(|id| silent.contains(id));
         let waiting = self.moving.values().find(waits_for);
@@ -179,7 +180,7 @@ impl<'a> Execution<'a> {
         format!("{partition} waits, and nothing was copied for {seconds} s. {why}.")
     }
 
-    /// Somebody wants to end this program.
+    /// Explains what happens to the moves when a signal ends this program.
     fn leave(&self) {
         output::error(&format!(
             "{} partition(s) move on without this program, and {} have not begun. The same command \
@@ -191,7 +192,7 @@ impl<'a> Execution<'a> {
 
     async fn finish(self) -> Outcome {
         if !self.arrived.is_empty() {
-            // Where that fails, the cluster does it by itself a little later.
+            // If this fails, the cluster elects the preferred leaders itself a little later.
             let preferred = Election::Preferred;
             self.admin.elect_leaders(preferred, &self.arrived).await;
         }

@@ -1,4 +1,4 @@
-//! The cluster as a plan begins with it: which brokers there are, and where partitions are.
+//! The input of a plan: the brokers of the cluster, and the replicas of each partition.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use odradek_client::{
 };
 use odradek_placement::moves::{Host, Move, Partition};
 
-/// What keeps new replicas away from a broker: a cordon (KIP-1066), or its removal.
+/// Config keys that keep new replicas off a broker: a cordon (KIP-1066), or its removal.
 const NO_MORE_REPLICAS: [&str; 2] = ["cordoned.log.dirs", "broker.leaving"];
 
 /// See the module's documentation.
@@ -22,20 +22,20 @@ pub(super) struct Observation {
     pub(super) partitions: ByPartition<Place>,
 }
 
-/// Where a partition is, or is going.
+/// The replicas of a partition. During a reassignment, the target replicas.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Place {
     /// Preferred leader first.
     replicas: Vec<i32>,
-    /// Where it was before, if it is on its way.
+    /// The original replicas, if a reassignment is in progress.
     from: Option<Vec<i32>>,
     /// The size of its largest replica.
     bytes: u64,
 }
 
 impl Observation {
-    /// What a plan is made of. `wanted` says how many replicas a partition of that topic with so
-    /// many shall have; `None` if it stays as it is.
+    /// The partitions as input for a plan. `wanted` maps a topic and the current replica count to
+    /// the target count, or to `None` if the partition must not change.
     pub(super) fn to_plan(
         &self,
         wanted: impl Fn(&str, usize) -> Option<usize>,
@@ -55,7 +55,7 @@ impl Observation {
         self.partitions.keys().map(|at| &*at.topic)
     }
 
-    /// The moves that have begun and not come to their end.
+    /// The moves in progress.
     pub(super) fn under_way(&self) -> Vec<Move<'_>> {
         let moving = self.partitions.iter().filter_map(|(at, place)| {
             Some(Move {
@@ -70,10 +70,10 @@ impl Observation {
     }
 }
 
-/// Asks the cluster.
+/// Reads the current state from the cluster.
 pub(super) async fn observe(admin: &Admin) -> Result<Observation, Error> {
     let cluster = match admin.describe_cluster_with_fenced().await {
-        // Brokers before Kafka 4.0 tell only of those that serve.
+        // Brokers before Kafka 4.0 cannot list fenced brokers.
         Err(error) if error.code() == Some(ErrorCode::UnsupportedVersion) => {
             admin.describe_cluster().await?
         }
@@ -88,7 +88,7 @@ pub(super) async fn observe(admin: &Admin) -> Result<Observation, Error> {
         rack: broker.rack,
     });
     let hosts = hosts.collect();
-    // Before and after: a partition that begins or ends to move meanwhile is in one of the two.
+    // List before and after, to catch a reassignment that starts or ends in between.
     let mut moving = admin.list_reassignments(None).await?;
     let topics = admin.list_topics().await?;
     moving.extend(admin.list_reassignments(None).await?);
@@ -113,7 +113,7 @@ pub(super) async fn observe(admin: &Admin) -> Result<Observation, Error> {
     })
 }
 
-/// Those of these brokers that get no new replicas.
+/// The subset of `brokers` that gets no new replicas.
 async fn cordoned(admin: &Admin, brokers: &[i32]) -> Result<BTreeSet<i32>, Error> {
     let resources: Vec<_> = brokers
         .iter()
@@ -137,7 +137,7 @@ async fn cordoned(admin: &Admin, brokers: &[i32]) -> Result<BTreeSet<i32>, Error
     Ok(cordoned)
 }
 
-/// The size of each partition's largest replica on these brokers, as far as they tell.
+/// The size of each partition's largest replica on these brokers. Ignores brokers that fail.
 async fn sizes(admin: &Admin, brokers: &[i32]) -> BTreeMap<TopicPartition, u64> {
     let mut sizes = BTreeMap::new();
     for directories in admin.describe_log_dirs(brokers).await.into_values() {

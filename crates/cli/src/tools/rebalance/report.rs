@@ -1,5 +1,5 @@
-//! What a plan means, for people: which partitions move, what each broker has before and after, how
-//! much is copied and how long that takes. Pure.
+//! Describes a plan for people: the partitions that move, each broker's load before and after, the
+//! bytes to copy and the estimated time. Pure.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -10,11 +10,11 @@ use crate::{
     tools::joined,
 };
 
-/// How fast a broker copies where nobody limits it, for the estimate: an ordinary disk under load,
-/// in bytes per second.
+/// The assumed copy rate of a broker without a throttle, in bytes per second: an ordinary disk
+/// under load.
 const USUAL_RATE: u64 = 50_000_000;
 
-/// What a broker has.
+/// The load of one broker.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 struct Load {
     replicas: usize,
@@ -41,7 +41,7 @@ pub(super) fn moves(moves: &[Move<'_>]) -> Table {
     table
 }
 
-/// What each broker has before and after the moves.
+/// The load of each broker before and after the moves.
 pub(super) fn brokers(hosts: &[Host], partitions: &[Partition<'_>], moves: &[Move<'_>]) -> Table {
     let mut before = BTreeMap::new();
     for it in partitions {
@@ -90,7 +90,7 @@ fn change(before: &str, after: &str) -> String {
     }
 }
 
-/// How much moves, and how long that takes if nobody copies faster than `throttle`.
+/// The amount of data that moves, and the estimated time at the rate `throttle`.
 pub(super) fn summary(moves: &[Move<'_>], throttle: Option<u64>) -> String {
     let copied: u64 = moves.iter().map(Move::copied_bytes).sum();
     let partitions = match moves.len() {
@@ -106,7 +106,7 @@ pub(super) fn summary(moves: &[Move<'_>], throttle: Option<u64>) -> String {
             *received.entry(*broker).or_default() += it.bytes;
         }
     }
-    // Brokers copy side by side: the one that gets most is the last.
+    // Brokers copy in parallel, so the one that receives the most finishes last.
     let most = received.values().max().copied().unwrap_or(0);
     let rate = throttle.unwrap_or(USUAL_RATE).max(1);
     format!(

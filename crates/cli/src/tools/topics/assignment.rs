@@ -3,7 +3,7 @@
 /// The brokers of each partition, preferred leader first.
 pub(super) type Assignment = Vec<Vec<i32>>;
 
-/// Why an assignment makes no sense, in Kafka's words.
+/// Why an assignment is invalid. The messages match Kafka's.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum BadAssignment {
     #[error("For input string: \"{0}\"")]
@@ -14,7 +14,7 @@ pub(super) enum BadAssignment {
     Uneven { partition: usize, brokers: Vec<i32> },
 }
 
-/// Reads an assignment. All partitions have as many replicas.
+/// Reads an assignment. All partitions must have the same number of replicas.
 pub(super) fn parse(text: &str) -> Result<Assignment, BadAssignment> {
     let mut assignment = Assignment::new();
     for (partition, brokers) in text.split(',').enumerate() {

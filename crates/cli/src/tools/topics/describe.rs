@@ -86,7 +86,7 @@ impl Options {
     }
 }
 
-/// Every config that is not the built-in default, whoever set it.
+/// Every config that is not the built-in default, from any source.
 fn overrides(configs: &[ConfigValue]) -> String {
     let set = configs
         .iter()
@@ -95,7 +95,7 @@ fn overrides(configs: &[ConfigValue]) -> String {
     set.collect::<Vec<_>>().join(",")
 }
 
-/// `min.insync.replicas`; 1 where it cannot be seen, which is Kafka's default.
+/// `min.insync.replicas`, or Kafka's default of 1 if the config cannot be read.
 fn in_sync_min(configs: &[ConfigValue]) -> usize {
     let config = configs
         .iter()

@@ -105,7 +105,7 @@ pub(crate) struct Options {
     partition_size_limit_per_response: i32,
 }
 
-/// What Kafka's tool calls a failure, in its words.
+/// The errors of the tool, with the messages of Kafka's tool.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
     #[error("{}", reason(.0))]
@@ -113,7 +113,7 @@ enum Failure {
     #[error("Topic '{name}' does not exist as expected")]
     NoSuchTopic {
         name: String,
-        /// One that exists.
+        /// An existing topic with a similar name.
         meant: Option<String>,
     },
     #[error("TopicId '{0}' does not exist as expected")]
@@ -184,7 +184,7 @@ async fn act(admin: &Admin, options: &Options) -> Result<(), Failure> {
     let topics = selected(admin, options).await?;
     if options.list {
         let names: Vec<_> = topics.keys().map(AsRef::as_ref).collect();
-        // One empty line where there is none, as Kafka's tool has it.
+        // Without topics this prints one empty line, like Kafka's tool.
         output::line(&names.join("\n"));
         Ok(())
     } else if options.describe {
@@ -254,7 +254,7 @@ async fn alter(admin: &Admin, options: &Options, topics: Topics) -> Result<(), F
     let growing = topics.into_values().map(|topic| NewPartitions {
         topic: topic.name.to_string(),
         total: options.partitions.unwrap_or_default(),
-        // It is told for all partitions, and counts for the new ones.
+        // The option lists all partitions, but applies only to the new ones.
         assignments: assignments
             .iter()
             .skip(topic.partitions.len())
@@ -285,8 +285,8 @@ fn first_failure(results: Vec<(String, Result<(), Error>)>) -> Result<(), Failur
 
 type Topics = BTreeMap<Arc<str>, Topic>;
 
-/// The topics that are meant. Those that are asked for by name or id have to exist, unless
-/// `--if-exists`, or `--list`, which then lists none.
+/// The selected topics. A topic that is given by name or id must exist, except with `--if-exists`
+/// or `--list`.
 async fn selected(admin: &Admin, options: &Options) -> Result<Topics, Failure> {
     let filter = options.topic.as_deref().map(TopicFilter::parse);
     let filter = filter.transpose()?;
@@ -294,7 +294,7 @@ async fn selected(admin: &Admin, options: &Options) -> Result<Topics, Failure> {
     let mut topics = all.clone();
     topics.retain(|_, topic| !(options.exclude_internal && topic.internal));
     let is_optional = options.list || options.if_exists;
-    // As in Kafka's tool, an id goes before a name.
+    // As in Kafka's tool, an id takes precedence over a name.
     if let Some(id) = options.topic_id.as_ref().filter(|_| options.describe) {
         topics.retain(|_, topic| uuid_text(topic.id) == *id);
         if topics.is_empty() && !is_optional {

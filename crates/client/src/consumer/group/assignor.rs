@@ -5,17 +5,17 @@ use crate::assignors::{Assignments, Demand, range, round_robin, sticky};
 /// An assignor. See [`crate::assignors`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Assignor {
-    /// Topic by topic, each member a range.
+    /// Gives each member a range of the partitions of each topic.
     Range,
-    /// One partition after the other, like cards.
+    /// Gives the partitions to the members in turns.
     RoundRobin,
-    /// Evenly, and as few as possible move (KIP-54).
+    /// Assigns evenly, and moves as few partitions as possible (KIP-54).
     Sticky,
-    /// The same, and what does not move is read on during a rebalance (KIP-429).
+    /// Like `Sticky`, but partitions that do not move are still read during a rebalance (KIP-429).
     CooperativeSticky,
 }
 
-/// Where the Java client's assignors are.
+/// The Java package of the Java client's assignors.
 const JAVA_PACKAGE: &str = "org.apache.kafka.clients.consumer.";
 
 impl Assignor {
@@ -36,7 +36,7 @@ impl Assignor {
         }
     }
 
-    /// The Java client's class, by which its users configure it.
+    /// The class name that users of the Java client configure.
     const fn java_class(self) -> &'static str {
         match self {
             Self::Range => "RangeAssignor",
@@ -46,21 +46,21 @@ impl Assignor {
         }
     }
 
-    /// By its name in the group protocol, or the name of its Java class.
+    /// Finds an assignor by its name in the group protocol, or by its Java class name.
     pub fn by_name(name: &str) -> Option<Self> {
         let class = name.strip_prefix(JAVA_PACKAGE);
         let mut all = Self::ALL.into_iter();
         all.find(|assignor| assignor.name() == name || class == Some(assignor.java_class()))
     }
 
-    /// A list separated by commas, as in `partition.assignment.strategy`.
+    /// Parses a comma-separated list, as in `partition.assignment.strategy`.
     pub(crate) fn parse_list(text: &str) -> Result<Vec<Self>, String> {
         let each = text.split(',').map(|name| Self::by_name(name.trim()));
         let list: Option<Vec<Self>> = each.collect();
         list.ok_or_else(|| "a list of range, roundrobin, sticky and cooperative-sticky".to_owned())
     }
 
-    /// Shares the partitions.
+    /// Assigns the partitions.
     pub fn assign(self, demand: &Demand) -> Assignments {
         match self {
             Self::Range => range::assign(demand),
@@ -71,8 +71,8 @@ impl Assignor {
     }
 }
 
-/// Whether members with these assignors keep what they have during a rebalance. One that cannot
-/// decides for all: what it assigns may give a partition away that its owner still reads.
+/// Whether a member keeps its partitions during a rebalance. All assignors must be cooperative,
+/// because an eager one may give away a partition that its owner still reads.
 pub(crate) fn is_cooperative(assignors: &[Assignor]) -> bool {
     let mut all = assignors.iter();
     !assignors.is_empty() && all.all(|assignor| *assignor == Assignor::CooperativeSticky)

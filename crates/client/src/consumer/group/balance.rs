@@ -46,7 +46,7 @@ pub(crate) fn counts<'a>(image: &ClusterImage, names: impl Iterator<Item = &'a S
     each.collect()
 }
 
-/// What a member says of itself in each of the ways of sharing that it knows.
+/// The protocols of a JoinGroup request: the member's subscription, encoded for each assignor.
 pub(crate) fn protocols(
     assignors: &[Assignor],
     topics: &BTreeSet<String>,
@@ -71,7 +71,7 @@ pub(crate) fn protocols(
     each.collect()
 }
 
-/// What the members of a group want. A member that cannot be understood wants nothing.
+/// The assignor's input for these members. An unreadable subscription counts as empty.
 pub(crate) fn demand(
     assignor: Assignor,
     members: &[JoinGroupResponseMember],
@@ -95,7 +95,7 @@ pub(crate) fn demand(
     }
 }
 
-/// Everything that somebody in the group subscribes to.
+/// All topics that any member subscribes to.
 pub(crate) fn topics_of_all(members: &[JoinGroupResponseMember]) -> BTreeSet<String> {
     let each = members.iter();
     let subscriptions = each.filter_map(|member| Subscription::decode(&member.metadata).ok());
@@ -104,7 +104,7 @@ pub(crate) fn topics_of_all(members: &[JoinGroupResponseMember]) -> BTreeSet<Str
         .collect()
 }
 
-/// What the leader hands out.
+/// Encodes the assignments for the leader's SyncGroup request.
 pub(crate) fn handed_out(
     assignments: &Assignments,
 ) -> Result<Vec<SyncGroupRequestAssignment>, Error> {
@@ -143,7 +143,8 @@ fn wants(assignor: Assignor, instance_id: Option<String>, subscription: Subscrip
     let told = subscription.user_data.unwrap_or_default();
     let (owned, generation) = match assignor {
         Assignor::Range | Assignor::RoundRobin => (BTreeSet::new(), NO_GENERATION),
-        // It has given up everything before it joined: only the user data tells.
+        // An eager member revokes everything before it joins, so only the user data has its
+        // partitions.
         Assignor::Sticky => read_previous(&told).unwrap_or((BTreeSet::new(), NO_GENERATION)),
         Assignor::CooperativeSticky => {
             let generation = if subscription.generation_id == NO_GENERATION {
@@ -173,7 +174,7 @@ fn user_data(assignor: Assignor, previous: &Previous) -> Option<Bytes> {
     }
 }
 
-/// The topics, each with its partitions, then the generation (KIP-341).
+/// Encodes the topics, each with its partitions, then the generation (KIP-341).
 fn write_previous(previous: &Previous) -> Bytes {
     let topics = grouped(&previous.partitions);
     let mut bytes = Vec::new();
@@ -190,7 +191,7 @@ fn write_previous(previous: &Previous) -> Bytes {
     bytes.into()
 }
 
-/// The same back; older members leave out the generation.
+/// Decodes the output of `write_previous`. Older members leave out the generation.
 fn read_previous(bytes: &Bytes) -> Option<(BTreeSet<TopicPartition>, i32)> {
     let mut bytes = &**bytes;
     let mut partitions = BTreeSet::new();
@@ -213,7 +214,7 @@ fn take_i32(bytes: &mut &[u8]) -> Option<i32> {
     Some(i32::from_be_bytes(*number))
 }
 
-/// What cooperative members add is the generation alone; anything else is not theirs.
+/// Decodes the user data of a cooperative member: only the generation. Other data gives `None`.
 fn read_generation(bytes: &Bytes) -> Option<i32> {
     Some(i32::from_be_bytes((**bytes).try_into().ok()?))
 }
@@ -233,7 +234,7 @@ mod tests {
         }
     }
 
-    /// A member as the leader sees it, having joined with these assignors.
+    /// The leader's view of a member that has joined with `assignor`.
     fn seen(assignor: Assignor, owned: &[(&str, i32)], previous: &Previous) -> Member {
         let topics = ["a".to_owned(), "b".to_owned()].into();
         let owned = owned
@@ -267,7 +268,7 @@ mod tests {
         assert_eq!((range.owned.len(), range.topics.len()), (0, 2));
     }
 
-    /// What the Java client writes; `tests/vectors/protocol.txt` holds more of it.
+    /// The bytes that the Java client writes; `tests/vectors/protocol.txt` has more examples.
     #[test]
     fn user_data_are_javas_bytes() {
         let hex = |bytes: Bytes| {

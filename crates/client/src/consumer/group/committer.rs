@@ -13,13 +13,13 @@ use crate::{
     cluster::coordinator_link::CoordinatorLink, error::Error,
 };
 
-/// Commits that wait while another is under way. Who asks for more without waiting is told so.
+/// The most commits that may wait in the queue. A further background commit fails.
 const WAITING_MAX: usize = 32;
 
 /// A position for each partition.
 pub(crate) type Offsets = BTreeMap<TopicPartition, CommittedOffset>;
 
-/// Takes commits. Clones share the order.
+/// The sending side of the commit queue. Clones share the queue, and so the order.
 #[derive(Debug, Clone)]
 pub(crate) struct Commits {
     queue: mpsc::Sender<Job>,
@@ -31,7 +31,7 @@ struct Job {
     outcome: oneshot::Sender<Result<(), Error>>,
 }
 
-/// A commit on its way. It goes on whether somebody waits for it or not.
+/// A commit in progress. It continues even if nobody waits for it.
 #[derive(Debug)]
 pub struct PendingCommit {
     outcome: Outcome,
@@ -44,7 +44,7 @@ enum Outcome {
 }
 
 impl PendingCommit {
-    /// Waits until it is known whether it was committed. Cancellation safe.
+    /// Waits for the result of the commit. Cancellation safe.
     pub async fn wait(&mut self) -> Result<(), Error> {
         if let Outcome::Awaited(outcome) = &mut self.outcome {
             let outcome = outcome.await.unwrap_or(Err(Error::Closed));
@@ -56,7 +56,7 @@ impl PendingCommit {
         }
     }
 
-    /// How it went, once that is known.
+    /// The result, if it is known already.
     pub(crate) fn outcome(&mut self) -> Option<&Result<(), Error>> {
         if let Outcome::Awaited(outcome) = &mut self.outcome {
             let outcome = match outcome.try_recv() {
@@ -80,7 +80,7 @@ impl PendingCommit {
 }
 
 impl Commits {
-    /// Queues a commit, behind those before it.
+    /// Queues a commit after the earlier ones, and waits for its result.
     pub(crate) async fn commit(&self, offsets: Offsets) -> Result<(), Error> {
         if offsets.is_empty() {
             return Ok(());
@@ -91,7 +91,7 @@ impl Commits {
         awaited.await.unwrap_or(Err(Error::Closed))
     }
 
-    /// The same without waiting, not even for room in the queue.
+    /// Queues a commit without waiting. The commit fails if the queue is full.
     pub(crate) fn begin(&self, offsets: Offsets) -> PendingCommit {
         if offsets.is_empty() {
             return PendingCommit::known(Ok(()));
@@ -109,7 +109,7 @@ impl Commits {
     }
 }
 
-/// Makes the commits.
+/// The task that sends the commits.
 #[derive(Debug)]
 pub(crate) struct Committer {
     coordinator: Arc<CoordinatorLink>,
@@ -134,14 +134,14 @@ impl Committer {
         (Commits { queue: sender }, committer)
     }
 
-    /// Commits until nobody can ask for more.
+    /// Sends commits until all senders are dropped.
     pub(crate) async fn run(mut self) {
         while let Some(job) = self.queue.recv().await {
             let outcome = self.commit(&job.offsets).await;
             if let Err(error) = &outcome {
                 tracing::debug!(group = self.coordinator.name(), %error, "commit failed");
             }
-            // Nobody may be waiting.
+            // The receiver may be gone.
             let _ = job.outcome.send(outcome);
         }
     }
@@ -149,7 +149,7 @@ impl Committer {
     async fn commit(&self, offsets: &Offsets) -> Result<(), Error> {
         let cluster = self.coordinator.cluster();
         let timeout = cluster.config().api_timeout;
-        // What will not change is the outcome of an attempt that is not repeated.
+        // A final result is wrapped in `Ok`, so that it is not retried.
         let attempt = async || match self.attempt(offsets).await {
             Err(error) if offsets::may_succeed_later(&error) => Err(error),
             outcome => Ok(outcome),

@@ -1,5 +1,5 @@
-//! The events that a membership gets, and the effects that it asks for from the coordinator and the
-//! poll.
+//! The inputs of a membership (events), and its outputs: effects for the coordinator and notices
+//! for the poll.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -10,10 +10,10 @@ use odradek_protocol::messages::{
 
 use crate::{TopicPartition, cluster::backoff::Backoff, error::Error};
 
-/// The generation of who is in none.
+/// The generation of a consumer that is not a member.
 pub(crate) const NO_GENERATION: i32 = -1;
 
-/// What a membership depends on and never changes.
+/// The fixed settings of a membership.
 #[derive(Debug, Clone)]
 pub(crate) struct Terms {
     /// For messages.
@@ -25,33 +25,33 @@ pub(crate) struct Terms {
     pub(crate) backoff: Backoff,
 }
 
-/// By what the coordinator knows a member.
+/// The member id and the generation by which the coordinator knows a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Identity {
-    /// Empty before the coordinator gave one.
+    /// Empty until the coordinator assigns one.
     pub(crate) member_id: String,
-    /// [`NO_GENERATION`] while it is in none.
+    /// [`NO_GENERATION`] while the consumer is not a member.
     pub(crate) generation: i32,
 }
 
-/// What a member was assigned last, for assignors that change as little as possible.
+/// The member's last assignment, for the sticky assignors.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Previous {
     pub(crate) partitions: BTreeSet<TopicPartition>,
-    /// In which generation that was; [`NO_GENERATION`] before the first.
+    /// The generation of that assignment; [`NO_GENERATION`] before the first.
     pub(crate) generation: i32,
 }
 
-/// Something that happened.
+/// An input of the membership.
 #[derive(Debug)]
 pub(crate) enum Event {
-    /// These topics are subscribed to.
+    /// The consumer subscribes to these topics.
     Topics(BTreeSet<String>),
-    /// No topics are subscribed to any more, and nothing is read.
+    /// The consumer has unsubscribed, and reads nothing.
     Unsubscribed,
     /// The consumer polls.
     Polled,
-    /// The poll has done what the notice of that number wanted.
+    /// The poll has handled the notice with this number.
     Done { number: u64, done: Done },
     Joined {
         attempt: u64,
@@ -61,72 +61,72 @@ pub(crate) enum Event {
         attempt: u64,
         answer: Result<SyncGroupResponse, Error>,
     },
-    /// A heartbeat of who was known by `of` was answered.
+    /// The result of a heartbeat that was sent with the identity `of`.
     Heard {
         of: Identity,
         answer: Result<(), Error>,
     },
-    /// A commit was refused: the next heartbeat will tell why.
+    /// A commit was refused. The next heartbeat will show why.
     Doubted,
-    /// What this member, as the leader, has shared out is not what there is any more.
+    /// The partition counts have changed since this member, as the leader, made the assignment.
     OutOfDate,
     /// Time has passed.
     Tick,
 }
 
-/// What the poll has done.
+/// The poll's reply to a notice.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Done {
-    /// It has given up what it had to; this is still read.
+    /// The poll has revoked the necessary partitions, and still owns `owned`.
     Prepared { owned: BTreeSet<TopicPartition> },
-    /// It reads what was assigned, and nothing else.
+    /// The poll has applied the assignment.
     Taken,
-    /// It has told the error to its caller.
+    /// The poll has returned the error to its caller.
     Told,
 }
 
-/// What the poll is to do.
+/// An instruction for the poll.
 #[derive(Debug, Clone)]
 pub(crate) enum Notice {
-    /// Give up what has to be given up before a rebalance, or if `lost` everything.
+    /// Revoke partitions as the rebalance requires. If `lost` is set, give up all of them.
     Prepare {
         lost: bool,
         topics: BTreeSet<String>,
     },
-    /// Read these and no others.
+    /// Read exactly these partitions.
     Assigned(BTreeSet<TopicPartition>),
-    /// Tell this error; after a final one nothing is this consumer's any more.
+    /// Return this error. After a final error the consumer owns no partitions.
     Failed { error: Error, is_final: bool },
 }
 
-/// A question to join, as that member.
+/// The data of a JoinGroup request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Join {
-    /// Comes back with the answer.
+    /// Comes back with the response, to identify this attempt.
     pub(crate) attempt: u64,
     pub(crate) identity: Identity,
-    /// What it subscribes to.
+    /// The subscribed topics.
     pub(crate) topics: BTreeSet<String>,
-    /// What it still reads.
+    /// The partitions that the member still owns.
     pub(crate) owned: BTreeSet<TopicPartition>,
     pub(crate) previous: Previous,
 }
 
-/// A question for the assignment; the leader answers it itself.
+/// The data of a SyncGroup request. The leader also computes the assignment from it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Sync {
-    /// Comes back with the answer.
+    /// Comes back with the response, to identify this attempt.
     pub(crate) attempt: u64,
     pub(crate) identity: Identity,
-    /// The way of sharing that the coordinator chose.
+    /// The assignor that the coordinator chose.
     pub(crate) protocol: String,
-    /// For the leader: who is in the group.
+    /// Only for the leader: the members of the group.
     pub(crate) members: Option<Vec<JoinGroupResponseMember>>,
     /// Whether the leader leaves the assignment as it was (KIP-814).
     pub(crate) skip_assignment: bool,
 }
 
-/// Something to be done at the coordinator.
+/// A request to send to the coordinator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Effect {
     Join(Join),
@@ -139,7 +139,7 @@ pub(crate) enum Effect {
 }
 
 impl Identity {
-    /// Of who is not known to the coordinator.
+    /// The identity of a consumer that the coordinator does not know.
     pub(crate) const fn unknown() -> Self {
         Self {
             member_id: String::new(),

@@ -16,38 +16,38 @@ use crate::error::Error;
 #[derive(Debug)]
 pub(crate) struct Link {
     messages: Mutex<Messages>,
-    /// For the membership: there is a message.
+    /// Wakes the membership when there is a message.
     pub(crate) for_membership: Notify,
 }
 
 #[derive(Debug)]
 struct Messages {
-    /// The consumer's: what it subscribes to, and how often it has said so.
+    /// Written by the consumer: its subscription, and the number of subscribe calls.
     subscription: Option<Subscription>,
     subscribed: u64,
-    /// The consumer's: how often it has unsubscribed.
+    /// Written by the consumer: the number of unsubscribe calls.
     unsubscribed: u64,
-    /// The consumer's: when it polled last.
+    /// Written by the consumer: the time of its last poll.
     polled_at: Option<Instant>,
-    /// The consumer's: which notice it has done.
+    /// Written by the consumer: the notice that it has handled.
     done: Option<(u64, Done)>,
-    /// The consumer's: whether a commit was refused to it as a member.
+    /// Written by the consumer: whether a commit that it sent as a member was refused.
     is_doubted: bool,
-    /// The membership's: what the poll is to do.
+    /// Written by the membership: the instruction for the poll.
     notice: Option<(u64, Notice)>,
-    /// The membership's: the newest notice that was ever put here.
+    /// Written by the membership: the number of the newest notice.
     noticed: u64,
-    /// The membership's: an error that the poll is to tell.
+    /// Written by the membership: an error for the poll to return.
     error: Option<Error>,
     identity: Identity,
     awaits_poll: bool,
 }
 
-/// What the consumer has said.
+/// A copy of the consumer's messages, for the membership.
 #[derive(Debug)]
 pub(crate) struct Said {
     pub(crate) subscription: Option<Subscription>,
-    /// Changes when the consumer subscribes, even to the same.
+    /// Changes when the consumer subscribes, even to the same topics.
     pub(crate) subscribed: u64,
     /// Changes when the consumer unsubscribes.
     pub(crate) unsubscribed: u64,
@@ -87,7 +87,7 @@ impl Link {
         self.for_membership.notify_one();
     }
 
-    /// What the membership wanted meanwhile is void.
+    /// Clears the subscription, and drops any pending notice or error.
     pub(crate) fn unsubscribe(&self) {
         let mut messages = self.messages.lock();
         messages.subscription = None;
@@ -109,7 +109,7 @@ impl Link {
         }
     }
 
-    /// What is to be done, with the number by which to say that it was.
+    /// The pending notice, with the number to pass to `done`.
     pub(crate) fn notice(&self) -> Option<(u64, Notice)> {
         self.messages.lock().notice.clone()
     }
@@ -132,7 +132,7 @@ impl Link {
         self.messages.lock().error.take()
     }
 
-    /// A commit as this member was refused: it may not be one any more.
+    /// Reports a refused commit: the consumer may no longer be a member.
     pub(crate) fn doubt(&self) {
         self.messages.lock().is_doubted = true;
         self.for_membership.notify_one();
@@ -142,7 +142,7 @@ impl Link {
         self.messages.lock().identity.clone()
     }
 
-    /// Whether it subscribes to anything.
+    /// Whether the consumer has a subscription.
     pub(crate) fn is_subscribed(&self) -> bool {
         self.messages.lock().subscription.is_some()
     }
@@ -162,8 +162,8 @@ impl Link {
         }
     }
 
-    /// Says how it stands, unless the consumer has unsubscribed since it was `heard`. True if
-    /// there is something new for the poll.
+    /// Publishes the membership's state, unless the consumer has unsubscribed since the caller read
+    /// `unsubscribed`. Returns true if there is a new notice for the poll.
     pub(crate) fn tell(
         &self,
         unsubscribed: u64,

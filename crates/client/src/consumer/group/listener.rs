@@ -4,14 +4,14 @@ use std::{future::ready, pin::Pin};
 
 use crate::{TopicPartition, consumer::Consumer};
 
-/// A call of a listener on its way. `Box::pin(async move { … })` makes one.
+/// The future that a listener method returns. Create it with `Box::pin(async move { … })`.
 pub type Call<'a> = Pin<Box<dyn Future<Output = ()> + Send + 'a>>;
 
-/// Hears of partitions that come and go. All calls are made within
-/// [`poll`](Consumer::poll), [`unsubscribe`](Consumer::unsubscribe) and
-/// [`close`](Consumer::close), one after the other, and none with an empty list except `assigned`.
+/// Callbacks for assigned, revoked and lost partitions. They run one after the other, inside
+/// [`poll`](Consumer::poll), [`unsubscribe`](Consumer::unsubscribe) and [`close`](Consumer::close).
+/// Only `assigned` can get an empty list.
 ///
-/// A poll that is cancelled inside of a call makes the same call again the next time.
+/// If a poll is cancelled during a callback, the next poll repeats that callback.
 ///
 /// ```no_run
 /// use odradek_client::{

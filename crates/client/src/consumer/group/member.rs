@@ -28,7 +28,7 @@ use crate::{
     error::Error,
 };
 
-/// Answers that wait for the task; whoever brings more waits.
+/// The capacity of the task's response queue. Senders wait when it is full.
 const ANSWERS_MAX: usize = 16;
 
 /// See the module's documentation.
@@ -36,15 +36,15 @@ const ANSWERS_MAX: usize = 16;
 pub(crate) struct Member {
     office: Arc<Office>,
     link: Arc<Link>,
-    /// For the poll: there is a notice.
+    /// Wakes the poll when there is a notice.
     for_poll: Arc<Notify>,
     membership: Membership,
     answers: (mpsc::Sender<Answer>, mpsc::Receiver<Answer>),
     questions: JoinSet<()>,
     subscription: Option<Subscription>,
-    /// How often the consumer has subscribed, unsubscribed and polled, as far as was heard.
+    /// The consumer's subscribe and unsubscribe counts and its last poll, as last read.
     heard: Heard,
-    /// For the leader: what its last assignment was made of.
+    /// Only for the leader: the partition counts that its last assignment used.
     shared_out: Counts,
     refresh_at: Option<Instant>,
     is_refreshing: bool,
@@ -61,7 +61,7 @@ struct Heard {
 #[derive(Debug)]
 enum Answer {
     Event(Event),
-    /// What the leader's assignment was made of comes with it.
+    /// A SyncGroup response. The leader also gets the partition counts that its assignment used.
     Synced {
         attempt: u64,
         answer: Result<(SyncGroupResponse, Option<Counts>), Error>,
@@ -103,7 +103,7 @@ impl Member {
         }
     }
 
-    /// Belongs to the group until `stop`.
+    /// Runs the membership until `stop`.
     pub(crate) async fn run(mut self) {
         loop {
             self.hear();
@@ -123,7 +123,7 @@ impl Member {
         }
     }
 
-    /// Takes in what the consumer has said.
+    /// Reads the consumer's messages and turns them into events.
     fn hear(&mut self) {
         let now = Instant::now();
         let said = self.link.hear();
@@ -201,7 +201,7 @@ impl Member {
                 }
             };
             if let Some(answer) = answer {
-                // Fails when the consumer is gone, and nobody wants to know.
+                // This fails only if the consumer is gone.
                 let _ = answers.send(answer).await;
             }
         });
@@ -239,7 +239,7 @@ impl Member {
         self.refresh_at.filter(|_| is_wanted)
     }
 
-    /// Asks about the topics, if that is due.
+    /// Refreshes the metadata of the topics, if that is due.
     fn refresh(&mut self, now: Instant) {
         let Some(subscription) = &self.subscription else {
             return;
@@ -262,14 +262,14 @@ impl Member {
         });
     }
 
-    /// Looks for what has changed about the topics.
+    /// Checks new metadata for changed topics and partition counts.
     fn look_at(&mut self, image: &ClusterImage, now: Instant) {
         let Some(subscription) = &self.subscription else {
             return;
         };
         let config = &self.office.config;
         let topics = subscription.topics(image, config.exclude_internal_topics);
-        // A topic that is not there yet is wanted as soon as it is.
+        // Refresh sooner while a topic is missing, to find it soon after it is created.
         let mut wanted = topics.iter().chain(self.shared_out.keys());
         let is_complete = wanted.all(|name| image.topics.contains_key(name.as_str()));
         let pause = if is_complete {
@@ -304,7 +304,7 @@ async fn sleep_until_some(instant: Option<Instant>) {
     }
 }
 
-/// Why a topic will not be there however long one waits.
+/// The permanent error of a topic, if it has one: an invalid name or a failed authorization.
 fn why_never(image: &ClusterImage, name: &str) -> Option<Error> {
     let code = *image.failed_topics.get(name)?;
     let is_for_good = matches!(

@@ -14,7 +14,7 @@
 //! - The member joins only after the poll has reported which partitions it still reads.
 //! - Heartbeats continue while the membership waits for the poll, for at most
 //!   `max.poll.interval.ms`.
-//! - An answer to an outdated request is ignored.
+//! - A response to an outdated request is ignored.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -33,21 +33,21 @@ use crate::{TopicPartition, error::Error};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
-    /// In no group, and on the way to none.
+    /// Not a member, and not joining.
     Out,
     /// The poll gives up partitions.
     Preparing { lost: bool },
-    /// Joins after a pause.
+    /// Waits for a backoff before the next join.
     Pausing { until: Instant },
-    /// Joins.
+    /// A JoinGroup request is in flight.
     Joining,
-    /// Waits for the assignment, or as the leader makes it.
+    /// Waits for the assignment. The leader computes it first.
     Syncing,
-    /// The poll takes the assignment.
+    /// The poll applies the assignment.
     Settling,
-    /// A member.
+    /// A member with an applied assignment.
     Stable,
-    /// The poll tells an error. After a final one the consumer can only be closed.
+    /// The poll returns an error. After a final one the consumer can only be closed.
     Failed { is_final: bool },
 }
 
@@ -58,16 +58,16 @@ pub(crate) struct Membership {
     random: fastrand::Rng,
     state: State,
     identity: Identity,
-    /// What is subscribed to, and what the last join said of it.
+    /// The subscribed topics. `joined_topics` are the topics of the last join.
     topics: Option<BTreeSet<String>>,
     joined_topics: BTreeSet<String>,
     owned: BTreeSet<TopicPartition>,
     previous: Previous,
     leads: bool,
-    /// To be joined again as soon as the poll has taken the assignment.
+    /// Whether to rejoin as soon as the poll has applied the assignment.
     is_overtaken: bool,
     attempt: u64,
-    /// Attempts that failed since the last that did not.
+    /// Consecutive failed attempts.
     failures: u32,
     polled_at: Option<Instant>,
     heartbeat_at: Instant,
@@ -103,27 +103,27 @@ impl Membership {
         }
     }
 
-    /// By what the coordinator knows it now.
+    /// The current member id and generation.
     pub(crate) const fn identity(&self) -> &Identity {
         &self.identity
     }
 
-    /// Whether it waits for a poll to begin with.
+    /// Whether the membership waits for a poll before it joins.
     pub(crate) fn awaits_poll(&self) -> bool {
         self.state == State::Out
     }
 
-    /// Whether it shares the partitions out.
+    /// Whether this member is the group leader, which assigns the partitions.
     pub(crate) const fn leads(&self) -> bool {
         self.leads
     }
 
-    /// What the poll is to do, and the number by which it says that it has done it.
+    /// The pending notice for the poll, with the number that the poll uses to confirm it.
     pub(crate) const fn notice(&self) -> (u64, Option<&Notice>) {
         (self.number, self.notice.as_ref())
     }
 
-    /// When a [`Tick`](Event::Tick) is due, if time changes anything.
+    /// When the next [`Tick`](Event::Tick) is due; `None` if no timer runs.
     pub(crate) fn wake_at(&self) -> Option<Instant> {
         match self.state {
             State::Pausing { until } => Some(until),
@@ -138,7 +138,7 @@ impl Membership {
         }
     }
 
-    /// Takes in what happened, and says what to do.
+    /// Handles an event. Returns the request to send, if any.
     pub(crate) fn handle(&mut self, event: Event, now: Instant) -> Option<Effect> {
         match event {
             Event::Topics(topics) => {
@@ -201,7 +201,7 @@ impl Membership {
         left
     }
 
-    /// Leaves the group, if there is something to be left.
+    /// Resets the identity. Returns a leave request if the member has an id and is not static.
     fn leave(&mut self, reason: &'static str) -> Option<Effect> {
         let identity = std::mem::replace(&mut self.identity, Identity::unknown());
         self.leads = false;
@@ -216,7 +216,7 @@ impl Membership {
         }
     }
 
-    /// Asks the poll to give up what has to be given up.
+    /// Asks the poll to revoke partitions before a join.
     fn prepare(&mut self, lost: bool) {
         let topics = self.topics.clone().unwrap_or_default();
         self.enter(
@@ -225,12 +225,12 @@ impl Membership {
         );
     }
 
-    /// Once nothing else is under way.
+    /// Starts a new join, as soon as the current step is complete.
     fn join_again(&mut self) {
         match self.state {
             State::Stable => self.prepare(false),
             State::Settling => self.is_overtaken = true,
-            // A join is coming anyway, or nothing is to be joined.
+            // A join follows anyway, or no join is needed.
             State::Out
             | State::Preparing { .. }
             | State::Pausing { .. }
@@ -253,7 +253,7 @@ impl Membership {
                 Some(self.join())
             }
             (State::Settling, Done::Taken) => {
-                // What it gave up can only be given to others in the next rebalance.
+                // Revoked partitions reach their new owners only in another rebalance.
                 let gave_up = !self.owned.is_subset(&self.previous.partitions);
                 self.owned.clone_from(&self.previous.partitions);
                 self.enter(State::Stable, None);
@@ -265,12 +265,12 @@ impl Membership {
             }
             (State::Failed { is_final: false }, Done::Told) => {
                 self.enter(State::Out, None);
-                // Another poll may have more luck.
+                // The next poll tries again.
                 self.polled_at = None;
                 None
             }
             (State::Failed { is_final: true }, Done::Told) => {
-                // Every poll tells it again.
+                // Every poll returns the error again.
                 self.number += 1;
                 None
             }
@@ -396,7 +396,7 @@ impl Membership {
         }
     }
 
-    /// The group has gone on without this member.
+    /// Handles the loss of the membership: the group has removed this member.
     fn lose(&mut self) {
         tracing::info!(group = %self.terms.group_id, "the group has gone on without this member");
         self.leads = false;

@@ -12,7 +12,7 @@ const SECOND: Duration = Duration::from_secs(1);
 const HEARTBEAT: Duration = Duration::from_secs(3);
 const MAX_POLL: Duration = Duration::from_mins(5);
 
-/// A membership, its clock, and a coordinator that answers as it is told to.
+/// A membership, its clock, and a coordinator with scripted responses.
 struct Scene {
     membership: Membership,
     now: Instant,
@@ -88,7 +88,7 @@ impl Scene {
         self.event(Event::Done { number, done })
     }
 
-    /// The poll has given up what it had to, and still reads these.
+    /// The poll has revoked partitions, and still owns these.
     fn prepared(&mut self, owned: &[i32]) -> Option<Effect> {
         let owned = partitions(owned);
         self.done(Done::Prepared { owned })
@@ -150,7 +150,7 @@ impl Scene {
         assert_eq!(self.event(Event::Heard { of, answer }), None);
     }
 
-    /// Whether the poll is to prepare, and whether because everything is lost.
+    /// The `lost` flag of the pending `Prepare` notice; `None` if there is no such notice.
     fn prepares(&self) -> Option<bool> {
         match self.membership.notice() {
             (_, Some(Notice::Prepare { lost, .. })) => Some(*lost),
@@ -173,7 +173,7 @@ fn identity(member_id: &str, generation: i32) -> Identity {
     }
 }
 
-/// Whom a join says it is, and what it still reads.
+/// The identity and the owned partitions of a join.
 fn join(effect: Option<Effect>) -> (Identity, BTreeSet<TopicPartition>) {
     match effect {
         Some(Effect::Join(join)) => (join.identity, join.owned),
@@ -254,7 +254,7 @@ fn heartbeats_go_on_one_at_a_time_also_while_the_poll_is_awaited() {
     assert_eq!(scene.prepares(), Some(false));
     assert_eq!(scene.after(HEARTBEAT), beat);
     scene.heard(ErrorCode::RebalanceInProgress);
-    // What it still reads goes into the join, with the generation in which it got it.
+    // The join carries the owned partitions, and the generation in which they were assigned.
     assert_eq!(
         join(scene.prepared(&[0])),
         (identity("me", 1), partitions(&[0]))
@@ -287,12 +287,12 @@ fn a_rebalance_that_overtakes_an_assignment_follows_it() {
     scene.heard(ErrorCode::RebalanceInProgress);
     scene.prepared(&[]);
     scene.join_as("me", 2);
-    // Before the assignment came: joined again at once.
+    // A rebalance before the assignment arrives: the member rejoins at once.
     let again = scene.synced(ErrorCode::RebalanceInProgress, &[]);
     assert_eq!(join(again).0, identity("me", 2));
     scene.join_as("me", 3);
     scene.assign(&[0]);
-    // Before the poll has taken it: once it has.
+    // A rebalance before the poll has applied the assignment: the member rejoins afterwards.
     scene.heard(ErrorCode::RebalanceInProgress);
     assert_eq!(scene.prepares(), None);
     scene.taken();
@@ -309,7 +309,7 @@ fn who_is_put_out_loses_everything_and_joins_anew() {
         scene.heard(code);
         assert_eq!(scene.prepares(), Some(true), "{code:?}");
         assert_eq!(*scene.membership.identity(), known_as);
-        // There is nobody to send heartbeats for.
+        // A consumer that is not a member sends no heartbeats.
         assert_eq!(scene.membership.wake_at(), None);
         assert_eq!(join(scene.prepared(&[])).0, known_as);
     }
@@ -323,7 +323,7 @@ fn what_is_still_read_is_lost_if_the_join_is_refused() {
     assert_eq!(scene.join_refused(ErrorCode::UnknownMemberId), None);
     assert_eq!(scene.prepares(), Some(true));
     scene.prepared(&[]);
-    // With nothing left to lose it only waits.
+    // Without owned partitions, the member only waits and retries.
     assert_eq!(scene.join_refused(ErrorCode::UnknownMemberId), None);
     assert_eq!(scene.prepares(), None);
     assert_eq!(join(scene.after(2 * SECOND)).0, Identity::unknown());
@@ -347,7 +347,7 @@ fn what_passes_is_tried_again_with_growing_pauses() {
         pauses.push(pause);
     }
     assert!(pauses.is_sorted() && SECOND < pauses[2], "{pauses:?}");
-    // A heartbeat that is not answered changes nothing but the time of the next.
+    // A failed heartbeat changes only the time of the next one.
     let mut scene = Scene::stable(false, &[0]);
     scene.after(HEARTBEAT).unwrap();
     scene.heard(ErrorCode::NotCoordinator);
@@ -430,7 +430,7 @@ fn other_topics_are_a_reason_to_join_again_and_the_same_are_not() {
     scene.event(Event::Topics(topics(&["t", "u"])));
     assert_eq!(scene.prepares(), Some(false));
     scene.prepared(&[0]);
-    // They change while it joins: it joins once more.
+    // The topics change during the join, so the member joins once more.
     scene.event(Event::Topics(topics(&["u"])));
     scene.join_as("me", 2);
     scene.assign(&[0]);
@@ -454,14 +454,14 @@ fn answers_that_were_overtaken_change_nothing() {
     assert_eq!(scene.event(Event::Joined { attempt, answer }), None);
     assert_eq!(*scene.membership.identity(), Identity::unknown());
 
-    // The heartbeat of who it was is not the heartbeat of who it is.
+    // A heartbeat response for an earlier identity is ignored.
     let mut scene = Scene::stable(false, &[0]);
     let of = identity("me", 0);
     let answer = Err(refused(ErrorCode::UnknownMemberId));
     scene.event(Event::Heard { of, answer });
     assert_eq!(scene.membership.state, State::Stable);
 
-    // The poll has done what nobody wants any more.
+    // The poll confirms an outdated notice.
     scene.heard(ErrorCode::RebalanceInProgress);
     let (number, _) = scene.membership.notice();
     scene.heard(ErrorCode::UnknownMemberId);

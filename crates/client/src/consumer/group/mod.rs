@@ -1,15 +1,15 @@
 //! Membership in a consumer group.
 //!
-//! - [`assignor`]: the ways of sharing that a member knows
-//! - [`listener`]: what the owner of a consumer is told
-//! - `subscription`: which topics are wanted
-//! - `events`: what a membership hears and wants
-//! - `membership`: being a member, from the first join to the last goodbye; pure
-//! - `balance`: what members tell each other, and what the leader hands out; pure
-//! - `member`: carries out what the membership wants
-//! - `office`: what is asked of the coordinator for it
-//! - `link`: where the consumer and its membership leave each other messages
-//! - `offsets`, [`committer`]: the group's positions
+//! - [`assignor`]: the assignors that a member supports
+//! - [`listener`]: rebalance callbacks for the application
+//! - `subscription`: the subscribed topics
+//! - `events`: the inputs and outputs of a membership
+//! - `membership`: the state machine of a member, from joining to leaving; pure
+//! - `balance`: encodes and decodes subscriptions and assignments; pure
+//! - `member`: the task that runs the membership
+//! - `office`: sends the member's requests to the coordinator
+//! - `link`: messages between the consumer and its membership
+//! - `offsets`, [`committer`]: the group's committed offsets
 
 pub mod assignor;
 mod balance;
@@ -37,15 +37,15 @@ pub(crate) struct Group {
     pub(crate) office: Arc<Office>,
 }
 
-/// What a consumer is in its group.
+/// The identity of a consumer in its group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupMembership {
     /// `group.id`.
     pub group_id: String,
     /// `group.instance.id`.
     pub instance_id: Option<String>,
-    /// The id that the coordinator gave; empty before.
+    /// The member id from the coordinator; empty until it assigns one.
     pub member_id: String,
-    /// Counts rebalances; -1 while the consumer is in none.
+    /// Grows with each rebalance; -1 while the consumer is not a member.
     pub generation: i32,
 }

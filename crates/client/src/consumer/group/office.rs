@@ -28,16 +28,16 @@ use crate::{
     error::Error,
 };
 
-/// How much longer than the rebalance itself its answer may take.
+/// The extra time for a JoinGroup or SyncGroup response, beyond the rebalance timeout.
 const JOIN_GRACE: Duration = Duration::from_secs(5);
 
-/// What the consumer is called in its group.
+/// The protocol type of consumer groups.
 const PROTOCOL_TYPE: &str = "consumer";
 
 /// The first version of LeaveGroup that names several members (KIP-345).
 const LEAVE_SEVERAL_VERSION: i16 = 3;
 
-/// Asks the coordinator.
+/// Sends a member's requests to the coordinator.
 #[derive(Debug)]
 pub(crate) struct Office {
     pub(crate) coordinator: Arc<CoordinatorLink>,
@@ -45,7 +45,7 @@ pub(crate) struct Office {
 }
 
 impl Office {
-    /// Asks about topics.
+    /// Refreshes the metadata of topics.
     pub(crate) async fn refresh(&self, wanted: &Wanted) -> Result<Arc<ClusterImage>, Error> {
         let may_create = self.config.allow_auto_create_topics && matches!(wanted, Wanted::Named(_));
         self.coordinator
@@ -59,7 +59,7 @@ impl Office {
         self.config.max_poll_interval + JOIN_GRACE
     }
 
-    /// Joins the group; the answer comes when all its members have.
+    /// Joins the group. The response comes when all members have joined.
     pub(crate) async fn join(&self, join: Join) -> Result<JoinGroupResponse, Error> {
         let config = &self.config;
         let protocols = balance::protocols(
@@ -87,7 +87,8 @@ impl Office {
         Ok(answer)
     }
 
-    /// Waits for the assignment. The leader makes it first, and gets back what it was made of.
+    /// Waits for the assignment. The leader computes it first, and also returns the partition
+    /// counts that it used.
     pub(crate) async fn sync(
         &self,
         sync: Sync,
@@ -116,7 +117,7 @@ impl Office {
         Ok((answer, counts))
     }
 
-    /// The partitions of everything that the group subscribes to, as they are now.
+    /// The current partition counts of all topics that the group subscribes to.
     async fn counts_for(&self, members: &[JoinGroupResponseMember]) -> Result<Counts, Error> {
         let topics: BTreeSet<String> = balance::topics_of_all(members);
         let names = topics.iter().map(|name| Arc::from(name.as_str()));
@@ -142,7 +143,7 @@ impl Office {
         balance::handed_out(&assignor.assign(&demand))
     }
 
-    /// Says that the member lives.
+    /// Sends a heartbeat.
     pub(crate) async fn heartbeat(&self, identity: &Identity) -> Result<(), Error> {
         let request = HeartbeatRequest {
             group_id: self.coordinator.name().to_owned(),
@@ -154,7 +155,7 @@ impl Office {
         self.coordinator.check("heartbeat", answer.error_code)
     }
 
-    /// Says goodbye, so that the others need not wait for the session to end.
+    /// Leaves the group, so that the other members need not wait for the session timeout.
     pub(crate) async fn leave(&self, identity: &Identity, reason: &str) -> Result<(), Error> {
         let request = |connection: &Connection| {
             let mut request = LeaveGroupRequest {

@@ -25,7 +25,7 @@ use crate::{
 /// The first version of OffsetFetch that asks about several groups (KIP-709).
 const FETCH_SEVERAL_VERSION: i16 = 8;
 
-/// Commits positions once, as that member.
+/// Sends one OffsetCommit request as `identity`, without retries.
 pub(crate) async fn commit(
     coordinator: &CoordinatorLink,
     identity: &Identity,
@@ -63,7 +63,7 @@ pub(crate) async fn commit(
     Ok(())
 }
 
-/// Whether a position was committed.
+/// Converts the error code of one partition's commit to a result.
 fn committed(
     coordinator: &CoordinatorLink,
     what: impl Fn() -> String,
@@ -84,7 +84,7 @@ pub(crate) fn may_succeed_later(error: &Error) -> bool {
     error.retriable() && error.code() != Some(ErrorCode::UnknownTopicOrPartition)
 }
 
-/// Reads what the group has committed of these partitions; of those that are absent nothing.
+/// Reads the group's committed offsets for these partitions. A partition without one is left out.
 pub(crate) async fn fetch(
     coordinator: &CoordinatorLink,
     partitions: &[TopicPartition],

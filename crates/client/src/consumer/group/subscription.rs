@@ -6,7 +6,7 @@ use regex::Regex;
 
 use crate::{cluster::image::ClusterImage, error::Error};
 
-/// What is subscribed to.
+/// The subscription of a consumer.
 #[derive(Debug, Clone)]
 pub(crate) enum Subscription {
     Names(BTreeSet<String>),
@@ -15,19 +15,19 @@ pub(crate) enum Subscription {
 }
 
 impl Subscription {
-    /// By a regular expression that the whole name must match.
+    /// Subscribes by a regular expression that must match the whole topic name.
     pub(crate) fn by_pattern(pattern: &str) -> Result<Self, Error> {
         let bad = |error: regex::Error| Error::BadPattern {
             pattern: pattern.to_owned(),
             reason: error.to_string(),
         };
-        // Read by itself first: "a)(b" is no pattern, though it would be one within brackets.
+        // Check the pattern alone first: "a)(b" is invalid, but would be valid inside parentheses.
         Regex::new(pattern).map_err(bad)?;
         let whole = Regex::new(&format!("^(?:{pattern})$")).map_err(bad)?;
         Ok(Self::Pattern(whole))
     }
 
-    /// The topics, of all those that the cluster has told.
+    /// The subscribed topics. A pattern is matched against the topics in `image`.
     pub(crate) fn topics(&self, image: &ClusterImage, exclude_internal: bool) -> BTreeSet<String> {
         match self {
             Self::Names(names) => names.clone(),

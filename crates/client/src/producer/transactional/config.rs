@@ -1,4 +1,4 @@
-//! How a producer of transactions is configured.
+//! The configuration of a transactional producer.
 
 use std::time::Duration;
 
@@ -7,18 +7,18 @@ use crate::{
     properties::{ConfigError, Properties},
 };
 
-/// `transaction.timeout.ms` unless it is configured.
+/// The default of `transaction.timeout.ms`.
 const TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Configuration of a producer of transactions. The names and the defaults are Kafka's.
+/// Configuration of a transactional producer. The names and the defaults are Kafka's.
 #[derive(Debug, Clone, PartialEq)]
 pub struct TransactionalConfig {
-    /// `transactional.id`: one producer at a time has it. Who takes it over fences the last one.
+    /// `transactional.id`. A new producer with the same id fences the previous one.
     pub transactional_id: String,
-    /// `transaction.timeout.ms`: what is open for longer is aborted by its coordinator.
+    /// `transaction.timeout.ms`: the coordinator aborts a transaction that is open for longer.
     pub timeout: Duration,
-    /// Everything else. Records are acknowledged by all replicas in sync, whatever `acks` says, and
-    /// repetitions leave no duplicates.
+    /// All other settings. Transactions always use `acks=all` and idempotence, whatever is set
+    /// here.
     pub producer: ProducerConfig,
 }
 
@@ -32,7 +32,7 @@ impl TransactionalConfig {
         }
     }
 
-    /// From Kafka's keys: an unknown one is an error, and so are keys that contradict each other.
+    /// Reads Kafka's configuration keys. Unknown keys and conflicting keys are errors.
     pub fn from_properties(mut properties: Properties) -> Result<Self, ConfigError> {
         let transactional_id = properties.take_text("transactional.id", "");
         let timeout = properties.take_ms("transaction.timeout.ms", TIMEOUT);
@@ -40,7 +40,7 @@ impl TransactionalConfig {
             properties.add_problem("transactional.id is needed for transactions".to_owned());
         }
         if !properties.has("enable.idempotence") {
-            // Asked for, so that a contradiction is told.
+            // Set it explicitly, so that conflicting settings are reported.
             properties = properties.with("enable.idempotence", "true");
         }
         let producer = ProducerConfig::from_properties(properties)?;
@@ -55,7 +55,7 @@ impl TransactionalConfig {
         })
     }
 
-    /// As the records of a transaction have to be sent.
+    /// The producer configuration, with the settings that transactions require.
     pub(super) fn into_producer(self) -> ProducerConfig {
         ProducerConfig {
             acks: Acks::All,

@@ -1,5 +1,5 @@
-//! What the coordinators of transactions and groups are asked for a transaction, again and again
-//! while it may help.
+//! The requests of a transaction to the transaction coordinator and the group coordinator, with
+//! retries.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -23,8 +23,7 @@ use crate::{
     producer::lane::Identity,
 };
 
-/// The feature by which a cluster says that all its brokers know the newer protocol, and from which
-/// level on.
+/// The feature, and its lowest level, at which all brokers support `Protocol::Newer`.
 const FEATURE: (&str, i16) = ("transaction.version", 2);
 
 /// Higher versions of AddPartitionsToTxn are for brokers.
@@ -36,16 +35,16 @@ const OFFSETS_VERSION_MAX: i16 = 5;
 /// Higher versions of EndTxn raise the epoch.
 const END_VERSION_MAX: i16 = 4;
 
-/// Who tells the coordinator what a transaction writes to.
+/// How the coordinator learns the partitions of a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Protocol {
-    /// The client, beforehand (KIP-98).
+    /// The client adds each partition before it writes to it (KIP-98).
     Older,
-    /// The partitions' leaders; and the end of a transaction raises the epoch (KIP-890).
+    /// The partition leaders add them. The end of a transaction raises the epoch (KIP-890).
     Newer,
 }
 
-/// The way to the coordinator of one transactional id.
+/// The link to the coordinator of one transactional id.
 #[derive(Debug)]
 pub(super) struct TransactionCoordinator {
     link: CoordinatorLink,
@@ -74,7 +73,8 @@ impl TransactionCoordinator {
         cluster.retrying(&what, timeout, attempt).await
     }
 
-    /// Begins anew: whoever had the transactional id is fenced, unless that is `last`.
+    /// Sends `InitProducerId`. This fences the previous owner of the transactional id, unless that
+    /// owner is `last`.
     pub(super) async fn begin_producer(
         &self,
         last: Option<Identity>,
@@ -105,7 +105,7 @@ impl TransactionCoordinator {
         self.retrying(what, attempt).await
     }
 
-    /// The transaction writes to that partition.
+    /// Adds a partition to the transaction.
     pub(super) async fn name(&self, me: Identity, place: &TopicPartition) -> Result<(), Error> {
         let request = AddPartitionsToTxnRequest {
             v3_and_below_transactional_id: self.transactional_id().to_owned(),
@@ -129,7 +129,7 @@ impl TransactionCoordinator {
         self.retrying("name a partition", attempt).await
     }
 
-    /// The transaction will commit positions of that group.
+    /// Adds a group to the transaction, so that the transaction can commit its offsets.
     pub(super) async fn name_group(&self, me: Identity, group_id: &str) -> Result<(), Error> {
         let request = AddOffsetsToTxnRequest {
             transactional_id: self.transactional_id().to_owned(),
@@ -145,7 +145,7 @@ impl TransactionCoordinator {
         self.retrying(what, attempt).await
     }
 
-    /// Positions that count once the transaction is committed.
+    /// Commits offsets in the transaction. They take effect when the transaction commits.
     pub(super) async fn commit_offsets(
         &self,
         me: Identity,
@@ -193,7 +193,8 @@ impl TransactionCoordinator {
         self.retrying("commit positions", attempt).await
     }
 
-    /// Commits or aborts. Returns who may begin the next transaction, if the coordinator says so.
+    /// Commits or aborts. Returns the identity for the next transaction, if the coordinator sends
+    /// one.
     pub(super) async fn end(
         &self,
         me: Identity,

@@ -1,10 +1,10 @@
-//! What can go wrong with a transaction, and what to do about it.
+//! The errors of a transaction, and how to handle them.
 
 use odradek_protocol::ErrorCode;
 
 use crate::error::Error;
 
-/// What helps after a failure.
+/// The action to take after a failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Remedy {
     /// Repeat the call.
@@ -19,15 +19,15 @@ pub enum Remedy {
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{error}")]
 pub struct TransactionError {
-    /// What to do about it.
+    /// The action to take.
     pub remedy: Remedy,
-    /// What went wrong.
+    /// The cause.
     #[source]
     pub error: Error,
 }
 
 impl TransactionError {
-    /// A record has failed, and with it the transaction, for whatever reason.
+    /// The error of a transaction in which a record has failed. The remedy is never `Retry`.
     pub(super) fn of_lost_record(error: Error) -> Self {
         let told = Self::from(error);
         Self {

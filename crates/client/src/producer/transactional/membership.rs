@@ -1,4 +1,4 @@
-//! What all records of a transaction have in common.
+//! The state that all records of a transaction share.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,15 +16,15 @@ use crate::{
     error::Error, producer::lane::Identity,
 };
 
-/// One transaction, as its records and positions see it.
+/// One transaction, shared by its records and its offset commits.
 #[derive(Debug)]
 pub(in crate::producer) struct Membership {
     coordinator: Arc<TransactionCoordinator>,
     pub(in crate::producer) identity: Identity,
     protocol: Protocol,
-    /// Its coordinator may know of it.
+    /// Whether the coordinator may know of this transaction.
     has_begun: AtomicBool,
-    /// The partitions that its coordinator was told, where the client has to.
+    /// The partitions that the client has added to the transaction. Only for `Protocol::Older`.
     named: Mutex<BTreeSet<TopicPartition>>,
 }
 
@@ -51,8 +51,8 @@ impl Membership {
         self.has_begun.load(Ordering::Relaxed)
     }
 
-    /// A record for that partition is about to be sent. Where partitions have to be named before,
-    /// this waits for the coordinator.
+    /// Called before a record is sent to this partition. With `Protocol::Older`, it adds a new
+    /// partition to the transaction and waits for the coordinator.
     pub(in crate::producer) async fn write_to(
         &self,
         topic: &Arc<str>,
@@ -71,7 +71,7 @@ impl Membership {
         Ok(())
     }
 
-    /// Positions that count with the transaction.
+    /// Commits offsets as a part of the transaction.
     pub(super) async fn commit_offsets(
         &self,
         group: &GroupMembership,

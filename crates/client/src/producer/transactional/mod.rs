@@ -1,16 +1,16 @@
-//! Transactions: records in several partitions, and positions of a group, that count together or
-//! not at all (KIP-98, KIP-890).
+//! Transactions: records in several partitions and offsets of a group are committed together or not
+//! at all (KIP-98, KIP-890).
 //!
 //! - [`TransactionalProducer`] and [`Transaction`], in this file
-//! - [`config`]: how a producer has to be configured for that
-//! - [`error`]: what failed, and whether to repeat, to abort or to close
-//! - `membership`: what a transaction's records have in common
-//! - `coordinator`: what its coordinator is asked
+//! - [`config`]: the configuration of a transactional producer
+//! - [`error`]: the errors, and whether to retry, abort or close
+//! - `membership`: the state that a transaction's records share
+//! - `coordinator`: the requests to the coordinators
 //!
 //! **Invariants:**
-//! - Each transaction has a producer epoch of its own. With newer brokers the end of one brings
-//!   that of the next; with older ones the client asks for it. Whatever of one transaction comes
-//!   late cannot reach the next.
+//! - Each transaction has its own producer epoch, so a late request of one transaction cannot
+//!   affect the next. Newer brokers return the next epoch when a transaction ends. With older
+//!   brokers the client requests it.
 //! - A transaction is committed only if every record was acknowledged.
 //! - An abort succeeds only if the transaction is not committed.
 
@@ -71,7 +71,7 @@ pub struct TransactionalProducer {
     standing: Standing,
 }
 
-/// What became of the last transaction.
+/// The state of the last transaction.
 #[derive(Debug)]
 enum Standing {
     /// The next one may begin.
@@ -84,8 +84,8 @@ enum Standing {
     Used,
 }
 
-/// An open transaction. Dropped without an end, it is aborted when the next one begins, or by its
-/// coordinator after `transaction.timeout.ms`.
+/// An open transaction. If it is dropped without a commit or an abort, it is aborted when the next
+/// one begins, or by the coordinator after `transaction.timeout.ms`.
 #[derive(Debug)]
 #[must_use = "a transaction counts once it is committed"]
 pub struct Transaction<'a> {
@@ -95,8 +95,8 @@ pub struct Transaction<'a> {
 }
 
 impl TransactionalProducer {
-    /// Takes the transactional id over: an open transaction of whoever had it before is aborted,
-    /// and that producer is fenced.
+    /// Takes over the transactional id. The previous producer with this id is fenced, and its open
+    /// transaction is aborted.
     pub async fn new(config: TransactionalConfig) -> Result<Self, TransactionError> {
         let cluster = Cluster::new(config.producer.client.clone());
         let coordinator = TransactionCoordinator::new(
@@ -115,7 +115,7 @@ impl TransactionalProducer {
         })
     }
 
-    /// Begins a transaction. One that was dropped without an end is aborted first.
+    /// Begins a transaction. First aborts the previous one, if it was dropped while open.
     pub async fn begin(&mut self) -> Result<Transaction<'_>, TransactionError> {
         self.end(false).await?;
         if let Standing::Used = self.standing {
@@ -163,7 +163,7 @@ impl TransactionalProducer {
             Err(error) if is_commit || error.code() != Some(ErrorCode::InvalidTxnState) => {
                 return Err(error.into());
             }
-            // The commit was first. An application that repeated the work would do it twice.
+            // The earlier commit succeeded. An application that retried would do the work twice.
             Err(error) if matches!(self.standing, Standing::InDoubt) => {
                 return Err(TransactionError {
                     remedy: Remedy::Close,
@@ -178,14 +178,14 @@ impl TransactionalProducer {
 }
 
 impl Transaction<'_> {
-    /// Takes a record to be sent, as [`Producer::send`] does. Whether it arrives is told by
-    /// [`commit`](Self::commit) as well as by its own [`Delivery`].
+    /// Sends a record, as [`Producer::send`] does. Both [`commit`](Self::commit) and the record's
+    /// [`Delivery`] report a failure.
     pub async fn send(&self, record: ProducerRecord) -> Result<Delivery, TransactionError> {
         Ok(self.records.send(record).await?)
     }
 
-    /// Commits positions of a group if the transaction is committed: of each partition the offset
-    /// of the next record that is wanted. `group` comes from
+    /// Commits offsets of a group as a part of the transaction. Each offset is that of the next
+    /// record to read. `group` comes from
     /// [`Consumer::group_membership`](crate::Consumer::group_membership). A consumer that has lost
     /// its membership is refused, and the transaction must be aborted (KIP-447).
     pub async fn commit_offsets(
@@ -218,8 +218,8 @@ impl Transaction<'_> {
 
     /// Waits until every record is acknowledged, and commits. Refused if one of them has failed.
     ///
-    /// After an error that says [`Retry`](Remedy::Retry) nobody knows whether it is
-    /// committed; calling this again tells. After a success there is nothing more to do with it.
+    /// After an error with [`Retry`](Remedy::Retry), it is unknown whether the transaction is
+    /// committed. Call this again to find out. After a success, the transaction is finished.
     pub async fn commit(&mut self) -> Result<(), TransactionError> {
         self.records.flush().await;
         if let Some(error) = self.records.accumulator.promises.failure() {
@@ -238,7 +238,7 @@ impl Transaction<'_> {
         let Self {
             producer, records, ..
         } = self;
-        // What is still under way cannot do harm where every transaction has an epoch of its own.
+        // With the newer protocol, records in flight are harmless: the abort raises the epoch.
         let patience = match producer.protocol {
             Protocol::Newer => Duration::ZERO,
             Protocol::Older => producer.config.client.request_timeout,

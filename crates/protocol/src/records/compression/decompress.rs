@@ -1,14 +1,14 @@
-//! Decompressing a batch's records piece by piece, in memory that hostile input cannot make grow.
+//! Decompresses a batch's records piece by piece. Memory use is bounded, even for hostile input.
 //!
 //! A producer may send a few bytes that expand to gigabytes. Therefore:
-//! - No declared size is believed: output is limited by [`DECOMPRESSED_BYTES_MAX`], and a buffer
-//!   never gets larger than what its compressed bytes can really expand to.
+//! - Declared sizes are not trusted. Output is limited by [`DECOMPRESSED_BYTES_MAX`], and a buffer
+//!   is never larger than the size that its compressed bytes can really expand to.
 //! - Output goes to one scratch buffer per thread, reused, of at most [`SCRATCH_BYTES`].
-//! - What cannot do with that (snappy blocks and lz4 blocks over 1 MiB, zstd batches over 1 MiB)
-//!   uses [`LARGE_MEMORY`], which one batch of the process has at a time.
+//! - Snappy blocks, lz4 blocks and zstd batches over 1 MiB need more. They use [`LARGE_MEMORY`],
+//!   which only one batch in the process can hold at a time.
 //!
-//! A stream has to end exactly where its format says: a missing end mark or bytes after it are
-//! errors, because consumers would stumble over them for as long as the batch is kept.
+//! A stream must end exactly where its format says. A missing end mark, or bytes after it, is an
+//! error, because consumers would fail on the batch for as long as it is kept.
 
 use std::cell::RefCell;
 use std::io::Read;
@@ -23,22 +23,22 @@ use super::lz4::Lz4Decoder;
 use super::snappy::SnappyDecoder;
 use super::zstd::ZstdDecoder;
 
-/// What one batch may expand to, in bytes. Kafka has no such limit; this one is a quarter of the
-/// default segment size and 256 times the default `max.message.bytes`.
+/// The maximum decompressed size of one batch, in bytes. Kafka has no such limit. This one is a
+/// quarter of the default segment size and 256 times the default `max.message.bytes`.
 pub const DECOMPRESSED_BYTES_MAX: u64 = 256 << 20;
 
-/// What each thread that decompresses may keep for its output.
+/// The largest output buffer that a thread keeps between batches.
 pub(super) const SCRATCH_BYTES: usize = 1 << 20;
 /// Output space for the codecs that can stop anywhere.
 const CHUNK_BYTES: usize = 64 << 10;
-/// Above what allocators keep for later: memory for a large block is given back at once. Pages
-/// that are not written to cost nothing.
+/// This size is too large for allocators to cache, so the memory of a large block is released at
+/// once. Pages that are not written to cost nothing.
 const LARGE_BLOCK_RESERVE_BYTES: usize = 33 << 20;
 
 /// Held by the one batch that uses more memory than its thread's scratch.
 static LARGE_MEMORY: Mutex<LargeMemory> = Mutex::new(LargeMemory { zstd: None });
 
-/// What the process keeps between such batches, up to 9 MiB.
+/// Memory that the process keeps between large batches, up to 9 MiB.
 pub(super) struct LargeMemory {
     pub(super) zstd: Option<DCtx<'static>>,
 }
@@ -61,15 +61,15 @@ pub enum DecompressError {
     Malformed {
         /// The codec of the batch.
         codec: Compression,
-        /// What the decoder says.
+        /// The decoder's error message.
         reason: String,
     },
-    /// The format allows it; the clients' readers do not.
+    /// The data uses a feature that the format allows but the clients cannot read.
     #[error("{codec} data uses {feature}, which is not supported")]
     Unsupported {
         /// The codec of the batch.
         codec: Compression,
-        /// What is not supported.
+        /// The unsupported feature.
         feature: &'static str,
     },
     /// The output is larger than allowed.
@@ -104,7 +104,7 @@ pub fn decompress(codec: Compression, input: &[u8], limit: u64) -> Result<Bytes,
     })
 }
 
-/// Opens `input` as a stream of decompressed bytes for the time of one call.
+/// Opens `input` as a stream of decompressed bytes, and calls `read` with it.
 pub(crate) fn with_stream<T>(
     codec: Compression,
     input: &[u8],
@@ -134,7 +134,7 @@ pub(crate) fn with_stream<T>(
             limit,
         };
         let result = read(&mut stream);
-        // The lock goes last: the memory it stands for has to be free by then.
+        // Release the lock last: the memory that it protects must be freed first.
         let large_memory = stream.output.large_memory.take();
         drop(stream);
         if SCRATCH_BYTES < scratch.output.len() {
@@ -145,7 +145,7 @@ pub(crate) fn with_stream<T>(
     })
 }
 
-/// What a thread keeps between batches.
+/// The memory that a thread keeps between batches.
 #[derive(Default)]
 struct Scratch {
     output: Vec<u8>,
@@ -157,10 +157,10 @@ pub(crate) struct DecompressedStream<'a> {
     codec: Compression,
     decoder: Decoder<'a>,
     output: OutputBuffer<'a>,
-    /// What is in `output` and not yet read.
+    /// `start..end` is the unread part of `output`.
     start: usize,
     end: usize,
-    /// How many bytes came out so far.
+    /// How many bytes were decompressed so far.
     total: u64,
     limit: u64,
 }
@@ -174,7 +174,7 @@ enum Decoder<'a> {
 }
 
 impl DecompressedStream<'_> {
-    /// Bytes that are there already; empty at first, and whenever all were consumed.
+    /// The decompressed bytes that are not yet consumed. Empty before the first refill.
     #[inline]
     pub(crate) fn unread(&self) -> &[u8] {
         self.output
@@ -183,7 +183,7 @@ impl DecompressedStream<'_> {
             .unwrap_or_default()
     }
 
-    /// Marks `count` bytes, at most those of [`unread`](Self::unread), as read.
+    /// Marks `count` bytes as read. `count` must not exceed the length of [`unread`](Self::unread).
     #[inline]
     pub(crate) fn consume(&mut self, count: usize) {
         debug_assert!(count <= self.end - self.start);
@@ -196,7 +196,7 @@ impl DecompressedStream<'_> {
         self.total - (self.end - self.start) as u64
     }
 
-    /// Replaces what was read by more; false at the end of the stream.
+    /// Replaces the consumed chunk with the next one. Returns false at the end of the stream.
     pub(crate) fn refill(&mut self) -> Result<bool, DecompressError> {
         debug_assert_eq!(self.start, self.end);
         let count = match &mut self.decoder {
@@ -221,7 +221,7 @@ impl DecompressedStream<'_> {
     }
 }
 
-/// Where decoders put their output: the thread's scratch, which grows as they need it.
+/// The decoders' output buffer: the thread's scratch buffer, which grows as needed.
 pub(super) struct OutputBuffer<'a> {
     bytes: &'a mut Vec<u8>,
     large_memory: Option<MutexGuard<'static, LargeMemory>>,
@@ -233,7 +233,7 @@ impl OutputBuffer<'_> {
         self.space(CHUNK_BYTES)
     }
 
-    /// Space for `len` bytes at least. What was there before is lost.
+    /// Space for at least `len` bytes. The previous content is lost.
     pub(super) fn space(&mut self, len: usize) -> &mut [u8] {
         if self.bytes.len() < len {
             let mut reserve = len;
@@ -257,7 +257,7 @@ impl OutputBuffer<'_> {
 }
 
 fn lock_large_memory() -> MutexGuard<'static, LargeMemory> {
-    // A panic cannot leave it half changed: every user resets the context first.
+    // A poisoned lock is harmless: every user resets the context first.
     LARGE_MEMORY.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

@@ -4,10 +4,12 @@
 //! magic u32 | flags u8 | block size u8 | [content size u64] | header checksum u8
 //! { length u32, high bit set = stored | block | [checksum u32] }* | 0 u32 | [checksum u32]
 //! ```
-//! All numbers are little endian. The Java client reads one frame of independent blocks and no
-//! dictionaries, so anything else is refused here: whoever stores it could not consume it.
-//! Own code rather than `lz4_flex`'s frame reader, which takes a missing end mark for the end
-//! and clears the largest block's space for every batch.
+//! All numbers are little endian. The Java client reads only one frame of independent blocks,
+//! without dictionaries. Anything else is refused here, because it could be stored but not
+//! consumed.
+//!
+//! This module does not use the frame reader of `lz4_flex`. That reader accepts a frame without an
+//! end mark, and clears space for the largest block for every batch.
 
 use std::hash::Hasher;
 use std::io::{self, Write};
@@ -34,13 +36,13 @@ enum State {
     End,
 }
 
-/// What the frame's header says.
+/// The settings from the frame's header.
 struct Frame {
     block_bytes_max: usize,
     has_block_checksums: bool,
-    /// Of the output so far, if there is one to compare it with.
+    /// The checksum of the output so far, if the frame has a content checksum.
     content_checksum: Option<XxHash32>,
-    /// How much output has still to come, if the header tells.
+    /// The number of output bytes still expected, if the header declares the content size.
     content_left: Option<u64>,
 }
 
@@ -178,8 +180,8 @@ impl Frame {
     }
 }
 
-/// Blocks do not declare their decompressed size: try with the space that is there, then with
-/// more, so that a frame of small batches does not cost the 4 MiB that its header allows.
+/// Blocks do not declare their decompressed size. So this tries the existing space first and grows
+/// it as needed. A small batch then does not cost the 4 MiB that its header allows.
 fn decompress_block(
     block: &[u8],
     len_max: usize,

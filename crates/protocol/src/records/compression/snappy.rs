@@ -3,8 +3,8 @@
 //! ```text
 //! 82 "SNAPPY" 00 | version i32 | compatible version i32 | { length i32 | raw block }*
 //! ```
-//! A raw block declares its decompressed length; it is believed only as far as its compressed
-//! bytes can expand.
+//! A raw block declares its decompressed length. The length is accepted only if the compressed
+//! bytes can really expand that far.
 
 use super::Compression;
 use super::decompress::{DECOMPRESSED_BYTES_MAX, DecompressError, OutputBuffer};
@@ -16,12 +16,13 @@ const XERIAL_HEADER_LEN: usize = 16;
 /// Decompressed size of the blocks that snappy-java writes.
 const XERIAL_BLOCK_BYTES: usize = 32 << 10;
 
-/// Below this, a block may expand as far as the format can: 22-fold.
+/// Up to this decompressed size, a block may expand as far as the format allows: 22-fold.
 const BLOCK_BYTES_ALWAYS_ALLOWED: usize = 8 << 20;
-/// Above it, as far as data does. Blocks are decompressed in one piece, so that this is what
-/// bounds their memory; text takes a fifth to a third of its size.
+/// The largest expansion factor for larger blocks. A block is decompressed in one piece, so this
+/// factor bounds its memory. Real data stays below it: text compresses to between a fifth and a
+/// third of its size.
 const EXPANSION_MAX: usize = 8;
-/// What the format can do at best: a copy of 64 bytes takes three.
+/// The largest expansion factor that the format allows: a copy of 64 bytes is encoded in three.
 const EXPANSION_POSSIBLE: usize = 22;
 
 /// Decodes block after block.
@@ -80,7 +81,7 @@ impl<'a> SnappyDecoder<'a> {
     }
 }
 
-/// Decides whether to believe that `compressed` bytes expand to `len`.
+/// Checks the declared length `len` of a block of `compressed` bytes.
 fn check_declared(len: usize, compressed: usize) -> Result<(), DecompressError> {
     if compressed.saturating_mul(EXPANSION_POSSIBLE) < len {
         return Err(malformed("a block declares more than its bytes can hold"));

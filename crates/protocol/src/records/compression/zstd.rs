@@ -1,10 +1,10 @@
 //! Zstandard frames.
 //!
-//! A frame declares a window, up to 128 MiB at level 22 even for a small batch, and a streaming
-//! decoder sets aside that much memory. Batches that fit the scratch buffer, nearly all, are
-//! therefore decoded in one go, which needs no window. Larger ones share one streaming context in
-//! the process, for windows of up to 8 MiB (level 19); those with larger windows are decoded in
-//! one go again, as long as their output is no larger than that.
+//! A frame declares a window: up to 128 MiB at level 22, even for a small batch. A streaming
+//! decoder reserves that much memory. Therefore:
+//! - Batches that fit the scratch buffer (nearly all) are decoded in one go, which needs no window.
+//! - Larger batches share one streaming context per process, for windows of up to 8 MiB (level 19).
+//! - Larger batches with a larger window are decoded in one go, if their output is at most 8 MiB.
 
 use std::io;
 
@@ -23,14 +23,14 @@ const WINDOW_BYTE_MAX: u8 = (27 - 10) << 3;
 const WINDOW_LOG_MAX: u32 = 23;
 /// How much a batch with a larger window may expand to.
 const LARGE_WINDOW_OUTPUT_BYTES_MAX: usize = 1 << WINDOW_LOG_MAX;
-/// The level of Kafka's producers unless told otherwise.
+/// The default compression level of Kafka's producers.
 const DEFAULT_LEVEL: i32 = 3;
 
 const OUTPUT_TOO_SMALL: usize = error_code(ZSTD_ErrorCode::ZSTD_error_dstSize_tooSmall);
 const WINDOW_TOO_LARGE: usize =
     error_code(ZSTD_ErrorCode::ZSTD_error_frameParameter_windowTooLarge);
 
-/// How zstd returns an error where it otherwise returns a size.
+/// The value that zstd returns for `error` in place of a size.
 const fn error_code(error: ZSTD_ErrorCode) -> usize {
     (error as usize).wrapping_neg()
 }
@@ -38,7 +38,7 @@ const fn error_code(error: ZSTD_ErrorCode) -> usize {
 /// Decodes all frames in one go, or, if they turn out to be large, piece by piece.
 pub(super) struct ZstdDecoder<'a> {
     input: &'a [u8],
-    /// The thread's own, for decoding in one go.
+    /// The thread's own context, for decoding in one go.
     context: &'a mut DCtx<'static>,
     state: State,
 }
@@ -79,7 +79,8 @@ impl<'a> ZstdDecoder<'a> {
         }
     }
 
-    /// Refuses what is readable here and nowhere else; broken headers are the decoder's business.
+    /// Refuses a window that is too large for Kafka's clients. Broken headers are left to the
+    /// decoder.
     fn check_window(&self) -> Result<(), DecompressError> {
         let Some(([magic @ .., descriptor], rest)) = self.input.split_first_chunk::<5>() else {
             return Ok(());
@@ -130,7 +131,7 @@ impl<'a> ZstdDecoder<'a> {
         }
     }
 
-    /// Goes on at `position` of the input; the inner error is zstd's own.
+    /// Continues at `position` of the input. The inner error is zstd's error code.
     fn read_more(
         &mut self,
         output: &mut OutputBuffer<'_>,
@@ -182,7 +183,7 @@ fn streaming_context<'b>(output: &'b mut OutputBuffer<'_>) -> &'b mut DCtx<'stat
     })
 }
 
-/// Forgets a stream that was not read to its end.
+/// Discards the state of a stream that was not read to its end.
 fn reset(context: &mut DCtx<'static>) {
     context
         .reset(ResetDirective::SessionOnly)

@@ -1,4 +1,4 @@
-//! The requests of a transactional producer, and what their answers change.
+//! The requests of a transactional producer, and the handling of their responses.
 
 use bytes::Bytes;
 use odradek_protocol::{
@@ -25,7 +25,7 @@ use crate::{
     invariants::transactions::{Ledger, TOPIC},
 };
 
-/// `transaction.timeout.ms`, and the time-out of a produce request.
+/// `transaction.timeout.ms`, and the timeout of a produce request.
 const TIMEOUT_MS: i32 = 3000;
 
 /// Producer id and epoch.
@@ -44,7 +44,7 @@ pub(super) enum Step {
         is_commit: bool,
     },
     FetchOffset,
-    /// A delayed copy of the end of an earlier transaction.
+    /// A delayed copy of the EndTxn of an earlier transaction.
     LateEnd {
         identity: Identity,
         is_commit: bool,
@@ -55,7 +55,7 @@ pub(super) enum Step {
     UnaddedProduce,
 }
 
-/// What a producer puts into its requests.
+/// The producer state that goes into the requests.
 #[derive(Debug, Default)]
 pub(super) struct Session {
     pub(super) name: char,
@@ -111,7 +111,7 @@ impl Session {
         }
     }
 
-    /// Applies the answer if it is a success, and returns its error code.
+    /// Applies the response if it is a success, and returns its error code.
     pub(super) fn take_answer(
         &mut self,
         step: Step,
@@ -162,7 +162,7 @@ impl Session {
         })
     }
 
-    /// Takes the identity from an answer. Errors and old versions have the producer id -1.
+    /// Takes the identity from a response. Errors and old versions have the producer id -1.
     fn adopt(&mut self, identity: Identity) {
         if 0 <= identity.0 && identity != self.identity {
             self.identity = identity;
