@@ -18,10 +18,15 @@ use odradek_storage::{
     error::{AppendError as LogAppendError, LogError},
     log::Log,
 };
+use parking_lot::MappedMutexGuard;
 use tokio::time::Instant;
 
 use super::{
-    Partition, busy::BUSY_FOR_MS, role::Following, space::DiskNearlyFull, worklist::Worklist,
+    Partition,
+    busy::BUSY_FOR_MS,
+    role::{Following, RoleInEpoch},
+    space::DiskNearlyFull,
+    worklist::Worklist,
 };
 
 /// Offsets in the leader's response.
@@ -122,9 +127,7 @@ impl Partition {
         records: Bytes,
         told: LeaderOffsets,
     ) -> Result<i64, FollowError> {
-        let mut log = self.log.lock();
-        let log = log.as_mut().ok_or(FollowError::Closed)?;
-        self.check_follows(epoch)?;
+        let log = &mut *self.lock_as_follower(epoch)?;
         let appended = if records.is_empty() {
             Ok(())
         } else {
@@ -225,20 +228,17 @@ impl Partition {
         epoch: LeaderEpoch,
         change: impl FnOnce(&mut Log, i64) -> Result<(), LogError>,
     ) -> Result<i64, FollowError> {
-        let changed = {
-            let mut log = self.log.lock();
-            let log = log.as_mut().ok_or(FollowError::Closed)?;
-            self.check_follows(epoch)
-                .and_then(|()| Ok(change(log, self.services.clock.now_ms())?))
-                .inspect(|()| self.assert_offsets_in_order())
-                .inspect_err(|_| {
-                    if log.is_broken() {
-                        // The log may be shorter than before.
-                        self.standing.cut_at(self.view.log_end_offset());
-                        self.damage.lock().is_broken = true;
-                    }
-                })
-        };
+        let changed = self.lock_as_follower(epoch).and_then(|mut log| {
+            let changed = change(&mut log, self.services.clock.now_ms());
+            if changed.is_ok() {
+                self.assert_offsets_in_order();
+            } else if log.is_broken() {
+                // The log may be shorter than before.
+                self.standing.cut_at(self.view.log_end_offset());
+                self.damage.lock().is_broken = true;
+            }
+            Ok(changed?)
+        });
         // A later epoch may have prepared a truncation of its own.
         self.cut.lock().take_if(|cut| cut.epoch == epoch);
         changed?;
@@ -246,9 +246,14 @@ impl Partition {
         Ok(self.view.log_end_offset())
     }
 
-    fn check_follows(&self, epoch: LeaderEpoch) -> Result<(), FollowError> {
-        if self.standing.follows_in() == Some(epoch) {
-            Ok(())
+    /// Locks the log, if this replica follows in `epoch`.
+    fn lock_as_follower(
+        &self,
+        epoch: LeaderEpoch,
+    ) -> Result<MappedMutexGuard<'_, Log>, FollowError> {
+        let (log, role) = self.lock_log().ok_or(FollowError::Closed)?;
+        if role == RoleInEpoch::Follower(epoch) {
+            Ok(log)
         } else {
             Err(FollowError::EpochOver)
         }

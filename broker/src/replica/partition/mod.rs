@@ -52,7 +52,7 @@ use odradek_protocol::{BrokerId, LeaderEpoch};
 use odradek_storage::{
     append::AppendRequest, error::LogError, flush::LogFlusher, log::Log, read::LogView,
 };
-use parking_lot::Mutex;
+use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use tokio::{sync::oneshot, time::Instant};
 use uuid::Uuid;
 
@@ -63,7 +63,7 @@ use copy_limit::{CopyLimits, Limited};
 use damage::Damage;
 use following::Cut;
 use leader::RequiredAcks;
-use role::{Assignment, Change, Standing};
+use role::{Assignment, Change, RoleInEpoch, Standing};
 use space::{AppendFor, DiskSpace};
 use stored::StoredOffsets;
 use unflushed::Unflushed;
@@ -161,7 +161,7 @@ impl Partition {
         let high_watermark = stored.high_watermark.clamp(start, end);
         let now = Instant::now();
         let standing = Standing::new(services.me, assignment, high_watermark..end, now);
-        writer::enter_epoch(&mut log, &standing)?;
+        writer::enter_epoch(&mut log, standing.role(), &standing)?;
         let append_for = if is_internal(&identity.topic) {
             AppendFor::TheBroker
         } else {
@@ -208,17 +208,21 @@ impl Partition {
 
     /// Whether this broker leads the partition. Only then may clients read and write here.
     pub(crate) fn is_leader(&self) -> bool {
-        self.standing.leads_in().is_some()
+        self.leads_in().is_some()
     }
 
     /// The leader epoch, if this broker leads the partition.
     pub(crate) fn leads_in(&self) -> Option<LeaderEpoch> {
-        self.standing.leads_in()
+        match self.standing.role() {
+            RoleInEpoch::Leader(epoch) => Some(epoch),
+            RoleInEpoch::Follower(_) => None,
+        }
     }
 
     /// The leader epoch from the metadata.
     pub(crate) fn leader_epoch(&self) -> LeaderEpoch {
-        self.standing.leader_epoch()
+        let (RoleInEpoch::Leader(epoch) | RoleInEpoch::Follower(epoch)) = self.standing.role();
+        epoch
     }
 
     /// The first offset that may be read.
@@ -243,6 +247,16 @@ impl Partition {
         // The first records of an open transaction may be deleted already.
         let stable = unstable.map_or(high_watermark, |it| it.min(high_watermark));
         stable.max(self.log_start())
+    }
+
+    /// Locks the log to add or remove records, and returns the role that applies to this work.
+    /// `None` once the log is closed or deleted.
+    ///
+    /// The metadata may change the role meanwhile, but work of the next role waits for this lock.
+    /// So the log sees one role after the other, never two at the same time.
+    fn lock_log(&self) -> Option<(MappedMutexGuard<'_, Log>, RoleInEpoch)> {
+        let log = MutexGuard::try_map(self.log.lock(), Option::as_mut).ok()?;
+        Some((log, self.standing.role()))
     }
 
     /// Call this under the log's lock after the log start has moved or the log was truncated.

@@ -12,7 +12,7 @@
 //! - A follower's high watermark is the smaller one of the leader's high watermark and its own log
 //!   end. It falls only with a truncation, also if a new leader reports a lower one.
 //!
-//! Lock order: first the log, then this value.
+//! Lock order: first the log, then this value (ADR 20).
 
 use std::{
     ops::Range,
@@ -52,6 +52,14 @@ pub(crate) struct Assignment {
 pub(crate) struct Following {
     pub(crate) leader: BrokerId,
     pub(crate) epoch: LeaderEpoch,
+}
+
+/// Whether this replica leads or follows, and in which leader epoch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum RoleInEpoch {
+    Leader(LeaderEpoch),
+    /// Also while the partition has no leader.
+    Follower(LeaderEpoch),
 }
 
 /// A proposed in-sync set, and the partition epoch for which it is valid.
@@ -215,15 +223,14 @@ impl Standing {
         change
     }
 
-    /// The epoch in which this replica leads; `None` while it follows.
-    pub(super) fn leads_in(&self) -> Option<LeaderEpoch> {
+    /// The role and the leader epoch, both from the same moment.
+    pub(super) fn role(&self) -> RoleInEpoch {
         let published = self.epoch_and_role.load(Ordering::Acquire);
-        (published & 1 == 1).then_some(LeaderEpoch((published >> 1) as i32))
-    }
-
-    /// The leader epoch, also while this replica follows.
-    pub(super) fn leader_epoch(&self) -> LeaderEpoch {
-        LeaderEpoch((self.epoch_and_role.load(Ordering::Acquire) >> 1) as i32)
+        let epoch = LeaderEpoch((published >> 1) as i32);
+        match published & 1 {
+            1 => RoleInEpoch::Leader(epoch),
+            _ => RoleInEpoch::Follower(epoch),
+        }
     }
 
     /// The first offset that is not known to be committed.
@@ -435,12 +442,6 @@ impl Standing {
             Role::Follower => (state.leader_high_watermark - state.log_end).max(0),
             Role::Leader(_) => 0,
         }
-    }
-
-    /// The epoch in which this replica follows; `None` while it leads.
-    pub(super) fn follows_in(&self) -> Option<LeaderEpoch> {
-        let published = self.epoch_and_role.load(Ordering::Acquire);
-        (published & 1 == 0).then_some(LeaderEpoch((published >> 1) as i32))
     }
 
     /// The log of this follower now ends at `log_end`. The leader's high watermark, from a response

@@ -21,7 +21,7 @@ use tokio::time::Instant;
 use super::{
     Partition,
     append_queue::{AppendError, AppendResult, InLog, PendingAppend, refuse_all},
-    role::Standing,
+    role::{RoleInEpoch, Standing},
 };
 use crate::error_chain::ErrorChain;
 
@@ -73,13 +73,9 @@ impl Partition {
     /// Waits until the log has finished work of an earlier epoch, notes the beginning of this
     /// epoch, and notifies the loops for replication.
     fn begin_epoch(self: &Arc<Self>) {
-        if let Some(log) = self.log.lock().as_mut()
-            && let Err(error) = enter_epoch(log, &self.standing)
-        {
-            // The next append tries again, and reports the error to its client.
-            let (partition, error) = (&self.identity, ErrorChain(&error));
-            tracing::error!(%partition, %error, "cannot note a leader epoch in the log");
-            self.services.resign(partition);
+        if let Some((mut log, role)) = self.lock_log() {
+            // After a failure the next append tries again, and reports the error to its client.
+            self.note_epoch(&mut log, role);
         }
         self.announce_role();
         self.watchers.notify();
@@ -112,21 +108,14 @@ impl Partition {
         epoch: LeaderEpoch,
         requests: &[AppendRequest],
     ) -> Vec<AppendResult> {
-        let mut log = self.log.lock();
-        let Some(log) = log.as_mut() else {
+        let Some((mut log, role)) = self.lock_log() else {
             let reason = self.queue.closed().unwrap_or(AppendError::Stopping);
             return refuse_all(requests, &reason);
         };
-        // The epoch is checked under the log's lock. So when the next role of this replica uses the
-        // log, the records are either in the log, with the epoch that accepted them, or are never
-        // written.
-        if let Err(error) = enter_epoch(log, &self.standing) {
-            let (partition, error) = (&self.identity, ErrorChain(&error));
-            tracing::error!(%partition, %error, "cannot note a leader epoch in the log");
-            self.services.resign(partition);
+        if !self.note_epoch(&mut log, role) {
             return refuse_all(requests, &LogAppendError::Offline.into());
         }
-        if self.standing.leads_in() != Some(epoch) {
+        if role != RoleInEpoch::Leader(epoch) {
             return refuse_all(requests, &AppendError::NotLeader);
         }
         let bytes = requests.iter().map(|request| request.records.len() as u64);
@@ -134,7 +123,18 @@ impl Partition {
             self.services.resign(&self.identity);
             return refuse_all(requests, &full.into());
         }
-        self.write_in(epoch, log, requests)
+        self.write_in(epoch, &mut log, requests)
+    }
+
+    /// Calls [`enter_epoch`]. If that fails, the replica resigns and the result is `false`.
+    fn note_epoch(&self, log: &mut Log, role: RoleInEpoch) -> bool {
+        let Err(error) = enter_epoch(log, role, &self.standing) else {
+            return true;
+        };
+        let (partition, error) = (&self.identity, ErrorChain(&error));
+        tracing::error!(%partition, %error, "cannot note a leader epoch in the log");
+        self.services.resign(partition);
+        false
     }
 
     /// Writes the records that may be written, and moves the high watermark.
@@ -191,8 +191,12 @@ impl Partition {
 }
 
 /// Notes in the log the offset at which the leader epoch of this replica begins.
-pub(super) fn enter_epoch(log: &mut Log, standing: &Standing) -> Result<(), LogError> {
-    let Some(epoch) = standing.leads_in() else {
+pub(super) fn enter_epoch(
+    log: &mut Log,
+    role: RoleInEpoch,
+    standing: &Standing,
+) -> Result<(), LogError> {
+    let RoleInEpoch::Leader(epoch) = role else {
         return Ok(());
     };
     if log.view().latest_epoch() != Some(epoch) {
