@@ -28,6 +28,7 @@
 //! - [`newcomers`]: limits of connections that are not authenticated.
 //! - [`certificates`]: reads certificate files again when they change.
 //! - [`token_keys`]: keeps the public keys of an identity provider up to date.
+//! - [`gauge`]: a metric that is read for each scrape.
 //! - [`error_chain`]: an error and its causes in one line.
 //! - [`config`]: `server.properties` and flags, checked and typed.
 //! - [`telemetry`]: metrics, log lines, health, the admin port.
@@ -47,6 +48,7 @@ mod disk;
 mod error_chain;
 mod fetch;
 pub mod format;
+mod gauge;
 pub mod initial_users;
 mod liveness;
 mod machine;

@@ -40,14 +40,6 @@ impl Coordinator {
         Ok(groups)
     }
 
-    /// How many groups there are.
-    pub(crate) fn group_count(&self) -> usize {
-        let shards = self.shards().into_iter();
-        shards
-            .map(|shard| shard.active().map_or(0, |state| state.groups.len()))
-            .sum()
-    }
-
     /// A snapshot of the group's current state.
     pub(crate) fn describe_group(&self, group: &str) -> Result<GroupView, GroupError> {
         let shard = self.shard_of(group)?;

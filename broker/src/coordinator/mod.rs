@@ -50,6 +50,7 @@ use crate::{
     clock::Clock,
     config::Config,
     disk::DiskPool,
+    gauge::Gauge,
     metadata::{ChangeError, MetadataHandle},
     replica::Replicas,
     telemetry::metrics::Metrics,
@@ -203,13 +204,25 @@ impl Coordinator {
         shards::place_of(image, OFFSETS_TOPIC, group)
     }
 
-    /// How many partitions of `__consumer_offsets` are still being loaded.
-    pub(crate) fn partitions_loading(&self) -> usize {
+    /// The values for `/metrics`.
+    pub(crate) fn gauges(&self) -> [Gauge; 2] {
         let shards = self.shards();
-        shards
+        let groups = shards
             .iter()
-            .filter(|shard| shard.state().is_loading())
-            .count()
+            .filter_map(|it| Some(it.active().ok()?.groups.len()));
+        let loading = shards.iter().filter(|it| it.state().is_loading());
+        [
+            Gauge {
+                name: "odradek_groups",
+                help: "Consumer groups",
+                value: groups.sum::<usize>() as u64,
+            },
+            Gauge {
+                name: "odradek_offsets_partitions_loading",
+                help: "Partitions of __consumer_offsets that are still being loaded",
+                value: loading.count() as u64,
+            },
+        ]
     }
 
     /// The shards of this broker.

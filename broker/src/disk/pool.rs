@@ -28,7 +28,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Semaphore, oneshot};
 
 use super::job_queue::JobQueue;
-use crate::threads::Threads;
+use crate::{gauge::Gauge, threads::Threads};
 
 /// The threads that may block, and their queues. See the module's documentation.
 #[derive(Debug)]
@@ -135,6 +135,15 @@ impl DiskPool {
     /// The number of jobs that wait for a thread, not counting upkeep and compaction.
     pub(crate) fn queued(&self) -> usize {
         self.jobs.len()
+    }
+
+    /// The values for `/metrics`.
+    pub(crate) fn gauges(&self) -> [Gauge; 1] {
+        [Gauge {
+            name: "odradek_disk_jobs_queued",
+            help: "Jobs that wait for a thread of the disk pool",
+            value: self.queued() as u64,
+        }]
     }
 
     /// Refuses new jobs, finishes the queued ones and waits for the threads to end.

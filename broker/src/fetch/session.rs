@@ -19,7 +19,7 @@ use odradek_protocol::{BrokerId, ErrorCode};
 use parking_lot::Mutex;
 
 use super::{interest::Interest, subscription::Subscription};
-use crate::random::Random;
+use crate::{gauge::Gauge, random::Random};
 
 /// When the cache is full, a session that was idle for this long may be evicted for a new one.
 /// Kafka's `min.incremental.fetch.session.eviction.ms`.
@@ -175,8 +175,8 @@ impl SessionCache {
         }
     }
 
-    /// The number of sessions, for the metrics.
-    pub(crate) fn len(&self) -> usize {
+    /// The number of sessions.
+    fn len(&self) -> usize {
         self.sessions.lock().by_id.len()
     }
 
@@ -188,9 +188,20 @@ impl SessionCache {
         }
     }
 
-    /// The number of fetches that wait for records, for the metrics.
-    pub(crate) fn waiting(&self) -> usize {
-        self.waiting.load(Ordering::Relaxed)
+    /// The values for `/metrics`.
+    pub(crate) fn gauges(&self) -> [Gauge; 2] {
+        [
+            Gauge {
+                name: "kafka_server_fetchsessioncache_numincrementalfetchsessions",
+                help: "Fetch sessions in the cache",
+                value: self.len() as u64,
+            },
+            Gauge {
+                name: "odradek_fetches_waiting",
+                help: "Fetches that wait for records",
+                value: self.waiting.load(Ordering::Relaxed) as u64,
+            },
+        ]
     }
 
     /// Finds, starts or ends a session as the request's id and epoch say.

@@ -10,6 +10,7 @@
 //! The other modules:
 //!
 //! - [`fencing`]: fences brokers, busy partitions first.
+//! - [`gauges`]: values for `/metrics`.
 //! - [`producer_ids`]: hands out producer ids from the block this broker was given.
 //! - [`registration`]: builds this broker's registration; [`epoch_file`]: stores its epoch.
 //! - [`voter_file`]: notices that the log of a voter was deleted.
@@ -26,6 +27,7 @@ mod controller;
 mod duty_change;
 pub(crate) mod epoch_file;
 mod fencing;
+pub(crate) mod gauges;
 pub(crate) mod handle;
 pub(crate) mod log_answer;
 mod log_copy;

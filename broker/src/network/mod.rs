@@ -41,6 +41,7 @@ use crate::{
     config,
     disk::pool::DiskPool,
     error_chain::ErrorChain,
+    gauge::Gauge,
     newcomers::Newcomers,
     telemetry::{log_limiter::LogLimiter, metrics::Refusal},
 };
@@ -154,9 +155,13 @@ impl Network {
         }
     }
 
-    /// The bytes of requests and responses that are in memory now.
-    pub(crate) fn memory_bytes(&self) -> usize {
-        self.resources.budget.used_bytes()
+    /// The values for `/metrics`.
+    pub(crate) fn gauges(&self) -> [Gauge; 1] {
+        [Gauge {
+            name: "odradek_request_memory_bytes",
+            help: "Bytes of requests and responses in memory",
+            value: self.resources.budget.used_bytes() as u64,
+        }]
     }
 
     /// Frees unused buffers, until the broker stops.

@@ -4,7 +4,7 @@
 use odradek_protocol::transaction_records::TransactionStatus;
 
 use super::Observed;
-use crate::telemetry::status::HeldBackPartition;
+use crate::{gauge::Gauge, telemetry::status::HeldBackPartition};
 
 /// The maximum number of partitions shown. The longest blocked ones come first.
 const SHOWN_MAX: usize = 100;
@@ -13,21 +13,32 @@ const SHOWN_MAX: usize = 100;
 /// time. Its coordinator should have ended it by then.
 const GRACE_MS: i64 = 5 * 60 * 1000;
 
-/// The number of open transactions that this broker coordinates.
-pub(super) fn open(broker: &Observed) -> u64 {
-    started(broker).len() as u64
-}
-
-/// How long the oldest transaction coordinated here has been open, in seconds.
-pub(super) fn oldest_seconds(broker: &Observed) -> u64 {
-    let now_ms = broker.services.clock.now_ms();
-    let oldest = started(broker).into_iter().min();
-    oldest.map_or(0, |started_ms| (now_ms - started_ms).max(0) as u64 / 1000)
-}
-
-/// The number of decided transactions on this coordinator whose markers are not all committed yet.
-pub(super) fn ending(broker: &Observed) -> u64 {
-    broker.services.transactions.unmarked() as u64
+/// The values for `/metrics`.
+pub(super) fn gauges(broker: &Observed) -> [Gauge; 4] {
+    let (started, now_ms) = (started(broker), broker.services.clock.now_ms());
+    let oldest_ms = started.iter().min().map_or(0, |at| (now_ms - at).max(0));
+    [
+        Gauge {
+            name: "odradek_transactions_open",
+            help: "Transactions coordinated here that are open",
+            value: started.len() as u64,
+        },
+        Gauge {
+            name: "odradek_transactions_oldest_seconds",
+            help: "How long the oldest transaction coordinated here has been open",
+            value: oldest_ms as u64 / 1000,
+        },
+        Gauge {
+            name: "odradek_transactions_ending",
+            help: "Decided transactions coordinated here whose markers are not all written",
+            value: broker.services.transactions.unmarked() as u64,
+        },
+        Gauge {
+            name: "kafka_server_replicamanager_partitionswithlatetransactionscount",
+            help: "Partitions led here with a transaction that should have ended long ago",
+            value: partitions_with_hanging(broker),
+        },
+    ]
 }
 
 /// When the open transactions began, in ms since the Unix epoch.
@@ -40,7 +51,7 @@ fn started(broker: &Observed) -> Vec<i64> {
 }
 
 /// Partitions led here with a transaction that its coordinator should have ended long ago.
-pub(super) fn partitions_with_hanging(broker: &Observed) -> u64 {
+fn partitions_with_hanging(broker: &Observed) -> u64 {
     let timeout_max = broker.services.config.transactions.timeout_max;
     let late_ms = i64::try_from(timeout_max.as_millis()).unwrap_or(i64::MAX);
     let late_ms = late_ms.saturating_add(GRACE_MS) as u64;

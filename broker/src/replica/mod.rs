@@ -13,6 +13,7 @@
 //! - [`checkpoints`]: the offsets that the next start reads. [`log_dirs`]: the directory of the
 //!   logs.
 //! - [`deletions`]: files that are removed later. [`backlog`]: how much there is to compact.
+//! - [`gauges`](mod@gauges): values for `/metrics`.
 //! - [`lost_leaders`]: the leaders that have just stopped answering.
 //!
 //! Each module may use those to its right: `manager` -> `apply`, `background`, `replication` ->
@@ -26,6 +27,7 @@ mod checkpoints;
 mod deletions;
 #[cfg(test)]
 mod fault_tests;
+mod gauges;
 #[cfg(test)]
 mod leadership_tests;
 mod log_dirs;
@@ -46,6 +48,7 @@ pub(crate) mod test_support;
 
 pub(crate) use apply::inventory::Incarnation;
 pub(crate) use catalog::PartitionError;
+pub(crate) use gauges::gauges;
 pub(crate) use log_dirs::Logs;
 pub(crate) use manager::Manager;
 pub(crate) use partition::{
@@ -54,7 +57,6 @@ pub(crate) use partition::{
     follower::{FollowerIdentity, FollowerLog},
     leader::{FollowerRefused, RequiredAcks},
     record_deletion::{DeleteBelow, DeleteRecordsError},
-    role::ReplicaCounts,
     space::SpaceReport,
     watcher::{Watcher, WatcherKey},
 };

@@ -214,12 +214,12 @@ impl Replicas {
     }
 
     /// Bytes appended and not flushed, over all partitions.
-    pub(crate) fn unflushed_bytes(&self) -> u64 {
+    pub(super) fn unflushed_bytes(&self) -> u64 {
         self.services.unflushed.bytes()
     }
 
     /// How much there is to compact.
-    pub(crate) fn backlog(&self) -> super::backlog::BacklogReport {
+    pub(super) fn backlog(&self) -> super::backlog::BacklogReport {
         self.backlog.report(self.now_ms())
     }
 

@@ -8,8 +8,7 @@
 //!
 //! There are two kinds. *Counters and histograms* are created at the start, and requests only add
 //! to them, without a lookup or an allocation. *Values* that a part of the broker knows anyway (the
-//! length of a queue, the memory in use) are read for each scrape: `observation/gauges.rs` lists
-//! them.
+//! length of a queue, the memory in use) are read for each scrape: see `gauge.rs`.
 
 use std::{fmt, sync::atomic::AtomicU64, time::Duration};
 

@@ -30,14 +30,14 @@ const LAYERS: &[(&str, &[&str])] = &[
             "disk start_error",
             "config",
             "machine",
-            "clock descriptors error_chain newcomers random shutdown tasks threads",
+            "clock descriptors error_chain gauge newcomers random shutdown tasks threads",
         ],
     ),
     (
         "broker/src/replica",
         &[
             "manager",
-            "apply background replication",
+            "apply background gauges replication",
             "replicas",
             "checkpoints",
             "catalog",

@@ -1,0 +1,101 @@
+//! The gauges of this broker's partitions and of their disk.
+
+use super::{partition::role::ReplicaCounts, replicas::Replicas};
+use crate::gauge::Gauge;
+
+/// Reads all gauges now.
+pub(crate) fn gauges(replicas: &Replicas) -> impl Iterator<Item = Gauge> {
+    let of_disk = of_compaction(replicas).into_iter().chain(of_disk(replicas));
+    of_replication(replicas).into_iter().chain(of_disk)
+}
+
+fn of_replication(replicas: &Replicas) -> [Gauge; 6] {
+    let (online, offline) = (replicas.online(), replicas.offline().len());
+    let led: Vec<_> = online.iter().filter_map(|it| it.replica_counts()).collect();
+    let count = |is_so: fn(&&ReplicaCounts) -> bool| led.iter().filter(is_so).count() as u64;
+    let lag_max = online.iter().map(|it| it.replica_lag()).max();
+    [
+        Gauge {
+            name: "kafka_server_replicamanager_partitioncount",
+            help: "Partitions with a replica on this broker",
+            value: (online.len() + offline) as u64,
+        },
+        Gauge {
+            name: "kafka_server_replicamanager_offlinereplicacount",
+            help: "Replicas on this broker that cannot serve",
+            value: offline as u64,
+        },
+        Gauge {
+            name: "kafka_server_replicamanager_leadercount",
+            help: "Partitions that this broker leads",
+            value: led.len() as u64,
+        },
+        Gauge {
+            name: "kafka_server_replicamanager_underreplicatedpartitions",
+            help: "Partitions led by this broker with a replica that is not in sync",
+            value: count(|led| led.in_sync < led.due),
+        },
+        Gauge {
+            name: "kafka_server_replicamanager_underminisrpartitioncount",
+            help: "Partitions led by this broker with fewer replicas in sync than min.insync.replicas",
+            value: count(|led| led.is_under_min),
+        },
+        Gauge {
+            name: "kafka_server_replicafetchermanager_maxlag",
+            help: "Committed records that are missing in the slowest follower on this broker",
+            value: lag_max.unwrap_or(0).unsigned_abs(),
+        },
+    ]
+}
+
+fn of_compaction(replicas: &Replicas) -> [Gauge; 4] {
+    let backlog = replicas.backlog();
+    [
+        Gauge {
+            name: "odradek_log_cleaner_dirty_bytes",
+            help: "Bytes of log that can be compacted now",
+            value: backlog.dirty_bytes,
+        },
+        Gauge {
+            name: "kafka_log_logcleanermanager_max_dirty_percent",
+            help: "The largest percentage of one log that can be compacted now",
+            value: backlog.dirty_percent_max,
+        },
+        Gauge {
+            name: "odradek_log_cleaner_idle_seconds",
+            help: "Time since a thread last looked for logs to compact",
+            value: backlog.since_last_look_ms / 1000,
+        },
+        Gauge {
+            name: "odradek_log_cleaner_uncleanable_partitions",
+            help: "Partitions whose last compaction failed",
+            value: replicas.uncleanable().len() as u64,
+        },
+    ]
+}
+
+fn of_disk(replicas: &Replicas) -> [Gauge; 4] {
+    let space = replicas.space().report();
+    [
+        Gauge {
+            name: "odradek_storage_free_bytes",
+            help: "Free bytes on the disk of the data folder",
+            value: space.free_bytes,
+        },
+        Gauge {
+            name: "odradek_storage_produces_refused",
+            help: "1 while produce requests are refused because the disk is nearly full",
+            value: u64::from(space.produces_refused),
+        },
+        Gauge {
+            name: "odradek_storage_unflushed_bytes",
+            help: "Bytes of records that are not flushed to the disk yet",
+            value: replicas.unflushed_bytes(),
+        },
+        Gauge {
+            name: "kafka_log_logmanager_offlinelogdirectorycount",
+            help: "Log directories that have failed",
+            value: u64::from(replicas.log_dir().health().offline().is_some()),
+        },
+    ]
+}
