@@ -26,7 +26,7 @@ use super::{
         following::{FollowError, LeaderOffsets},
         worklist::Worklist,
     },
-    test_support::{DISK_THREADS, ProbedDisk, TestBroker, enqueue, records, until},
+    test_support::{DISK_THREADS, ProbedDisk, TestBroker, append, enqueue, records, until},
 };
 
 const ME: i32 = 1;
@@ -381,6 +381,25 @@ async fn a_replica_whose_truncation_fails_gets_a_new_log_without_a_restart() {
     broker.settle_logs().await;
     let partition = broker.replicas().replica("t", 0).unwrap();
     assert_eq!(partition.start_over(epoch.next(), 5).unwrap(), 5);
+}
+
+#[tokio::test]
+async fn a_replica_whose_truncation_changed_nothing_commits_its_whole_log_as_the_leader() {
+    let (mut broker, partition) = broker(&[("index.interval.bytes", "1")]).await;
+    for value in ["a", "b", "c"] {
+        append(&broker, "t", 0, value).await;
+    }
+    broker.elect("t", 0, OTHER, &[ME, OTHER]);
+    let epoch = partition.leader_epoch();
+    partition.prepare_truncation(epoch, 1);
+    broker.disk.memory.fail(0, ErrorKind::StorageFull);
+    partition.truncate(epoch, 1).unwrap_err();
+    assert!(!partition.is_broken());
+
+    broker.elect("t", 0, ME, &[ME]);
+    until(|| partition.may_be_followed()).await;
+    assert_eq!(partition.high_watermark(), 3);
+    assert!(partition.has_caught_up());
 }
 
 #[tokio::test]

@@ -204,9 +204,7 @@ impl Partition {
             // removed now.
             self.standing.cut_at(offset.max(self.log_start()));
             log.truncate_to(Offset(offset), now_ms)?;
-            let log_end = self.view.log_end_offset();
-            self.standing.cut_at(log_end);
-            self.damage.lock().is_cut_at(log_end);
+            self.damage.lock().is_cut_at(self.view.log_end_offset());
             Ok(())
         })
     }
@@ -230,11 +228,11 @@ impl Partition {
     ) -> Result<i64, FollowError> {
         let changed = self.lock_as_follower(epoch).and_then(|mut log| {
             let changed = change(&mut log, self.services.clock.now_ms());
+            // After a failure the log may be shorter than before, or as long as before.
+            self.standing.ends_at(self.view.log_end_offset());
             if changed.is_ok() {
                 self.assert_offsets_in_order();
             } else if log.is_broken() {
-                // The log may be shorter than before.
-                self.standing.cut_at(self.view.log_end_offset());
                 self.damage.lock().is_broken = true;
             }
             Ok(changed?)

@@ -459,12 +459,21 @@ impl Standing {
         self.commit(state);
     }
 
-    /// The log of this follower is truncated at `offset`, now or soon.
+    /// The log of this follower is about to be truncated at `offset`.
     pub(super) fn cut_at(&self, offset: i64) {
         let state = &mut *self.state.lock();
         let high_watermark = state.high_watermark.get().min(offset);
         state.high_watermark.follow(high_watermark);
         state.log_end = state.log_end.min(offset);
+        self.commit(state);
+    }
+
+    /// A truncation is over, also a failed one, and the log ends at `log_end`.
+    pub(super) fn ends_at(&self, log_end: i64) {
+        let state = &mut *self.state.lock();
+        let high_watermark = state.high_watermark.get().min(log_end);
+        state.high_watermark.follow(high_watermark);
+        state.log_end = log_end;
         self.commit(state);
     }
 
