@@ -403,6 +403,31 @@ async fn a_replica_whose_truncation_changed_nothing_commits_its_whole_log_as_the
 }
 
 #[tokio::test]
+async fn a_follower_syncs_the_batches_that_a_failed_append_has_left_in_its_log() {
+    let value = "x".repeat(600_000);
+    let told = LeaderOffsets {
+        high_watermark: 0,
+        log_start: 0,
+    };
+    let mut partial_appends = 0;
+    for operations in 0..40 {
+        let configs = [("flush.messages", "1"), ("segment.bytes", "1048576")];
+        let (mut broker, partition) = broker(&configs).await;
+        broker.elect("t", 0, OTHER, &[ME, OTHER]);
+        // The second batch needs a new segment.
+        let batches = [fetched(0, 1, &value), fetched(1, 1, &value)].concat();
+        broker.disk.memory.fail(operations, ErrorKind::StorageFull);
+        let _ = partition.append_fetched(partition.leader_epoch(), batches.into(), told);
+        let is_online = broker.replicas().log_dir().health().offline().is_none();
+        if is_online && !partition.is_frozen() && partition.sound_end() == 1 {
+            partial_appends += 1;
+            assert_eq!(partition.view().recovery_point(), 1, "{operations}");
+        }
+    }
+    assert!(0 < partial_appends);
+}
+
+#[tokio::test]
 async fn a_replica_that_is_reassigned_goes_and_comes_back_empty() {
     let (mut broker, partition) = broker(&[]).await;
     enqueue(&partition, records(&["a"])).await.unwrap().unwrap();

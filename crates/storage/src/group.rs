@@ -35,12 +35,16 @@ impl Log {
         requests: &[AppendRequest],
         context: AppendContext,
     ) -> AppendOutcome {
+        let end_before = self.state.log_end_offset();
         let results = append_group(self, requests, context);
         let unflushed = self.state.log_end_offset() - self.state.recovery_point();
         let since_flush_ms = context.now_ms - self.state.last_flush_ms.load(Ordering::Relaxed);
         // A duplicate counts too: the original may have been appended by a process that died before
         // it could flush.
-        let flush_required = results.iter().any(Result::is_ok)
+        let has_succeeded = results.iter().any(Result::is_ok);
+        // A failed request of a follower may have left its first batches in the log.
+        let has_grown = end_before < self.state.log_end_offset();
+        let flush_required = (has_succeeded || has_grown)
             && 0 < unflushed
             && (self.config.flush_messages <= unflushed || self.config.flush_ms <= since_flush_ms);
         AppendOutcome {

@@ -174,11 +174,12 @@ impl Partition {
         let requests = [AppendRequest::new(records)];
         let outcome = log.append_group(&requests, context);
         self.note_appended(&requests, &outcome.results);
-        for result in outcome.results {
-            result?;
-        }
+        // Also after a failure: the next fetch reports every batch that is in the log.
         if outcome.flush_required && !self.flush_before_answering(log, now_ms) {
             return Err(LogAppendError::Offline.into());
+        }
+        for result in outcome.results {
+            result?;
         }
         Ok(())
     }
