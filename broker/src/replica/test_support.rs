@@ -44,6 +44,7 @@ pub(crate) use super::probed_disk::ProbedDisk;
 use super::{
     AppendReply, Asking, ControllerEndpoint, Endpoints, Incarnation, Lane, LeaderEndpoint, Logs,
     Manager, Partition, Replicas, RequiredAcks, Unreachable, apply::StoredByPartition,
+    partition::following::LeaderOffsets,
 };
 use crate::{
     clock::Clock, config::Config, disk::DiskPool, metadata::publisher::ActedIndex, random::Random,
@@ -411,4 +412,14 @@ pub(crate) fn enqueue(partition: &Arc<Partition>, records: Bytes) -> AppendReply
 pub(crate) async fn append(broker: &TestBroker, topic: &str, index: i32, value: &str) -> i64 {
     let reply = enqueue(&broker.partition(topic, index), records(&[value]));
     reply.await.unwrap().unwrap().appended.base_offset
+}
+
+/// Appends batches to a follower's log, as if its leader had sent them.
+pub(crate) fn copy(follower: &Arc<Partition>, batches: Bytes) {
+    let told = LeaderOffsets {
+        high_watermark: follower.high_watermark(),
+        log_start: 0,
+    };
+    let epoch = follower.leader_epoch();
+    follower.append_fetched(epoch, batches, told).unwrap();
 }

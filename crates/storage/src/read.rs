@@ -14,7 +14,7 @@ use crate::{
     disk::DiskFile,
     error::{IoError, ReadError},
     index::transaction::AbortedTransaction,
-    leader_epoch::EpochEnd,
+    leader_epoch::{EpochEnd, LeaderEpochCache},
     positions::{BatchStart, Found, Wanted},
     producer_state::ProducerSummary,
     scan::{BatchAt, BatchWalk},
@@ -201,15 +201,15 @@ impl LogView {
     /// any. Blocks.
     ///
     /// No checksum covers the base offset and the leader epoch of a batch. They count as damaged if
-    /// the batch overlaps the next one, or if its epoch is newer than the log's.
+    /// the batch overlaps the next one, or if its epoch contradicts the next batch or the log's
+    /// leader epoch cache.
     pub fn find_damage(&self, offset: i64) -> Result<Option<i64>, IoError> {
         let segments = self.state.segments();
         let index = segments.index_of(offset);
         let Some(segment) = index.and_then(|index| segments.get(index)) else {
             return Ok(None);
         };
-        let epoch_max = || self.latest_epoch().map_or(i32::MAX, |epoch| epoch.0);
-        match first_damage(segment, offset, epoch_max) {
+        match first_damage(segment, offset, || self.state.epochs.read().clone()) {
             // The file has changed meanwhile.
             Err(ReadError::Corrupt { .. }) => Ok(None),
             Err(ReadError::Io(error)) => Err(error),
@@ -275,11 +275,12 @@ impl LogView {
 fn first_damage(
     segment: &Segment,
     offset: i64,
-    epoch_max: impl FnOnce() -> i32,
+    epochs: impl FnOnce() -> LeaderEpochCache,
 ) -> Result<Option<i64>, ReadError> {
     let size = segment.size();
     // Read after the size, so that it covers every batch of the walk.
-    let epoch_max = epoch_max();
+    let epochs = epochs();
+    let epoch_max = epochs.latest().map_or(i32::MAX, |latest| latest.epoch.0);
     let verify_from = match segment.find_batch(offset) {
         Ok(Some(batch)) => batch.position,
         Ok(None) | Err(ReadError::Corrupt { .. }) => size,
@@ -296,6 +297,7 @@ fn first_damage(
     let mut walk = BatchWalk::verified_from(segment.log(), from..size, verify_from)?;
     // The offsets from the end of the second-to-last batch to the end of the last one.
     let mut last = start..start;
+    let mut last_epoch = i32::MIN;
     loop {
         let header = match walk.next_batch() {
             Ok(Some(batch)) => batch.header,
@@ -306,9 +308,15 @@ fn first_damage(
         if header.base_offset < last.end {
             return Ok(Some(last.start));
         }
-        if epoch_max < header.partition_leader_epoch {
+        let epoch = header.partition_leader_epoch;
+        let noted = epochs.epoch_for_offset(header.base_offset);
+        if epoch_max < epoch || noted.is_some_and(|noted| epoch < noted.0) {
             return Ok(Some(last.end));
         }
+        if epoch < last_epoch {
+            return Ok(Some(last.start));
+        }
+        last_epoch = epoch;
         last = last.end..header.next_offset();
     }
 }

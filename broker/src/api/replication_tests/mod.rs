@@ -13,7 +13,10 @@ use std::{
     time::Duration,
 };
 
-use odradek_protocol::{BrokerId, records::Batches};
+use odradek_protocol::{
+    BrokerId,
+    records::{BatchBuilder, Batches},
+};
 use tokio::{
     task::JoinHandle,
     time::{Instant, sleep, timeout},
@@ -21,7 +24,7 @@ use tokio::{
 
 use crate::replica::{
     AppendError, DeleteBelow, Partition,
-    test_support::{enqueue, idempotent_records, records, until},
+    test_support::{copy, enqueue, idempotent_records, records, until},
 };
 use cluster::{ALL, Cluster};
 
@@ -198,6 +201,61 @@ async fn check_repair_of_byte(byte: u64, mask: u8) {
     until(|| in_sync(&cluster).len() == 3).await;
     cluster.agree("t", &ALL).await;
     assert_eq!(produce_soon(&cluster.replica(2, "t"), "e").await, 4);
+}
+
+/// No checksum covers the leader epoch of a batch.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_epoch_that_the_disk_has_lowered_is_repaired_from_another_replica() {
+    // The damaged batch is in the middle of a response, or alone in it.
+    for (copied, damaged) in [(0, 1), (2, 2)] {
+        let cluster = Cluster::start("replica.lag.time.max.ms=1000").await;
+        cluster.create("t", &ALL, &[]).await;
+        let leader = cluster.replica(1, "t");
+        produce_soon(&leader, "epoch 0").await;
+        cluster.elect("t", 1);
+        until(|| leader.leader_epoch().0 == 1).await;
+        let mut positions = Vec::new();
+        for number in 0..3 {
+            if number == copied {
+                cluster.agree("t", &ALL).await;
+                cluster.network.isolate(3, true);
+            }
+            positions.push(leader.view().size_bytes());
+            produce_soon(&leader, "epoch 1").await;
+        }
+        until(|| in_sync(&cluster) == [1, 2]).await;
+        let segment = Path::new("/data/t-0/00000000000000000000.log");
+        let disk = &cluster.disk(1).memory;
+        disk.corrupt(segment, positions[damaged] + 15, 1).unwrap();
+
+        cluster.network.isolate(3, false);
+        until(|| cluster.replica(2, "t").is_leader()).await;
+        until(|| in_sync(&cluster).len() == 3).await;
+        cluster.agree("t", &ALL).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_in_sync_keeps_committed_records_that_a_wrong_leader_epoch_disputes() {
+    let cluster = Cluster::start("replica.fetch.backoff.ms=50").await;
+    cluster.create("t", &[1, 2], &[]).await;
+    let (leader, follower) = (cluster.replica(1, "t"), cluster.replica(2, "t"));
+    produce_soon(&leader, "a").await;
+    cluster.elect("t", 1);
+    until(|| leader.leader_epoch().0 == 1).await;
+    produce_soon(&leader, "b").await;
+    cluster.agree("t", &[1, 2]).await;
+    let before = cluster.partition("t").partition_epoch;
+    // The follower gets a batch of epoch 0 after one of epoch 1, and forgets where epoch 1 began.
+    let mut batch = BatchBuilder::new().record(0, None, None).build();
+    batch.assign(2, 0);
+    copy(&follower, batch.to_bytes());
+
+    let attempts = async { while produce(&leader, "c").await.is_none() {} };
+    timeout(SOON, attempts).await.expect("committed in time");
+    cluster.agree("t", &[1, 2]).await;
+    let after = cluster.partition("t").partition_epoch;
+    assert!(before < after, "it truncated within the in-sync set");
 }
 
 /// The leader's fetch session has the old log end of the follower, and no new record replaces it.

@@ -20,7 +20,7 @@ use std::sync::Arc;
 use odradek_protocol::LeaderEpoch;
 use rustix::io::Errno;
 
-use super::Partition;
+use super::{Partition, role::RoleInEpoch};
 use crate::error_chain::ErrorChain;
 
 /// Where the damage of a log begins, and whether the log may be truncated there.
@@ -35,11 +35,21 @@ pub(super) struct Damage {
     /// Whether the replica was neither in sync nor eligible at some time after `found_in`. If the
     /// replica is in sync again, its leader has counted only the records below the damage.
     may_truncate: bool,
+    /// Whether the replica is in sync or eligible (ELR).
+    is_electable: bool,
     /// Whether a truncation has failed half way, so that the log takes no records any more.
     pub(super) is_broken: bool,
 }
 
 impl Damage {
+    /// A log without known damage.
+    pub(super) fn none(is_electable: bool) -> Self {
+        Self {
+            is_electable,
+            ..Self::default()
+        }
+    }
+
     fn start(&self) -> Option<i64> {
         self.changed_from
             .into_iter()
@@ -57,6 +67,7 @@ impl Damage {
 
     /// Applies the replica's role from the metadata.
     pub(super) fn assign(&mut self, epoch: LeaderEpoch, is_leader: bool, is_electable: bool) {
+        self.is_electable = is_electable;
         self.may_truncate |= !is_electable && self.found_in < Some(epoch);
         if is_leader {
             // Recovery has verified the unsynced records and written them again. Followers copy
@@ -103,6 +114,18 @@ impl Partition {
         let offset = recovery_point.max(self.log_start());
         if offset < self.view.log_end_offset() {
             self.damage.lock().unsynced_from = Some(offset);
+        }
+    }
+
+    /// The leader of `epoch` demands a truncation at `offset`. If that would remove committed
+    /// records from an electable replica, one of the two logs has a wrong leader epoch. The records
+    /// then count as damaged, so the replica keeps them until it cannot be elected.
+    pub(crate) fn dispute_from(&self, epoch: LeaderEpoch, offset: i64) {
+        let offset = offset.max(self.log_start());
+        let mut damage = self.damage.lock();
+        let follows = self.standing.role() == RoleInEpoch::Follower(epoch);
+        if follows && damage.is_electable && offset < self.high_watermark() {
+            damage.found_at(offset, epoch);
         }
     }
 

@@ -184,7 +184,7 @@ impl Partition {
             deleted: AtomicBool::new(false),
             limited: Mutex::default(),
             cut: Mutex::default(),
-            damage: Mutex::default(),
+            damage: Mutex::new(Damage::none(assignment.is_electable)),
             log: Mutex::new(Some(log)),
         });
         partition.assert_offsets_in_order();

@@ -72,7 +72,7 @@ pub(super) async fn take_over(
             let Some(followed) = session.get(key) else {
                 continue;
             };
-            let demand = demand(&followed.partition, data);
+            let demand = demand(followed, data);
             // This check must come after `demand`, whose result may depend on damage that was just
             // found.
             if followed.partition.must_report_damage() {
@@ -203,7 +203,8 @@ fn failed(followed: &Followed, reason: &dyn std::fmt::Display) -> Copied {
 }
 
 /// Decides what to do with one partition of a response.
-fn demand(partition: &Partition, data: PartitionData) -> Demand {
+fn demand(followed: &Followed, data: PartitionData) -> Demand {
+    let partition = &followed.partition;
     let (view, end) = (partition.view(), partition.sound_end());
     match data.error_code {
         ErrorCode::None => {}
@@ -219,7 +220,9 @@ fn demand(partition: &Partition, data: PartitionData) -> Demand {
         code => return Demand::Nothing(code),
     }
     if 0 <= data.diverging_epoch.end_offset {
-        return Demand::CutAt(parting(partition, &data.diverging_epoch));
+        let offset = parting(partition, &data.diverging_epoch);
+        partition.dispute_from(followed.following.epoch, offset);
+        return Demand::CutAt(offset);
     }
     if end < view.log_end_offset() {
         // Both logs agree below `end`. The records of this log from `end` on may be damaged.
