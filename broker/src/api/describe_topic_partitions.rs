@@ -179,9 +179,11 @@ fn described(seen: &SeenPartition<'_>) -> DescribeTopicPartitionsResponsePartiti
         leader_epoch: seen.image.leader_epoch.0,
         replica_nodes: BrokerId::list_to_wire(&seen.image.replicas),
         isr_nodes: BrokerId::list_to_wire(&seen.image.isr),
-        // The lists of eligible leader replicas are always reported as empty.
-        eligible_leader_replicas: Some(Vec::new()),
-        last_known_elr: Some(Vec::new()),
+        eligible_leader_replicas: Some(BrokerId::list_to_wire(&seen.image.elr)),
+        // Kafka keeps the last leader of a partition without a leader in this list (KIP-966).
+        last_known_elr: Some(BrokerId::list_to_wire(
+            seen.image.last_known_leader.as_slice(),
+        )),
         offline_replicas: BrokerId::list_to_wire(&seen.offline_replicas),
     }
 }

@@ -203,3 +203,19 @@ fn a_partition_whose_log_is_offline_has_no_leader() {
         (4, &[1][..])
     );
 }
+
+#[test]
+fn eligible_leader_replicas_and_the_last_leader_are_shown() {
+    let mut partition = image().topic("a").unwrap().partitions[0].clone();
+    partition.elr = vec![BrokerId(2), BrokerId(3)];
+    partition.last_known_leader = Some(BrokerId(3));
+    let shown = described(&SeenPartition {
+        error_code: ErrorCode::None,
+        index: 0,
+        leader: None,
+        image: &partition,
+        offline_replicas: Vec::new(),
+    });
+    assert_eq!(shown.eligible_leader_replicas, Some(vec![2, 3]));
+    assert_eq!(shown.last_known_elr, Some(vec![3]));
+}
