@@ -3,6 +3,7 @@
 //! All data is read on request; nothing is cached.
 //!
 //! - [`gauges`]: the single values of `/metrics`.
+//! - [`remote_ends`]: asks leaders for their high watermarks, for the lag of groups.
 //! - [`cluster`]: `/v1/cluster`.
 //! - [`restart_safety`]: `/v1/restart-safety`.
 //! - [`brokers`]: `/v1/brokers`, with the documents from [`duties`] and [`recovery`].
@@ -15,12 +16,18 @@ mod cluster;
 mod duties;
 mod gauges;
 mod recovery;
+mod remote_ends;
 mod restart_safety;
 mod transaction_names;
 mod transactions;
 mod why_denied;
 
-use std::{fmt, io, net::SocketAddr, sync::Arc, time::Instant};
+use std::{
+    fmt, io,
+    net::SocketAddr,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use odradek_quorum::QuorumHealth;
 use odradek_storage::{log_dir::LogDir, uuid_text};
@@ -31,7 +38,7 @@ use self::gauges::Gauges;
 use crate::{
     api::context::Services,
     config::{listeners::Address, security::ADMIN_LISTENER},
-    coordinator::{group::error::GroupError, lag::LagMetrics},
+    coordinator::group::error::GroupError,
     network::Network,
     peer::dial::Dialler,
     replica::SpaceReport,
@@ -51,6 +58,9 @@ use crate::{
     },
     voters::InitialVoters,
 };
+
+/// How long the admin port waits for other brokers.
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// The addresses of a listener.
 #[derive(Debug, Clone)]
@@ -88,15 +98,16 @@ impl Observed {
         let observed = Arc::new(self);
         registry.register_collector(Box::new(Process));
         registry.register_collector(Box::new(Gauges(Arc::clone(&observed))));
-        let coordinator = Arc::clone(&observed.services.coordinator);
-        registry.register_collector(Box::new(LagMetrics(coordinator)));
         let mut watchdog = Watchdog::default();
         watchdog.watch("network", runtime.clone());
         let readiness = Arc::clone(&observed.readiness);
-        let (of_failure, of_group) = (Arc::clone(&observed), Arc::clone(&observed));
+        let of_failure = Arc::clone(&observed);
+        let (of_lags, on) = (Arc::clone(&observed.services), runtime.clone());
+        let lags = Box::new(move || lags(Arc::clone(&of_lags), on.clone()));
+        let (of_group, on) = (Arc::clone(&observed.services), runtime.clone());
         let (of_cluster, of_restarts) = (Arc::clone(&observed), Arc::clone(&observed));
         let failure = Box::new(move || of_failure.failure());
-        let group = Box::new(move |id: &str| of_group.group(id));
+        let group = Box::new(move |id| group(Arc::clone(&of_group), on.clone(), id));
         let cluster = Box::new(move || of_cluster.cluster());
         let restart_safety = Box::new(move |ids| of_restarts.restart_safety(ids));
         let (services, permission) = (Arc::clone(&observed.services), port.permission.clone());
@@ -109,6 +120,7 @@ impl Observed {
             readiness,
             failure,
             registry,
+            lags,
             status,
             cluster,
             restart_safety,
@@ -171,16 +183,6 @@ impl Observed {
         restart_safety::of(brokers, &image, &metadata.quorum().status(), |topic| {
             defaults.min_insync_replicas(&image.configs.of_topic(&topic.name))
         })
-    }
-
-    fn group(&self, id: &str) -> GroupDocument {
-        match self.services.coordinator.report(id) {
-            Ok(report) => {
-                serde_json::to_value(report).map_or(GroupDocument::Unknown, GroupDocument::Known)
-            }
-            Err(GroupError::Loading) => GroupDocument::Loading,
-            Err(_) => GroupDocument::Unknown,
-        }
     }
 
     fn recovery(&self) -> Option<RecoveryReport> {
@@ -270,6 +272,34 @@ impl fmt::Display for ListenerAddress {
         }
         Ok(())
     }
+}
+
+/// The metrics for the lag of all groups that this broker coordinates.
+fn lags(services: Arc<Services>, runtime: Handle) -> Soon<Registry> {
+    Box::pin(async move {
+        let mut lags = services.coordinator.lags();
+        remote_ends::add(lags.partitions_mut().collect(), &services, &runtime).await;
+        let mut registry = Registry::default();
+        registry.register_collector(Box::new(lags));
+        registry
+    })
+}
+
+fn group(services: Arc<Services>, runtime: Handle, id: String) -> Soon<GroupDocument> {
+    let report = async move {
+        let mut offsets = services.coordinator.lag_of(&id)?;
+        remote_ends::add(offsets.iter_mut().collect(), &services, &runtime).await;
+        services.coordinator.report(&id, offsets)
+    };
+    Box::pin(async {
+        match report.await {
+            Ok(report) => {
+                serde_json::to_value(report).map_or(GroupDocument::Unknown, GroupDocument::Known)
+            }
+            Err(GroupError::Loading) => GroupDocument::Loading,
+            Err(_) => GroupDocument::Unknown,
+        }
+    })
 }
 
 fn partitions(services: &Services) -> usize {

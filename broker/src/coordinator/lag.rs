@@ -30,13 +30,14 @@ pub(crate) struct PartitionLag {
     pub(crate) partition: i32,
     /// The offset of the next record that the group will read.
     pub(crate) committed: i64,
-    /// The partition's high watermark. `None` if the partition is not served here.
+    /// The partition's high watermark. `None` if it is unknown. The coordinator knows it only for
+    /// partitions that this broker leads; the admin port asks the other leaders.
     pub(crate) end: Option<i64>,
 }
 
 /// The lag of all groups at one moment.
 #[derive(Debug, Default)]
-struct Lags {
+pub(crate) struct Lags {
     shown: Vec<(Arc<str>, PartitionLag)>,
     /// The number of committed offsets that are not shown.
     omitted: usize,
@@ -65,7 +66,8 @@ impl Coordinator {
         Ok(lags)
     }
 
-    fn lags(&self) -> Lags {
+    /// The lag of all groups that this broker coordinates.
+    pub(crate) fn lags(&self) -> Lags {
         let mut lags = Lags::default();
         let shards = self.shards();
         for with_members in [true, false] {
@@ -92,6 +94,11 @@ impl Coordinator {
 }
 
 impl Lags {
+    /// All partitions that are shown, so that the caller can fill in missing ends.
+    pub(crate) fn partitions_mut(&mut self) -> impl Iterator<Item = &mut PartitionLag> {
+        self.shown.iter_mut().map(|(_, lag)| lag)
+    }
+
     fn add(&mut self, group: &Arc<str>, entry: &Entry) {
         let room = SERIES_MAX.saturating_sub(self.shown.len());
         let before = self.shown.len();
@@ -114,17 +121,14 @@ fn positions(entry: &Entry) -> impl Iterator<Item = PartitionLag> {
     })
 }
 
-/// Shows the lag of all groups to Prometheus.
-#[derive(Debug)]
-pub(crate) struct LagMetrics(pub(crate) Arc<Coordinator>);
-
-impl Collector for LagMetrics {
+impl Collector for Lags {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let Lags { shown, omitted } = self.0.lags();
-        let gauge = ConstGauge::new(omitted as u64);
+        let Self { shown, omitted } = self;
+        let unknown = shown.iter().filter(|(_, lag)| lag.end.is_none()).count();
+        let gauge = ConstGauge::new((omitted + unknown) as u64);
         let descriptor = encoder.encode_descriptor(
             "odradek_consumer_group_lag_omitted",
-            "Committed offsets whose lag is not shown because there are too many",
+            "Committed offsets whose lag is not shown: too many, or no answer from the leader",
             None,
             gauge.metric_type(),
         )?;
@@ -138,7 +142,7 @@ impl Collector for LagMetrics {
             None,
             MetricType::Gauge,
         )?;
-        for (group, lag) in &shown {
+        for (group, lag) in shown {
             let Some(records) = lag.records() else {
                 continue;
             };

@@ -70,17 +70,20 @@ struct OffsetReport {
     partition: i32,
     /// The offset of the next record that the group will read.
     committed: i64,
-    /// The partition's high watermark. `null` if this broker does not know it.
+    /// The partition's high watermark. `null` if the leader did not answer.
     end: Option<i64>,
-    /// The number of records that the group has not read. `null` if this broker does not know it.
+    /// The number of records that the group has not read. `null` without `end`.
     lag: Option<i64>,
 }
 
 impl Coordinator {
-    /// Builds the document for a group.
-    pub(crate) fn report(&self, group: &str) -> Result<GroupReport, GroupError> {
+    /// Builds the document for a group. `offsets` come from [`lag_of`](Self::lag_of).
+    pub(crate) fn report(
+        &self,
+        group: &str,
+        offsets: Vec<PartitionLag>,
+    ) -> Result<GroupReport, GroupError> {
         let view = self.describe_group(group)?;
-        let offsets = self.lag_of(group)?;
         let is_of_consumers = view.protocol_type == CONSUMER;
         let members = view.members.iter().take(SHOWN_MAX);
         Ok(GroupReport {

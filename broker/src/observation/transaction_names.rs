@@ -3,7 +3,7 @@
 //! A partition's log has only the producer id. The rest is known to the coordinator, which can be
 //! any broker, so all brokers are asked. A broker that does not answer in time is left out.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use odradek_protocol::{
     BrokerId,
@@ -18,14 +18,12 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
+use super::ANSWER_TIME_MAX;
 use crate::{
     api::{context::Services, describe_transactions::describe},
     coordinator::transaction::markers::Lane,
     telemetry::status::HeldBackPartition,
 };
-
-/// How long `/v1/broker` waits for other brokers.
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// Adds the coordinators' data to `held_back`. The requests run on `runtime`. The timeout runs on
 /// the caller's runtime, so the admin port responds even if `runtime` is stuck.
@@ -81,7 +79,7 @@ async fn ask(
     producer_id_filters: Vec<i64>,
 ) -> Option<Vec<TransactionState>> {
     let peers = services.transactions.peers();
-    let connection = peers.to(broker, Lane::Names).await.ok()?;
+    let connection = peers.to(broker, Lane::AdminPort).await.ok()?;
     let request = ListTransactionsRequest {
         producer_id_filters,
         ..Default::default()

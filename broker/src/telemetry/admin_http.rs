@@ -16,7 +16,10 @@ use axum::{
     response::{IntoResponse, Response},
     routing::get,
 };
-use prometheus_client::{encoding::text::encode, registry::Registry};
+use prometheus_client::{
+    encoding::text::{encode, encode_registry},
+    registry::Registry,
+};
 use tokio::runtime::Builder;
 use tokio_util::sync::CancellationToken;
 
@@ -40,6 +43,8 @@ pub(crate) struct Admin {
     pub(crate) failure: Box<dyn Fn() -> Option<String> + Send + Sync>,
     /// For `/metrics`.
     pub(crate) registry: Registry,
+    /// For `/metrics`: the lag of groups, which needs answers from other brokers; must not block.
+    pub(crate) lags: Box<dyn Fn() -> Soon<Registry> + Send + Sync>,
     /// For `/v1/broker`; must not block.
     pub(crate) status: Box<dyn Fn() -> Soon<BrokerStatus> + Send + Sync>,
     /// For `/v1/cluster`; must not block.
@@ -47,7 +52,7 @@ pub(crate) struct Admin {
     /// For `/v1/restart-safety`; must not block.
     pub(crate) restart_safety: Box<dyn Fn(Vec<i32>) -> RestartSafety + Send + Sync>,
     /// For `/v1/groups/{id}`; must not block.
-    pub(crate) group: Box<dyn Fn(&str) -> GroupDocument + Send + Sync>,
+    pub(crate) group: Box<dyn Fn(String) -> Soon<GroupDocument> + Send + Sync>,
     /// The routes that other modules add.
     pub(crate) others: Router,
 }
@@ -166,8 +171,8 @@ async fn metrics(State(admin): State<Arc<Admin>>, headers: HeaderMap) -> Respons
     let accept: Vec<_> = accept.filter_map(|value| value.to_str().ok()).collect();
     let format = Format::accepted(&accept.join(","));
     let content_type = [(header::CONTENT_TYPE, format.content_type())];
-    let mut text = String::new();
-    match encode(&mut text, &admin.registry) {
+    let (lags, mut text) = ((admin.lags)().await, String::new());
+    match encode_registry(&mut text, &admin.registry).and_then(|()| encode(&mut text, &lags)) {
         Ok(()) => (content_type, format.render(text)).into_response(),
         Err(fmt::Error) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
     }
@@ -190,7 +195,7 @@ async fn restart_safety(State(admin): State<Arc<Admin>>, RawQuery(query): RawQue
 }
 
 async fn group(State(admin): State<Arc<Admin>>, Path(id): Path<String>) -> Response {
-    match (admin.group)(&id) {
+    match (admin.group)(id).await {
         GroupDocument::Known(document) => Json(document).into_response(),
         GroupDocument::Loading => {
             let reason = "the groups are still being loaded\n";
@@ -249,16 +254,21 @@ mod tests {
             readiness: Arc::clone(readiness),
             failure: Box::new(failure),
             registry: Registry::default(),
+            lags: Box::new(|| Box::pin(async { Registry::default() })),
             status: Box::new(move || Box::pin(std::future::ready(status()))),
             cluster: Box::new(ClusterStatus::default),
             restart_safety: Box::new(|brokers| RestartSafety {
                 brokers,
                 ..Default::default()
             }),
-            group: Box::new(|id| match id {
-                "a/b" => GroupDocument::Known(serde_json::json!({ "id": id })),
-                "late" => GroupDocument::Loading,
-                _ => GroupDocument::Unknown,
+            group: Box::new(|id| {
+                Box::pin(async move {
+                    match &*id {
+                        "a/b" => GroupDocument::Known(serde_json::json!({ "id": id })),
+                        "late" => GroupDocument::Loading,
+                        _ => GroupDocument::Unknown,
+                    }
+                })
             }),
             others: Router::new(),
         };

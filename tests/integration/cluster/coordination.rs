@@ -18,7 +18,7 @@ use odradek_protocol::{
         },
     },
 };
-use odradek_tests::{broker::Broker, wait};
+use odradek_tests::{broker::Broker, http, wait};
 use rdkafka::{
     Message,
     consumer::{BaseConsumer, CommitMode, Consumer},
@@ -30,6 +30,7 @@ use crate::{
     client::{self, send_all, values},
     closable::Closable,
     groups_raw::document,
+    offsets_raw::{self, Position},
     wire::Wire,
 };
 
@@ -58,6 +59,34 @@ async fn committed(cluster: &Cluster, group: &str, topic: &str) -> i64 {
 async fn coordinator(cluster: &Cluster, group: &str) -> i32 {
     let groups = cluster.admin().describe_groups(&[group.to_owned()]).await;
     groups[group].as_ref().unwrap().coordinator.id
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_coordinator_shows_the_lag_of_a_partition_that_another_broker_leads() {
+    let cluster = Cluster::start();
+    cluster.create_topic("read").await;
+    send_all(&cluster.producer(), "read", Some(0), &values("v", 10)).await;
+    let leader = cluster.leader("read").await;
+    let mut groups = (0..).map(|number| format!("g{number}"));
+    let (group, broker) = loop {
+        let group = groups.next().unwrap();
+        let node = coordinator(&cluster, &group).await;
+        if node != leader {
+            break (group, cluster.broker(node));
+        }
+    };
+    let mut wire = Wire::connect(broker);
+    wait::until("the offset is committed", || {
+        let codes = offsets_raw::commit(&mut wire, &group, &[Position::at("read", 0, 3)]);
+        (codes == [ErrorCode::None]).then_some(())
+    });
+    let series =
+        format!("odradek_consumer_group_lag{{group=\"{group}\",topic=\"read\",partition=\"0\"}} 7");
+    wait::until("the metric and the document have the lag", || {
+        let (_, metrics) = http::get(broker.admin_port(), "/metrics").unwrap();
+        let lag = &document(broker, &group)["offsets"][0]["lag"];
+        (metrics.lines().any(|line| line == series) && *lag == 7).then_some(())
+    });
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -53,8 +53,8 @@ pub(crate) enum Lane {
     Markers(i32),
     /// From a leader: does this partition belong to the transaction?
     Partitions(i32),
-    /// From the admin port of a leader: which transactional id has this producer id?
-    Names,
+    /// From the admin port: transactional ids and high watermarks.
+    AdminPort,
 }
 
 /// See the module's documentation.
