@@ -1,6 +1,8 @@
 //! Creates random ids.
 //!
 //! All unique names and secret session ids of the broker come from here.
+//! Nonces and salts of SASL and TLS do not, because they must never be predictable. The hash keys
+//! of compaction do not either, because they change no result.
 
 use std::hash::{BuildHasher, DefaultHasher, RandomState};
 #[cfg(feature = "simulation")]

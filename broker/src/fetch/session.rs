@@ -9,12 +9,14 @@
 //! because the cluster decides the number of followers and their partitions. A follower can end the
 //! wait of its own fetches ([`SessionCache::hurry`]) to add partitions.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering},
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering},
+    },
 };
 
-use hashbrown::HashMap;
 use odradek_protocol::{BrokerId, ErrorCode};
 use parking_lot::Mutex;
 
@@ -109,7 +111,7 @@ pub(crate) struct SessionCache {
 
 #[derive(Debug, Default)]
 struct Sessions {
-    by_id: HashMap<i32, Arc<Session>>,
+    by_id: BTreeMap<i32, Arc<Session>>,
     /// The total number of partitions in the sessions.
     partitions: usize,
 }
@@ -309,7 +311,7 @@ impl SessionCache {
 }
 
 /// A random positive id that no session has.
-fn unused_id(sessions: &HashMap<i32, Arc<Session>>, random: &Random) -> i32 {
+fn unused_id(sessions: &BTreeMap<i32, Arc<Session>>, random: &Random) -> i32 {
     loop {
         let id = (random.uuid().as_u128() & 0x7fff_ffff) as i32;
         if id != 0 && !sessions.contains_key(&id) {

@@ -195,7 +195,9 @@ impl Replicas {
                 }
                 Slot::Online(_) | Slot::NotHere => None,
             });
-        offline.collect()
+        let mut offline: Vec<_> = offline.collect();
+        offline.sort_unstable_by(|one, other| one.0.cmp(&other.0));
+        offline
     }
 
     /// The partitions of that topic whose log could not be opened.

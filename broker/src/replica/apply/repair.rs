@@ -61,9 +61,7 @@ impl Applier {
 
     fn retry(&self, is_due: impl Fn(&OfflinePartition) -> bool) {
         let state = &mut *self.state.lock();
-        let mut offline = self.replicas.offline();
-        offline.sort_unstable_by(|one, other| one.0.cmp(&other.0));
-        for (partition, offline) in offline {
+        for (partition, offline) in self.replicas.offline() {
             if let (true, Some(topic)) = (is_due(&offline), state.image.topic(&partition.topic)) {
                 state.logs.arriving.push(Place {
                     topic: Arc::clone(topic),
