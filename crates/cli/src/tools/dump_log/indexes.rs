@@ -6,6 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use odradek_protocol::Offset;
 use odradek_storage::index::{
     offset::OffsetEntry, time::TimeEntry, transaction::AbortedTransaction,
 };
@@ -52,7 +53,7 @@ pub(super) fn dump_offsets(path: &Path, how: How) -> Result<(), DumpError> {
     let (whole, _torn) = bytes.as_chunks::<{ OffsetEntry::LEN }>();
     for (number, entry) in whole.iter().enumerate() {
         let entry = OffsetEntry::decode(*entry, base);
-        if is_unwritten(number, entry.last_offset, base) {
+        if is_unwritten(number, Offset(entry.last_offset), base) {
             break;
         }
         let found = pointed_to(&segment, entry, how)?;
@@ -105,10 +106,10 @@ pub(super) fn dump_times(path: &Path, how: How) -> Result<(), DumpError> {
     let (whole, _torn) = bytes.as_chunks::<{ TimeEntry::LEN }>();
     for (number, entry) in whole.iter().enumerate() {
         let entry = TimeEntry::decode(*entry, base);
-        if is_unwritten(number, entry.last_offset, base) {
+        if is_unwritten(number, Offset(entry.last_offset), base) {
             break;
         }
-        let found = batch_with(&segment, &offsets, base, entry.last_offset)?;
+        let found = batch_with(&segment, &offsets, base, Offset(entry.last_offset))?;
         findings.see(entry, found.as_ref(), &segment);
         if how.print_entries {
             output::line(&format!(
@@ -160,7 +161,7 @@ fn batch_with(
     segment: &Segment<'_>,
     offsets: &[u8],
     base: i64,
-    offset: i64,
+    Offset(offset): Offset,
 ) -> Result<Option<FoundBatch>, DumpError> {
     let (entries, _torn) = offsets.as_chunks::<{ OffsetEntry::LEN }>();
     let entries = entries
@@ -245,7 +246,7 @@ fn newest_timestamp(batch: &FoundBatch, segment: &Segment<'_>) -> i64 {
 
 /// Whether an entry is zero padding after the last entry of a preallocated file. Only the first
 /// entry may point to the start of the segment.
-const fn is_unwritten(number: usize, offset: i64, base: i64) -> bool {
+const fn is_unwritten(number: usize, Offset(offset): Offset, base: i64) -> bool {
     0 < number && offset == base
 }
 
