@@ -128,6 +128,7 @@ where
     let question = frame::encode_request(&header, &request)
         .expect("a few short names can be written in every version");
     reader.stream_mut().write_all(&question.bytes).await?;
+    reader.stream_mut().flush().await?;
     let answer = reader.next().await?;
     let mut decoder = Decoder::new(&answer);
     let found = ResponseHeader::decode(&mut decoder, ApiKey::ApiVersions, version)?.correlation_id;
