@@ -1,5 +1,6 @@
-# What must hold before a change is merged, for those who host the project on GitHub. Everything is in
-# `.ci/run`, which runs on any machine; only the scenarios on Kubernetes are here in full.
+# The checks that must pass before a change is merged, if the project is hosted on GitHub. All
+# checks are in `.ci/run`, which runs on any machine. This file adds the full set of Kubernetes
+# scenarios.
 name: ci
 
 on:
@@ -38,5 +39,5 @@ jobs:
           # The tests of upgrades build earlier commits.
           fetch-depth: 0
       - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends zlib1g-dev
-      # Docker, kind, kubectl and helm are on these machines.
+      # Docker, kind, kubectl and helm are preinstalled on these runners.
       - run: cargo xtask e2e

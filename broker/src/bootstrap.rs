@@ -147,8 +147,8 @@ fn join(config: &Config, directory_id: Uuid, cluster: Cluster) -> Result<(), Str
     let expected = voters.find(node_id).map(|voter| voter.key.directory_id);
     if let Some(expected) = expected.filter(|expected| *expected != directory_id) {
         return Err(format!(
-            "node {node_id} is to have the data folder {}, and this is {}: the one with its records \
-             is missing",
+            "node {node_id} must have the data folder with directory id {}, but this folder has id \
+             {}: the folder with the node's records is missing",
             uuid_text::encode(expected),
             uuid_text::encode(directory_id)
         ));

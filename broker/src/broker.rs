@@ -102,10 +102,10 @@ impl Broker {
         let (machine, mut registry) = (Machine::real(), Registry::default());
         let told = bootstrap::wait(&config, admin.as_ref(), &mut signals, &machine.random);
         let told = runtime.block_on(told);
-        told.map_err(StartError::state("learn the cluster of this node"))?;
+        told.map_err(StartError::state("get the cluster id and the voters"))?;
         let (addresses, controller_address) =
             addresses(&config, &listeners, controller.as_ref())
-                .map_err(StartError::system("ask for a listener's address"))?;
+                .map_err(StartError::system("get the address of a listener"))?;
 
         let opened = Node::open(
             &config,
@@ -174,8 +174,8 @@ impl Broker {
                 }
                 () = cure(node, pause) => {
                     tracing::warn!(
-                        "starting again, for the data folder has failed: what may not have reached \
-                         the disk is copied from others"
+                        "restarting because the data folder has failed: records that may not have \
+                         reached the disk will be copied from other replicas"
                     );
                     End::Again
                 }
@@ -327,8 +327,8 @@ fn warn_of_strangers(config: &Config) {
     });
     if config.quorum != QuorumRole::Alone && !asks_who {
         tracing::warn!(
-            "brokers and clients share a listener without authentication: whoever reaches it can \
-             pose as a broker"
+            "brokers and clients share a listener without authentication: any client that can \
+             connect to it can act as a broker"
         );
     }
 }

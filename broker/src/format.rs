@@ -26,10 +26,10 @@ pub struct FormatOptions {
     // Ids of other tools may begin with a dash.
     #[arg(long, short = 't', value_name = "ID", allow_hyphen_values = true)]
     cluster_id: String,
-    /// This node is the only first voter of the metadata quorum.
+    /// This node is the only initial voter of the metadata quorum.
     #[arg(long, short = 's', conflicts_with = "initial_controllers")]
     standalone: bool,
-    /// The first voters of the metadata quorum, the same list on all of them:
+    /// The initial voters of the metadata quorum. Use the same list on each voter:
     /// id@host:port:directory-id,… with a new id for each directory.
     #[arg(long, short = 'I', value_name = "LIST")]
     initial_controllers: Option<InitialVoters>,
@@ -37,7 +37,7 @@ pub struct FormatOptions {
     /// A broker that does not vote (process.roles=broker) needs no such option.
     #[arg(long, short = 'N', conflicts_with_all = ["standalone", "initial_controllers"])]
     no_initial_controllers: bool,
-    /// A first user of the cluster: SCRAM-SHA-512=[name=alice,password=SECRET]. May be repeated.
+    /// An initial user of the cluster: SCRAM-SHA-512=[name=alice,password=SECRET]. May be repeated.
     #[arg(long, short = 'S', value_name = "USER")]
     add_scram: Vec<InitialUser>,
     /// Succeeds without doing anything if the folder is formatted already.
@@ -84,7 +84,7 @@ pub enum FormatError {
     #[error("\"{0}\" is not a cluster id: get one with kafka-storage.sh random-uuid")]
     ClusterId(String),
     /// The node is not one of the first voters.
-    #[error("node {0} is not among the initial controllers: node.id and the list must agree")]
+    #[error("node {0} is not among the initial controllers: the list must contain node.id")]
     NotAmongVoters(i32),
     /// The node does not vote, so it cannot form a quorum.
     #[error("--standalone is for controllers, and process.roles makes this node a broker only")]
@@ -92,16 +92,16 @@ pub enum FormatError {
     /// There are several nodes, and no option names the first voters. Each node would form its own
     /// quorum, under the same cluster id.
     #[error(
-        "several nodes are in controller.quorum.bootstrap.servers: name those that begin the \
-         quorum with --initial-controllers, the same on all of them, or say --standalone, or \
-         --no-initial-controllers if the quorum is there already"
+        "controller.quorum.bootstrap.servers lists several nodes: list the initial voters with \
+         --initial-controllers (the same list on each voter), or use --standalone, or use \
+         --no-initial-controllers if the quorum already exists"
     )]
     NobodyBegins,
     /// The folder cannot be created or used.
     #[error(transparent)]
     Directory(#[from] LogDirError),
     /// The first users cannot be stored.
-    #[error("write the first users into the data folder")]
+    #[error("write the initial users into the data folder")]
     Users(#[source] io::Error),
     /// The voters cannot be stored.
     #[error(transparent)]

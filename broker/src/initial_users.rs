@@ -41,8 +41,8 @@ pub struct InitialUser {
 /// The text is not a valid `--add-scram` value.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "write it as SCRAM-SHA-512=[name=alice,password=SECRET], with iterations=8192 before the \
-     password if wanted ({ITERATIONS_MIN} to {ITERATIONS_MAX})"
+    "write it as SCRAM-SHA-512=[name=alice,password=SECRET]; you may add iterations=8192 (from \
+     {ITERATIONS_MIN} to {ITERATIONS_MAX}) before the password"
 )]
 pub struct MalformedUser;
 
@@ -184,8 +184,8 @@ pub(crate) async fn add(
                 .await;
             for (user, added) in added.unwrap_or_default() {
                 match added {
-                    Ok(()) => tracing::info!(user, "added a first user"),
-                    Err(refusal) => tracing::error!(user, "cannot add a first user: {refusal}"),
+                    Ok(()) => tracing::info!(user, "added an initial user"),
+                    Err(refusal) => tracing::error!(user, "cannot add an initial user: {refusal}"),
                 }
             }
         }

@@ -24,11 +24,11 @@ use odradek_broker::{
     args_conflicts_with_subcommands = true
 )]
 struct Flags {
-    /// The configuration file, in the form of Kafka's server.properties. Keys that it does not
-    /// contain have their defaults.
+    /// The configuration file, in the format of Kafka's server.properties. Missing keys have their
+    /// default values.
     #[arg(value_name = "server.properties")]
     file: Option<PathBuf>,
-    /// Sets one configuration key, and wins over the file. May be repeated.
+    /// Sets one configuration key, and overrides the file. May be repeated.
     #[arg(long = "override", value_name = "KEY=VALUE")]
     overrides: Vec<String>,
     /// Checks the configuration, reports every problem, and starts nothing.
@@ -46,7 +46,7 @@ struct Flags {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Formats the data folder with the cluster id and the first voters. Needed once, before the
+    /// Formats the data folder with the cluster id and the initial voters. Needed once, before the
     /// first start of each node of a cluster. A single broker does not need it.
     Format {
         /// The configuration file of the node.

@@ -103,7 +103,7 @@ impl Node {
             me: identity,
             network: machine.network.clone(),
             security: PeerSecurity::open(&config.peers).map_err(StartError::state(
-                "read the certificates with which this broker shows others who it is",
+                "read the certificates for connections to other brokers",
             ))?,
         };
         let mut joins_later = false;
@@ -260,7 +260,7 @@ fn open_directory(config: &Config, machine: &Machine) -> Result<LogDir, LogDirEr
 fn founders(machine: &Machine, dir: &LogDir, address: String) -> Result<Founders, StartError> {
     let voters = InitialVoters::read(&*machine.disk, dir.path());
     let voters = voters.map_err(StartError::state(
-        "find out who votes in the metadata quorum",
+        "determine the voters of the metadata quorum",
     ))?;
     Ok(match voters {
         Some(voters) => Founders::Voters(voters),

@@ -152,12 +152,12 @@ fn port_problem(config: &Config, key: &str, address: &Address, error: &io::Error
             "stop that process or choose another port",
         ),
         io::ErrorKind::PermissionDenied => (
-            format!("{address} may not be bound by this user"),
+            format!("this user has no permission to listen on {address}"),
             "choose a port above 1023",
         ),
         io::ErrorKind::AddrNotAvailable => (
             format!("{address} is not an address of this machine"),
-            "name one of its addresses, or leave the host empty to listen on all of them",
+            "use an address of this machine, or leave the host empty to listen on all addresses",
         ),
         _ => (
             format!("cannot listen on {address} ({error})"),
@@ -188,8 +188,11 @@ fn directory_problem(config: &Config) -> Option<Problem> {
     }
     if rustix::fs::access(existing, Access::WRITE_OK | Access::EXEC_OK).is_err() {
         return problem(
-            format!("{} may not be written by this user", existing.display()),
-            "change its owner or its mode, or name another directory",
+            format!(
+                "this user has no permission to write to {}",
+                existing.display()
+            ),
+            "change its owner or its mode, or use another directory",
         );
     }
     if !config.admin_bootstrap && !log_dir::is_formatted(&RealDisk, directory) {
@@ -198,7 +201,7 @@ fn directory_problem(config: &Config) -> Option<Problem> {
             QuorumRole::WithPeers => {
                 return problem(
                     format!(
-                        "{shown} is not formatted, and this node has others beside it in its quorum"
+                        "{shown} is not formatted, and the quorum of this node has other voters"
                     ),
                     "run kafka-storage.sh format with the cluster's id and its initial controllers \
                      first",
@@ -207,7 +210,8 @@ fn directory_problem(config: &Config) -> Option<Problem> {
             QuorumRole::Follower(_) => {
                 return problem(
                     format!(
-                        "{shown} is not formatted, and a broker that does not vote cannot start a new cluster"
+                        "{shown} is not formatted, and a broker that does not vote cannot start a \
+                         new cluster"
                     ),
                     "run kafka-storage.sh format with the cluster's id first",
                 );
@@ -217,7 +221,7 @@ fn directory_problem(config: &Config) -> Option<Problem> {
     if is_locked(directory) {
         return problem(
             format!("{shown} is in use by another broker"),
-            "stop that one or name another directory",
+            "stop that broker or use another directory",
         );
     }
     None

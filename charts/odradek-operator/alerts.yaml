@@ -7,7 +7,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "KafkaCluster {{ $labels.namespace }}/{{ $labels.name }} needs a person. Its status says why."
+          summary: "KafkaCluster {{ $labels.namespace }}/{{ $labels.name }} needs manual action. Its status says why."
       - alert: OdradekClusterNotReady
         expr: max by (namespace, name) (odradek_operator_cluster_condition{condition="Ready"}) == 0
         for: 60m
@@ -49,10 +49,10 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "No operator runs. Brokers serve, but nothing is repaired."
+          summary: "No operator is running. Brokers serve clients, but nothing is repaired."
       - alert: OdradekTopicsStalled
         expr: max by (namespace, name) (odradek_operator_stalled_topics) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "KafkaTopics of {{ $labels.namespace }}/{{ $labels.name }} need a person."
+          summary: "KafkaTopics of {{ $labels.namespace }}/{{ $labels.name }} need manual action."

@@ -1,27 +1,27 @@
-# The image of the operator, which has the brokers and Kafka's tools in it too.
+# The image of the operator. It also contains the broker and Kafka's tools.
 image:
   repository: localhost/odradek
-  # Empty: the appVersion of this chart.
+  # If empty, the appVersion of this chart is used.
   tag: ""
   pullPolicy: IfNotPresent
-  # Names of the Secrets with which the image is pulled.
+  # Names of the Secrets for pulling the image.
   pullSecrets: []
 
-# One operator works. The others are on standby and take over if it stops.
+# One operator pod is active. The others are on standby and take over if it stops.
 replicas: 1
 
-# Where the operator looks for resources: in all namespaces (Cluster) or in its own (Namespace). Two
-# releases must not look in the same namespace.
+# The operator watches all namespaces (Cluster) or only its own (Namespace). Two releases must not
+# watch the same namespace.
 scope: Cluster
 
 crds:
-  # Installs the custom resources with the chart. Helm refuses those that kubectl or a release of another
-  # name has installed: switch this off then.
+  # Installs the custom resource definitions. Set this to false if kubectl or a release with another
+  # name has installed them: Helm refuses to take them over.
   install: true
 
 nodes:
-  # Lets the operator read the zones of the nodes, to spread brokers over them. Without it, zones can be
-  # listed in each KafkaCluster.
+  # Lets the operator read the zones of the nodes, to spread brokers over them. If false, you can
+  # list the zones in each KafkaCluster.
   read: true
 
 volumes:
@@ -32,7 +32,7 @@ volumes:
 alerts:
   # Creates a PrometheusRule, and a PodMonitor for the operator. Needs the Prometheus operator.
   enabled: false
-  # The labels by which your Prometheus selects both.
+  # Labels for the PrometheusRule and the PodMonitor, so that your Prometheus selects them.
   labels: {}
 
 resources:

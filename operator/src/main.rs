@@ -33,7 +33,7 @@ enum Command {
     Run(Run),
     /// Writes the manifests of the custom resources into a folder.
     Crds {
-        /// The folder.
+        /// The output folder.
         #[arg(value_name = "FOLDER")]
         folder: PathBuf,
     },
@@ -47,14 +47,14 @@ struct Run {
     /// The namespace of this operator, where it keeps its Lease.
     #[arg(long, value_name = "NAMESPACE")]
     namespace: String,
-    /// The name of this process among all operators.
+    /// A unique name for this process among all operators.
     #[arg(long, value_name = "NAME")]
     identity: String,
     /// Manages resources in this namespace only. Without it, in all namespaces.
     #[arg(long, value_name = "NAMESPACE")]
     watch_namespace: Option<String>,
-    /// The address for `/livez` and `/metrics`. Without a host, as in `:8080`, all addresses of the
-    /// machine.
+    /// The address for `/livez` and `/metrics`. Without a host, as in `:8080`, the operator listens
+    /// on all addresses.
     #[arg(long, default_value = "127.0.0.1:8080", value_name = "ADDRESS:PORT")]
     listen: Listen,
 }

@@ -99,7 +99,8 @@ impl Default for Metrics {
         );
         registry.register(
             "failing_resources",
-            "Resources whose last reconciliation failed: above 0 for long, work is stuck",
+            "Resources whose last reconciliation failed. If this stays above 0, the operator is \
+             stuck",
             failing.clone(),
         );
         let conditions = Family::default();
@@ -111,7 +112,7 @@ impl Default for Metrics {
         let stalled_topics = Family::default();
         registry.register(
             "stalled_topics",
-            "KafkaTopics of a KafkaCluster that need a person",
+            "Stalled KafkaTopics of a KafkaCluster, which need manual action",
             stalled_topics.clone(),
         );
         Self {

@@ -1,4 +1,4 @@
-# A cluster of kind for the scenarios: a broker finds a node in each of three zones.
+# A kind cluster for the scenarios, with one worker node in each of three zones.
 kind: Cluster
 apiVersion: kind.x-k8s.io/v1alpha4
 nodes:

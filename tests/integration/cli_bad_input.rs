@@ -221,7 +221,7 @@ const TOOLS: &[Tool] = &[
             ("", "bootstrap-server"),
             ("--bootstrap-server BROKER --replication-factor 3", "topic"),
         ],
-        no_topic: Some(("--topic nope", "no topic is called nope", 1)),
+        no_topic: Some(("--topic nope", "no topic matches nope", 1)),
     },
     Tool {
         name: "topics",

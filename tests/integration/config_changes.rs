@@ -197,7 +197,7 @@ const REFUSED: &[Refused<'_>] = &[
     (TOPIC, "t", "retention.ms", SET, None, REQUEST, "Null"),
     (TOPIC, "t", "retention.ms", SET, Some("-2"), CONFIG, "-1 or more"),
     (TOPIC, "t", "retention.ms", SET, Some("9223372036854775808"), CONFIG, "whole number"),
-    (TOPIC, "t", "retention.ms", APPEND, Some("1"), CONFIG, "no list"),
+    (TOPIC, "t", "retention.ms", APPEND, Some("1"), CONFIG, "not a list"),
     (TOPIC, "t", "retention.ms", 9, Some("1"), REQUEST, "operation 9"),
     (TOPIC, "t", "segment.bytes", SET, Some("1048575"), CONFIG, "1048576 or more"),
     (TOPIC, "t", "preallocate", SET, Some("yes"), CONFIG, "true or false"),
@@ -221,7 +221,7 @@ const REFUSED: &[Refused<'_>] = &[
     (BROKER, "7", "log.retention.ms", SET, Some("1"), REQUEST, "expected 1"),
     (BROKER, "x", "log.retention.ms", SET, Some("1"), REQUEST, "integer"),
     (8, "1", "root", SET, Some("DEBUG"), REQUEST, "logger"),
-    (16, "c", "interval.ms", SET, Some("1"), REQUEST, "metrics from clients"),
+    (16, "c", "interval.ms", SET, Some("1"), REQUEST, "client metrics"),
 ];
 
 #[tokio::test(flavor = "multi_thread")]

@@ -94,7 +94,10 @@ fn the_metadata_of_an_older_cluster_is_upgraded_once_every_broker_can_read_it() 
     let upgrade = "upgrade --release-version 4.0";
     let (code, said, _) = tool(&broker, "features", upgrade);
     assert_eq!(code, 1, "{said}");
-    assert!(said.contains("broker 9 knows 24 to 24"), "{said}");
+    assert!(
+        said.contains("broker 9 supports only levels 24 to 24"),
+        "{said}"
+    );
     // Broker 9 is gone. If it came back, it could not read the record of its unregistration.
     let (code, _, problem) = tool(&broker, "cluster", "unregister --id 9");
     assert!(code == 1 && problem.contains("upgrade"), "{problem}");

@@ -488,7 +488,7 @@ fn the_log_reports_a_forgotten_empty_group_and_no_expired_offsets() {
     assert_eq!(members[0].leave(), ErrorCode::None);
     let line = wait::until("the log reports the group", || {
         let printed = broker.printed();
-        let line = printed.lines().find(|it| it.contains("groups forgotten"));
+        let line = printed.lines().find(|it| it.contains("groups deleted"));
         line.map(str::to_owned)
     });
     assert!(line.contains("INFO") && line.contains("groups=1"), "{line}");

@@ -51,13 +51,13 @@ pub(crate) struct Arguments {
     /// Whether brokers are only killed, or moved, drained, added and removed as well.
     #[arg(long, value_enum, default_value_t = Kind::Kill)]
     nemesis: Kind,
-    /// How many things the operator does.
+    /// Number of operator actions.
     #[arg(long, default_value_t = 30)]
     steps: u32,
-    /// How many brokers are killed; pauses, network partitions and rolling restarts come on top.
+    /// How many brokers are killed. Pauses, network partitions and rolling restarts do not count.
     #[arg(long, default_value_t = 20)]
     kills: u32,
-    /// Decides who is hit, when and how.
+    /// The random seed. It chooses the faults, their times and their brokers.
     #[arg(long, default_value_t = 1)]
     seed: u64,
     /// Records per second.
@@ -66,7 +66,8 @@ pub(crate) struct Arguments {
     /// The first of nine ports, below 32768.
     #[arg(long, default_value_t = 21192)]
     port: u16,
-    /// Clients write in transactions, and coordinators are killed at the wrong moment.
+    /// Clients write in transactions, and coordinators are killed between a decision and its last
+    /// marker.
     #[arg(long)]
     transactions: bool,
 }

@@ -277,7 +277,7 @@ impl Cluster {
     /// SIGTERM, and waits for the end.
     pub(crate) fn terminate(&mut self, id: i32) -> anyhow::Result<()> {
         let node = self.node_mut(id)?;
-        let process = node.process.take().context("it does not run")?;
+        let process = node.process.take().context("the broker is not running")?;
         let status = process.terminate(STOP_LIMIT)?;
         // A Java program that shuts down cleanly after SIGTERM exits with 128 + 15.
         let is_java = matches!(self.program, Program::Kafka(_));

@@ -97,7 +97,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         let agrees = report.partitions.iter().all(Partition::agrees);
         ensure!(
             agrees,
-            "what was read is not what was sent; the broker's log is {}",
+            "the consumed records differ from the produced records; the broker's log is {}",
             log.display()
         );
     }

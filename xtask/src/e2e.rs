@@ -24,16 +24,16 @@ const SKIPPED: i32 = 77;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
-    /// The scenarios, by their folders in tests/e2e; without any, all of them.
+    /// The scenarios, by their folders in tests/e2e. The default is all scenarios.
     scenarios: Vec<String>,
-    /// The Kubernetes to use, whose nodes have the images already. Scenarios delete things there:
-    /// never give one that others need.
+    /// The kubeconfig of the cluster to use. Its nodes must have the images already. Scenarios
+    /// delete resources: never use a cluster that other people need.
     #[arg(long, value_name = "FILE")]
     kubeconfig: Option<std::path::PathBuf>,
-    /// Builds optimised programs, for figures that count.
+    /// Builds optimised programs, for measurements.
     #[arg(long)]
     release: bool,
-    /// Runs each scenario so often, and tells the median of what its clients measured.
+    /// Runs each scenario this many times, and prints the median of its clients' measurements.
     #[arg(long, default_value_t = 1, value_name = "NUMBER")]
     times: usize,
 }
@@ -139,7 +139,10 @@ fn chosen(folder: &Path, wanted: &[String]) -> anyhow::Result<Vec<String>> {
     }
     all.sort();
     if let Some(unknown) = wanted.iter().find(|it| !all.contains(it)) {
-        bail!("there is no scenario {unknown}, but {}", all.join(", "));
+        bail!(
+            "there is no scenario {unknown}; the scenarios are {}",
+            all.join(", ")
+        );
     }
     ensure!(!all.is_empty(), "there are no scenarios");
     Ok(if wanted.is_empty() {

@@ -33,7 +33,7 @@ const JAVA_FLAGS: &[&str] = &["-Xmx256M", "-XX:TieredStopAtLevel=1"];
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
-    /// How often each application is killed, and how often a broker.
+    /// How often each application is killed, and how often a broker is killed.
     #[arg(long, default_value_t = 3)]
     kills: usize,
     /// Leave out Apache Kafka's brokers.
@@ -184,7 +184,7 @@ fn wait_for_output(
     while seen.len() <= 3 {
         ensure!(
             Instant::now() < deadline,
-            "the output of {name} stands still"
+            "the output of {name} has stopped growing"
         );
         restart_ended(applications)?;
         seen.insert(output(&checker.ask()?));

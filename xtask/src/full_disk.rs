@@ -20,7 +20,7 @@ const MOUNT_AND_RUN: &str = r#"mount -o loop "$1" "$0" && shift && exec "$@""#;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
-    /// Fails where it would skip.
+    /// Fails instead of skipping the test.
     #[arg(long)]
     require: bool,
 }
@@ -56,7 +56,7 @@ fn prepare(image: &Path, mount: &Path) -> anyhow::Result<()> {
     let mut attempt = Command::new("unshare");
     attempt.args(["--mount", "sh", "-c", MOUNT_AND_RUN]);
     quietly(attempt.args([mount, image]).arg("true"))
-        .context("a loop device cannot be mounted here (it takes root)")
+        .context("a loop device cannot be mounted here (that needs root)")
 }
 
 fn quietly(command: &mut Command) -> anyhow::Result<()> {

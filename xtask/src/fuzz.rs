@@ -14,7 +14,7 @@ pub(crate) struct Arguments {
     /// Seconds for each target.
     #[arg(long, default_value_t = 60)]
     seconds: u32,
-    /// Only targets whose name contains this.
+    /// Only targets whose name contains this text.
     #[arg(long, default_value = "")]
     only: String,
 }

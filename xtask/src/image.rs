@@ -26,10 +26,11 @@ pub(crate) struct Arguments {
     /// The name of the image.
     #[arg(long, default_value = concat!("localhost/odradek:", env!("CARGO_PKG_VERSION")))]
     name: String,
-    /// Takes the programs that the tests have built, which is sooner done; they are slow.
+    /// Uses the debug builds of the tests. The image is built faster, but the programs are slow.
     #[arg(long)]
     debug: bool,
-    /// Puts the image on the nodes of the Kubernetes for tests: that of `cargo xtask e2e`, or kind.
+    /// Loads the image onto the nodes of the test cluster: the cluster of `cargo xtask e2e`, or
+    /// kind.
     #[arg(long)]
     load: bool,
 }

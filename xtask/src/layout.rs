@@ -54,7 +54,7 @@ impl Layout {
             }
             sleep(Duration::from_millis(50));
         }
-        bail!("the cluster is not whole after {HEALING_LIMIT:?}: {last:?}");
+        bail!("the cluster has not recovered after {HEALING_LIMIT:?}: {last:?}");
     }
 
     /// How many partitions have a replica that is not in sync.

@@ -78,9 +78,10 @@ struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Checks the house rules: sizes, words, module docs, arrows between crates and modules, links.
+    /// Checks the project's rules: sizes, words, module docs, dependencies between crates and
+    /// modules, links.
     Tidy,
-    /// Writes the documents that come from the code.
+    /// Generates documents from the code.
     Docs,
     /// Runs every fuzz target for a while.
     Fuzz(fuzz::Arguments),
@@ -88,15 +89,15 @@ enum Command {
     Mutants(mutants::Arguments),
     /// Loads real flights through a real client, reads them back and compares.
     Demo(demo::Arguments),
-    /// Fills an ext4 of 64 MiB on a loop device under load; takes root.
+    /// Fills a 64 MiB ext4 file system on a loop device under load. Needs root.
     FullDisk(full_disk::Arguments),
-    /// Measures Odradek, beside Apache Kafka where Java and Maven are there.
+    /// Measures Odradek, and also Apache Kafka if Java and Maven are installed.
     Bench(bench::Arguments),
     /// Kills brokers of a cluster under load and checks that nothing was lost.
     Chaos(chaos::Arguments),
     /// Kills Kafka's transactional copier, a Kafka Streams word count and their brokers.
     ExactlyOnce(exactly_once::Arguments),
-    /// Turns a cluster of an older commit into one of this, broker by broker, under load.
+    /// Upgrades a cluster from an older commit to this commit, broker by broker, under load.
     Upgrade(upgrade::Arguments),
     /// Runs the clients of tests/compat on Odradek and on Apache Kafka.
     Compat(compat::Arguments),
@@ -116,7 +117,7 @@ enum Command {
     Sim(sim::Arguments),
     /// Runs voters of the metadata quorum through crashes and lost messages, seed by seed.
     SimQuorum(sim::Arguments),
-    /// Writes tests/vectors anew with Kafka's Java client.
+    /// Regenerates tests/vectors with Kafka's Java client.
     Vectors,
 }
 

@@ -248,7 +248,7 @@ fn java_version() -> anyhow::Result<u32> {
         .split('"')
         .nth(1)
         .and_then(|quoted| quoted.split('.').next()?.parse().ok());
-    let version: u32 = version.context("java -version says nothing that is understood")?;
+    let version: u32 = version.context("cannot parse the output of java -version")?;
     ensure!(
         17 <= version,
         "Java {version} is too old, 17 or newer is needed"

@@ -6,7 +6,7 @@ use crate::workspace;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
-    /// What the simulation is told, such as `--seeds 2000 --jobs 2`; `--help` lists it.
+    /// Arguments for the simulation, such as `--seeds 2000 --jobs 2`. `--help` lists them.
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     arguments: Vec<String>,
 }

@@ -31,10 +31,10 @@ const FROM: &str = "tests/upgrade-from";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
-    /// The older commit, as git knows it; without it the one that tests/upgrade-from names.
+    /// The older commit, as a git revision. The default is the commit in tests/upgrade-from.
     #[arg(long, value_name = "COMMIT")]
     from: Option<String>,
-    /// A broker of the older version that was built already, in place of a commit.
+    /// An already built broker of the older version, instead of a commit.
     #[arg(long, value_name = "FILE", conflicts_with = "from")]
     from_program: Option<PathBuf>,
     /// Records per second.
@@ -84,7 +84,7 @@ fn commit_to_begin_with() -> anyhow::Result<String> {
     let mut lines = text.lines().filter(|line| !line.starts_with('#'));
     let commit = lines.next().map(str::trim);
     let commit = commit.filter(|commit| !commit.is_empty());
-    Ok(commit.context("it names no commit")?.to_owned())
+    Ok(commit.context("the file names no commit")?.to_owned())
 }
 
 struct Upgrade {
@@ -146,7 +146,8 @@ fn finalise(tools: &Path, cluster: &Cluster) -> anyhow::Result<()> {
         if field("Feature") != Some("metadata.version") {
             continue;
         }
-        let highest = field("SupportedMaxVersion").context("no highest level is described")?;
+        let highest =
+            field("SupportedMaxVersion").context("the output has no SupportedMaxVersion")?;
         if field("FinalizedVersionLevel") == Some(highest) {
             println!("metadata.version is {highest} already");
         } else {

@@ -107,7 +107,7 @@ impl Witness {
         let bytes = compare_replicas(cluster, &layout)?;
         let batches = compare_dumps(cluster, &layout, tools)?;
         println!("the replicas are equal: {bytes} bytes, {batches} valid batches in the dump");
-        ensure!(anomalies.is_clean(), "promises were broken");
+        ensure!(anomalies.is_clean(), "guarantees were violated");
         Ok(())
     }
 }

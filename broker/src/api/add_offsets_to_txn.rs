@@ -33,7 +33,7 @@ pub(super) async fn handle(
 async fn add(ctx: &RequestContext, request: &AddOffsetsToTxnRequest) -> ErrorCode {
     let services = &ctx.services;
     if let Err(error) = services.coordinator.ensure_offsets_topic().await {
-        tracing::warn!(error = %ErrorChain(&error), "there is no place for groups");
+        tracing::warn!(error = %ErrorChain(&error), "cannot create the offsets topic");
         return ErrorCode::CoordinatorNotAvailable;
     }
     let image = services.metadata.image();

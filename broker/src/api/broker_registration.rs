@@ -48,7 +48,7 @@ pub(super) async fn handle(
     if let Err(error) = ctx.services.observer.register(registration).await {
         let refusal = error_code::of_change(&error);
         if refusal.code != ErrorCode::NotController {
-            tracing::warn!(broker = %id, "a broker is not registered: {}", refusal.message);
+            tracing::warn!(broker = %id, "refused to register a broker: {}", refusal.message);
         }
         return BrokerRegistrationResponse {
             error_code: refusal.code,

@@ -32,16 +32,16 @@ pub(super) fn resolve(
             Err(_) => refuse(format!("Broker id must be an integer, but it is: {name}.")),
         },
         None if resource_type == BROKER_LOGGER => refuse(
-            "The levels of single loggers cannot be seen or changed here; the broker's flag \
-             --log-filter sets them."
+            "This broker cannot show or change the levels of single loggers. Set them with the \
+             broker's flag --log-filter."
                 .to_owned(),
         ),
         None if resource_type == CLIENT_METRICS => {
-            refuse("This broker takes no metrics from clients.".to_owned())
+            refuse("This broker does not accept client metrics.".to_owned())
         }
         None if resource_type == GROUP => {
-            let message = "Groups have no configuration of their own here; the broker's group.* \
-                           keys hold for all of them.";
+            let message = "This broker has no per-group configuration. The broker's group.* keys \
+                           apply to all groups.";
             refuse(message.to_owned())
         }
         None => refuse(format!("Unknown resource type {resource_type}.")),

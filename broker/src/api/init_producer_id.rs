@@ -67,7 +67,7 @@ async fn producer(
     }
     let next = ctx.services.metadata.next_producer_id().await;
     let id = next.map_err(|error| {
-        tracing::warn!(error = %ErrorChain(&error), "no producer id can be given out");
+        tracing::warn!(error = %ErrorChain(&error), "cannot allocate a producer id");
         // Every client retries after this code, which is right if the metadata log is slow.
         ErrorCode::CoordinatorLoadInProgress
     })?;

@@ -153,16 +153,16 @@ pub(crate) enum CloseConnection {
         source: DecodeError,
     },
     /// The client has not logged in yet, or sent a request at the wrong step of the login.
-    #[error("{key} does not belong there: the client has not logged in, or is in the middle of it")]
+    #[error("{key} is not allowed now: the client has not started or not finished its login")]
     NotLoggedIn { key: ApiKey },
     /// The client should have logged in again.
     #[error("the login has expired")]
     LoginExpired,
     /// The peer has not introduced itself as a broker, or uses a listener for clients.
-    #[error("{key} is only for brokers of this cluster, on the listener of the controllers")]
+    #[error("{key} is allowed only for brokers of this cluster, on the controller listener")]
     NotABroker { key: ApiKey },
     /// The active controller did not respond. It may have executed the request.
-    #[error("{key} was not answered by the controller: {reason}")]
+    #[error("the controller did not answer {key}: {reason}")]
     NotForwarded { key: ApiKey, reason: String },
     /// The request has to go to another controller, and may be repeated there. No client sees this.
     #[error("this broker is no longer the controller")]
@@ -380,7 +380,7 @@ fn start_produce(ctx: RequestContext, reply: Reply, mut body: ProduceRequest) ->
     let verdict = authorize::guard(&ctx, &mut body);
     let wants_answer = body.acks != 0;
     let denied = || CloseConnection::UnacknowledgedProduce {
-        reason: "the client may not write there".to_owned(),
+        reason: "the client is not authorized to write".to_owned(),
     };
     if let Verdict::Refuse(response) = verdict {
         let answer = if wants_answer {

@@ -30,7 +30,7 @@ pub(super) async fn handle(ctx: &RequestContext, hello: PeerHelloRequest) -> Pee
             tracing::warn!(
                 peer = %ctx.connection.peer,
                 node_id = %peer.node_id,
-                "another broker with the node.id of this one was refused{left_out}"
+                "refused another broker with the same node.id as this broker{left_out}"
             );
         }
         ErrorCode::DuplicateBrokerRegistration

@@ -74,7 +74,7 @@ async fn try_to_add(ctx: &RequestContext, request: AddRaftVoterRequest) -> Resul
         directory_id: request.voter_directory_id,
     };
     if voter.node_id < 0 || voter.directory_id.is_nil() {
-        return Err(invalid("a voter has a node id and a directory id"));
+        return Err(invalid("a voter needs a node id and a directory id"));
     }
     let address = address(ctx, &request.listeners)?;
     // Use only part of the request's timeout, so that the response arrives before the client gives
@@ -113,7 +113,7 @@ async fn try_to_remove(
 /// The voter of this broker, which leads the quorum.
 fn own_voter(ctx: &RequestContext) -> Result<&Quorum, Refusal> {
     let voter = ctx.services.metadata.voter();
-    voter.ok_or_else(|| Refusal::new(ErrorCode::NotController, "this broker does not vote"))
+    voter.ok_or_else(|| Refusal::new(ErrorCode::NotController, "this broker is not a voter"))
 }
 
 /// Makes a voter change. Retries while another change is in progress.
@@ -137,7 +137,7 @@ fn check_cluster(ctx: &RequestContext, wanted: Option<&str>) -> Result<(), Refus
     if wanted.is_none_or(|wanted| wanted == cluster_id) {
         return Ok(());
     }
-    let message = format!("this is the cluster {cluster_id}");
+    let message = format!("the id of this cluster is {cluster_id}");
     Err(Refusal::new(ErrorCode::InconsistentClusterId, message))
 }
 
@@ -146,8 +146,8 @@ fn address(ctx: &RequestContext, listeners: &[Listener]) -> Result<Address, Refu
     let services = &ctx.services;
     let Some(own) = &services.config.listeners.controller else {
         return Err(invalid(
-            "the active controller has no listener that a new voter could reach: name one in \
-             controller.listener.names and listeners, and start it again",
+            "the active controller has no listener that a new voter could reach: add a listener to \
+             controller.listener.names and listeners, and restart the controller",
         ));
     };
     let mut named = listeners.iter();
@@ -168,8 +168,8 @@ fn warn_if_even(ctx: &RequestContext, more: isize) {
     let voters = voters.saturating_add_signed(more);
     if voters != 0 && voters.is_multiple_of(2) {
         tracing::warn!(
-            "the metadata quorum is about to have {voters} voters: an even number survives no \
-             more failures than {}",
+            "the metadata quorum is about to have {voters} voters: this even number tolerates no \
+             more failures than a quorum of {}",
             voters - 1
         );
     }

@@ -118,7 +118,7 @@ pub(super) async fn alter(
     let results = results.into_iter().map(|(user, changed)| {
         let refusal = changed.err();
         if refusal.is_none() {
-            tracing::info!(user, "what the user logs in with has changed");
+            tracing::info!(user, "changed the SCRAM credentials of a user");
         }
         AlterUserScramCredentialsResult {
             user,

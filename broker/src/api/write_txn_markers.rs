@@ -53,7 +53,11 @@ pub(super) async fn handle(
                 let error_code = match written.await {
                     Ok(()) => ErrorCode::None,
                     Err(error) => {
-                        tracing::debug!(%partition, error = %ErrorChain(&error), "no marker");
+                        tracing::debug!(
+                            %partition,
+                            error = %ErrorChain(&error),
+                            "marker not written"
+                        );
                         error_code::of_marker(&error)
                     }
                 };

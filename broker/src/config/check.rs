@@ -59,7 +59,7 @@ impl Checked {
         if let Origin::File { line, .. } = self.settings.origin(key.name)
             && matches!(entry.origin, Origin::File { .. })
         {
-            let what = format!("written on line {line} already; this later line wins");
+            let what = format!("already set on line {line}; this later value is used");
             self.warnings.push(Warning {
                 place: place.clone(),
                 what,
@@ -74,7 +74,7 @@ impl Checked {
                 });
             }
             Status::Refused(reason) if changed => {
-                let what = format!("{} cannot be honoured", quoted(key, &entry.value));
+                let what = format!("{} is not supported", quoted(key, &entry.value));
                 self.problems.push(Problem {
                     place,
                     what,
@@ -93,7 +93,7 @@ impl Checked {
             .split_once('.')
             .and_then(|(listener, key)| Some((listener, key, security::general_key(key)?)))
         else {
-            let what = "no effect. For a single listener there are only keys of TLS and SASL.";
+            let what = "no effect. Only TLS and SASL keys can be set for a single listener.";
             let what = what.to_owned();
             self.warnings.push(Warning { place, what });
             return;

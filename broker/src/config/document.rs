@@ -14,65 +14,72 @@ const HEAD: &str = "\
 
 <!-- Written by `cargo xtask docs` from broker/src/config/table. Do not edit by hand. -->
 
-The broker runs without any configuration. To change something, give it a file and single keys over
-it:
+The broker runs without any configuration. To change settings, give it a file. Use `--override` to
+override single keys of the file:
 
     odradek-broker config/server.properties --override num.partitions=6
 
-The file has the form of Kafka's `server.properties`: `key=value` lines, `#` comments, a `\\` at the
-end of a line to continue it; it is UTF-8. The keys are Kafka's, with Kafka's meaning. Sizes are in
-bytes and times in the unit their name ends in.
+The file is UTF-8 and has the format of Kafka's `server.properties`: `key=value` lines, `#`
+comments, and a `\\` at the end of a line to continue it. The keys have the same names and meanings
+as in Kafka. Sizes are in bytes. For times, the end of the key's name gives the unit.
 
-- A key that does not exist, or a value out of range, stops the start. All problems are reported at
-  once, each with what to do.
-- A key of Kafka's that has no effect here is accepted with one warning.
-- A key whose silent neglect would be dangerous is refused.
+- The broker does not start if a key is unknown or a value is out of range. It reports all problems
+  at once, each with a fix.
+- A Kafka key that has no effect in Odradek is accepted with one warning.
+- An unsupported key is refused if it would be dangerous to ignore it.
 
-## Changing it while the broker runs
+## Changing keys while the broker runs
 
-Keys with *running* after their default can also be set by clients, with `IncrementalAlterConfigs`
-or Kafka's own tool, for one broker or for all of them, and are in force when the answer comes:
+Clients can change the keys that have *running* after their default, for one broker or for all
+brokers. Use `IncrementalAlterConfigs` or `kafka-configs.sh`. The new value is in effect when the
+response arrives:
 
     kafka-configs.sh --bootstrap-server 127.0.0.1:9092 --alter --entity-type brokers \\
         --entity-name 1 --add-config log.retention.ms=86400000
     kafka-configs.sh --bootstrap-server 127.0.0.1:9092 --alter --entity-type brokers \\
         --entity-default --add-config log.retention.ms=86400000
 
-What is set so is kept with the cluster's metadata, not in the file, and survives restarts. The
-first of these counts that has a value: the topic's own configuration, the key set for this broker,
-the key set for all brokers, the file with its `--override` flags, the default. `kafka-configs.sh
---describe --all` shows each value with all its sources, and lists the keys that Apache Kafka 4.3
-lists, with Odradek's own beside them.
+These dynamic values are stored in the cluster's metadata, not in the file, and survive restarts.
+The broker uses the first value that it finds, in this order:
 
-What differs from Kafka:
+1. the topic's own configuration
+2. the dynamic value for this broker
+3. the dynamic value for all brokers
+4. the file with its `--override` flags
+5. the default
 
-- Fewer keys of a broker can be changed while it runs: those that it really obeys from then on. The
-  others are shown as read-only, and changing one is refused with the reason; so is a key that does
-  not exist, which Kafka stores and ignores.
-- `min.insync.replicas` may be set for a single broker, and a new cluster does not begin with a
-  value for all brokers. (Kafka's eligible leader replicas ask for both.)
-- `retention.ms`, `segment.ms`, `segment.jitter.ms` and `flush.ms` of a topic show the broker's key
-  of a coarser unit as their source when that is where the value comes from; Kafka then shows no
-  source.
-- The levels of loggers cannot be changed or listed, nor can client metrics and the configuration of
-  groups.
+`kafka-configs.sh --describe --all` shows each value with all its sources. It lists the same keys as
+Apache Kafka 4.3, and the keys that only Odradek has.
+
+Differences from Kafka:
+
+- Fewer broker keys are dynamic: only the keys whose new value takes effect without a restart. The
+  other keys are shown as read-only. A change to one of them is refused, with the reason.
+- An unknown key is refused. Kafka stores and ignores it.
+- `min.insync.replicas` may be set for a single broker, and a new cluster starts without a value for
+  all brokers. (With eligible leader replicas, Kafka forbids a value for a single broker, and
+  requires one for all brokers.)
+- A topic's `retention.ms`, `segment.ms`, `segment.jitter.ms` or `flush.ms` can come from a broker
+  key with a larger unit, such as `log.retention.hours`. Odradek then shows that key as the source.
+  Kafka shows no source.
+- Logger levels, client metrics and group configurations cannot be changed or listed.
 ";
 
 const TOPICS: &str = "
 ## Topic configuration
 
-A topic may override these keys, when it is created or later; they are in force at once. Without
-an override it gets the value of the broker's key. Those whose broker key has no effect have none
-either: their values are checked as Kafka checks them, stored and shown.
+You can set these keys for a topic, when you create it or later. A change takes effect at once. If
+a topic does not set a key, it uses the value of the broker key. If the broker key has no effect,
+the topic key has no effect either. Its value is still checked as in Kafka, stored and shown.
 
-| Key | Without it |
+| Key | Broker key or default |
 |---|---|
 ";
 
 const REFUSED: &str = "
 ## Keys that are refused
 
-Writing their default is allowed.
+You can set these keys only to their default values.
 
 | Key | Why |
 |---|---|
@@ -81,7 +88,8 @@ Writing their default is allowed.
 const ACCEPTED: &str = "
 ## Keys without effect
 
-Their values are checked, and one warning names each that differs from its default.
+The broker checks the values of these keys. It logs one warning for each key that differs from its
+default.
 ";
 
 /// The whole document.

@@ -66,7 +66,7 @@ impl Config {
         if !self.listeners.is_same_for_peers(&config.listeners) {
             problems.push(config.settings.problem(
                 "listeners",
-                "the listeners between brokers and controllers need a restart to change".to_owned(),
+                "the inter-broker and controller listeners need a restart to change".to_owned(),
                 "list them first, with the addresses and protocols of the configuration file",
             ));
         }

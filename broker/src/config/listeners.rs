@@ -150,7 +150,7 @@ pub(super) fn resolve(settings: &Settings, problems: &mut Vec<Problem>) -> Optio
         if told.is_none() && bind.is_every_interface() {
             problems.push(settings.problem(
                 "listeners",
-                format!("{name}://{bind} listens on every interface, which no client can dial"),
+                format!("{name}://{bind} listens on every interface and has no advertised address"),
                 &format!(
                     "add advertised.listeners={name}://<host clients use>:{}",
                     bind.port
@@ -252,7 +252,7 @@ fn protocols(
             Some((name, protocol)) => drop(protocols.insert(name, protocol)),
             None => problems.push(settings.problem(
                 KEY,
-                format!("\"{text}\" maps no name to a security protocol"),
+                format!("\"{text}\" does not map a listener name to a security protocol"),
                 "write it as NAME:PROTOCOL with PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
             )),
         }
@@ -271,7 +271,7 @@ fn check_ports(settings: &Settings, bound: &[(String, Address)], problems: &mut 
         if let Some((other, _)) = rival {
             problems.push(settings.problem(
                 "listeners",
-                format!("{other} and {name} both want port {}", address.port),
+                format!("{other} and {name} both use port {}", address.port),
                 "give each listener a port of its own",
             ));
         }
@@ -289,15 +289,15 @@ fn check_advertised(
         if address.is_every_interface() {
             problems.push(settings.problem(
                 KEY,
-                format!("{name}://{address} is not an address a client can dial"),
-                "name the host or the address by which clients reach this machine",
+                format!("{name}://{address} is not an address that clients can connect to"),
+                "use the host name or IP address at which clients reach this machine",
             ));
         }
         if !bound.iter().any(|(other, _)| other == name) {
             problems.push(settings.problem(
                 KEY,
                 format!("there is no listener named {name}"),
-                &format!("add {name}://host:port to listeners, or remove it here"),
+                &format!("add {name}://host:port to listeners, or remove it from {KEY}"),
             ));
         }
     }
@@ -314,7 +314,7 @@ fn inter_broker(
         if settings.is_written(PROTOCOL) {
             problems.push(settings.problem(
                 PROTOCOL,
-                format!("it says the same as {NAME}"),
+                format!("it cannot be set together with {NAME}"),
                 "keep only one of the two",
             ));
         }
@@ -322,7 +322,7 @@ fn inter_broker(
             problems.push(settings.problem(
                 NAME,
                 format!("{name} is not a listener of this broker"),
-                "name one of listeners that is not in controller.listener.names",
+                "use a name that is in listeners and not in controller.listener.names",
             ));
         }
         return Some(name);
@@ -333,8 +333,11 @@ fn inter_broker(
     if found.is_none() {
         problems.push(settings.problem(
             PROTOCOL,
-            format!("no listener speaks {}", protocol.unwrap_or_default()),
-            &format!("name the listener brokers use in {NAME}"),
+            format!(
+                "no listener uses the protocol {}",
+                protocol.unwrap_or_default()
+            ),
+            &format!("set {NAME} to the listener for connections between brokers"),
         ));
     }
     found.map(|listener| listener.name.clone())

@@ -52,7 +52,7 @@ pub fn load(
 
 fn unreadable(name: String, error: &io::Error) -> Problem {
     let remedy = match error.kind() {
-        io::ErrorKind::NotFound => "check the path, or start without a file for the defaults",
+        io::ErrorKind::NotFound => "check the path, or start without a file to use the defaults",
         io::ErrorKind::InvalidData => "the file must be UTF-8 text",
         _ => "make it readable to the user the broker runs as",
     };
@@ -181,7 +181,7 @@ fn node_id(settings: &Settings, problems: &mut Vec<Problem>) -> BrokerId {
     if settings.is_written("node.id") && node_id != broker_id {
         problems.push(settings.problem(
             "broker.id",
-            format!("it says {broker_id} and node.id says {node_id}"),
+            format!("the value is {broker_id}, but node.id is {node_id}"),
             "keep only node.id",
         ));
     }
@@ -195,8 +195,8 @@ fn check_session_timeouts(settings: &Settings, problems: &mut Vec<Problem>) {
     if max < min {
         problems.push(settings.problem(
             "group.max.session.timeout.ms",
-            format!("{max} is below the {min} of group.min.session.timeout.ms"),
-            "raise it, or lower the other",
+            format!("{max} is less than group.min.session.timeout.ms ({min})"),
+            "raise the maximum, or lower the minimum",
         ));
     }
 }
@@ -259,7 +259,7 @@ fn check_bootstrap(
     for key in missing.filter(|key| is_empty(key)) {
         problems.push(settings.problem(
             "admin.bootstrap",
-            format!("nobody could tell this node its cluster without {key}"),
+            format!("this node cannot receive the bootstrap request without {key}"),
             &format!("set {key}"),
         ));
     }
@@ -268,7 +268,7 @@ fn check_bootstrap(
         problems.push(settings.problem(
             "admin.bootstrap",
             "the other controllers cannot reach this node".to_owned(),
-            "add a listener for them, for example CONTROLLER://host:9093 in listeners",
+            "add a controller listener, for example CONTROLLER://host:9093 in listeners",
         ));
     }
 }
@@ -291,8 +291,8 @@ fn data_folder(
             if folder.is_none() {
                 problems.push(settings.problem(
                     "log.dirs",
-                    "there is no home folder to put the data into".to_owned(),
-                    "set it to the folder for the data",
+                    "there is no home folder for the default data folder".to_owned(),
+                    "set log.dirs to the path of the data folder",
                 ));
             }
             folder
@@ -301,7 +301,7 @@ fn data_folder(
             problems.push(settings.problem(
                 key,
                 format!(
-                    "it names {} folders, and one is supported so far",
+                    "it lists {} folders, but only one is supported so far",
                     folders.len()
                 ),
                 "keep one; use RAID or LVM to join disks",

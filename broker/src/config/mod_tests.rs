@@ -139,7 +139,7 @@ fn all_problems_come_at_once_each_with_its_place_and_a_remedy() {
         "cannot start: 5 problems",
         ":1: num.partitions: \"none\" is not a legal value; it must be a whole number, 1 or more",
         ":2: log.segment.bytes: \"14\" is not a legal value; it must be",
-        ":3: log.dirs: it names 2 folders",
+        ":3: log.dirs: it lists 2 folders",
         "--override oops: there is no key; write it as key=value",
         "--override: listners: there is no such key; did you mean listeners?",
     ] {
@@ -167,10 +167,10 @@ fn keys_of_kafka_without_effect_cost_one_warning_and_their_defaults_none() {
         warnings,
         [
             "f:1: zookeeper.connect: no effect. Apache Kafka removed it in version 4.0 or earlier.",
-            "f:3: background.threads: written on line 2 already; this later line wins",
+            "f:3: background.threads: already set on line 2; this later value is used",
             "f:3: background.threads: no effect. This broker has no such thread, queue or file.",
             "f:4: listener.name.plaintext.x: no effect. \
-         For a single listener there are only keys of TLS and SASL.",
+         Only TLS and SASL keys can be set for a single listener.",
         ]
     );
 }
@@ -243,7 +243,7 @@ fn listening_everywhere_without_an_advertised_address_is_refused_with_the_remedy
         text,
         &[
             "f:2: advertised.listeners",
-            "not an address a client can dial",
+            "not an address that clients can connect to",
         ],
     );
 }
@@ -254,7 +254,7 @@ fn contradictions_between_listener_keys_are_refused() {
     check_refused("listeners=PLAINTEXT://h:99999", &["NAME://host:port"]);
     check_refused(
         "listeners=SSL://h:9092",
-        &["no listener speaks PLAINTEXT", "inter.broker.listener.name"],
+        &["uses the protocol PLAINTEXT", "inter.broker.listener.name"],
     );
     check_refused("listeners=INSIDE://h:9092", &["add INSIDE:PLAINTEXT to"]);
     check_refused(
@@ -271,7 +271,7 @@ fn contradictions_between_listener_keys_are_refused() {
     );
     check_refused(
         "listeners=PLAINTEXT://h:1,CONTROLLER://h:1",
-        &["PLAINTEXT and CONTROLLER both want port 1"],
+        &["PLAINTEXT and CONTROLLER both use port 1"],
     );
     check_refused(
         "inter.broker.listener.name=PLAINTEXT\nsecurity.inter.broker.protocol=PLAINTEXT",
@@ -286,7 +286,7 @@ fn a_node_of_a_quorum_has_both_roles_and_a_listener_for_the_others() {
         &["process.roles=broker,controller"],
     );
     let quorum = "controller.quorum.bootstrap.servers=a:1,b:1";
-    check_refused(quorum, &["add a listener for them"]);
+    check_refused(quorum, &["add a controller listener"]);
     let listeners = "listeners=PLAINTEXT://a:2,CONTROLLER://a:1";
     let config = config(&format!("{quorum}\n{listeners}"));
     assert_eq!(config.quorum, QuorumRole::WithPeers);
@@ -338,7 +338,7 @@ fn a_broker_that_does_not_vote_knows_where_the_controllers_are() {
             "write it as host:port",
         ),
         ("controller.quorum.voters=a:x", "write it as id@host:port"),
-        ("controller.quorum.voters=1@a:1", "node 1 votes there"),
+        ("controller.quorum.voters=1@a:1", "listed as a voter"),
         (
             "controller.quorum.bootstrap.servers=a:1\nlisteners=PLAINTEXT://a:2,CONTROLLER://a:1",
             "CONTROLLER is for controllers",
@@ -353,7 +353,7 @@ fn whoever_waits_to_be_told_its_cluster_can_be_told() {
     let listeners = "listeners=PLAINTEXT://a:2,CONTROLLER://a:1\nadmin.bootstrap=true";
     check_refused(listeners, &["set admin.token.file"]);
     let token = "admin.token.file=/t\nadmin.bootstrap=true";
-    check_refused(token, &["add a listener for them"]);
+    check_refused(token, &["add a controller listener"]);
     assert!(config(&format!("{listeners}\nadmin.token.file=/t")).admin_bootstrap);
 }
 

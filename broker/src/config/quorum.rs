@@ -39,7 +39,7 @@ pub(super) fn resolve(
     if !has_role("broker") {
         problems.push(settings.problem(
             ROLES,
-            "a controller without a broker is not supported yet".to_owned(),
+            "a node that is only a controller is not supported yet".to_owned(),
             "write process.roles=broker,controller, or process.roles=broker for a broker that does \
              not vote",
         ));
@@ -59,7 +59,7 @@ pub(super) fn resolve(
         problems.push(settings.problem(
             key,
             "the other controllers cannot reach this node".to_owned(),
-            "add a listener for them, for example CONTROLLER://host:9093 in listeners",
+            "add a controller listener, for example CONTROLLER://host:9093 in listeners",
         ));
     }
     QuorumRole::WithPeers
@@ -94,8 +94,8 @@ fn follow(
     let Some(key) = key else {
         problems.push(settings.problem(
             ROLES,
-            "a broker that does not vote follows controllers, and none is named".to_owned(),
-            "set controller.quorum.bootstrap.servers to the addresses of their controller listeners",
+            "this broker does not vote, and no controller address is configured".to_owned(),
+            "set controller.quorum.bootstrap.servers to the addresses of the controller listeners",
         ));
         return QuorumRole::Alone;
     };
@@ -103,10 +103,10 @@ fn follow(
         problems.push(settings.problem(
             "listeners",
             format!(
-                "{} is for controllers, and this node is none",
+                "{} is for controllers, but this node is not a controller",
                 listener.name
             ),
-            "remove it here",
+            "remove it from listeners",
         ));
     }
     let mut addresses = Vec::new();
@@ -118,8 +118,8 @@ fn follow(
         if id == node_id.to_string() {
             problems.push(settings.problem(
                 key,
-                format!("node {id} votes there, and not by process.roles"),
-                "write process.roles=broker,controller, or remove the node here",
+                format!("node {id} is listed as a voter, but does not have the controller role"),
+                "write process.roles=broker,controller, or remove the node from this list",
             ));
         }
         match Address::parse(address) {

@@ -71,14 +71,14 @@ fn check_broker_key(name: &str, value: &str) -> Result<String, Refusal> {
     }
     if name.starts_with("listener.name.") || security::general_key(name).is_some() {
         return refuse(format!(
-            "{name} cannot be changed while the broker runs. Keys of TLS and SASL change as \
-             listener.name.NAME.KEY, with NAME in small letters."
+            "{name} cannot be changed while the broker runs. To change a TLS or SASL key, use \
+             listener.name.NAME.KEY, with NAME in lowercase."
         ));
     }
     let Some(key) = Key::find(name) else {
         let hint = match topic::nearest_broker_key(name) {
             Some(near) => format!("Did you mean {near}?"),
-            None => "Topics have keys of their own.".to_owned(),
+            None => "Topic keys differ from broker keys.".to_owned(),
         };
         let message = format!("Unknown broker config name: {name}. {hint}");
         return Err(Refusal::new(ErrorCode::InvalidConfig, message));
@@ -87,15 +87,15 @@ fn check_broker_key(name: &str, value: &str) -> Result<String, Refusal> {
         (Update::WhileRunning, _) => {}
         (Update::AtStart, Status::Effective) => {
             return refuse(format!(
-                "{name} cannot be changed while the broker runs; write it into the configuration \
-                 file and start the broker again."
+                "{name} cannot be changed while the broker runs; set it in the configuration \
+                 file and restart the broker."
             ));
         }
         (Update::AtStart, Status::Accepted(reason)) => {
             return refuse(format!("{name} has no effect here. {reason}"));
         }
         (Update::AtStart, Status::Refused(reason)) => {
-            return refuse(format!("{name} cannot be honoured: {reason}."));
+            return refuse(format!("{name} is not supported: {reason}."));
         }
     }
     canonical(key, name, value)

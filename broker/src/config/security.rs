@@ -381,7 +381,7 @@ impl<'a> KeysOfListener<'a> {
                 Err(error) => problems.push(self.problem(
                     MECHANISMS,
                     &error.to_string(),
-                    "name those that clients shall use, for example SCRAM-SHA-512",
+                    "list the mechanisms for clients, for example SCRAM-SHA-512",
                 )),
             }
         }
@@ -464,7 +464,7 @@ impl<'a> KeysOfListener<'a> {
         let mechanism: Mechanism = match mechanism.parse() {
             Ok(mechanism) => mechanism,
             Err(error) => {
-                let remedy = "name the mechanism by which brokers log in to each other";
+                let remedy = "set the mechanism that brokers use to log in to each other";
                 problems.push(self.problem(mechanism_key, &error.to_string(), remedy));
                 return None;
             }
@@ -481,7 +481,7 @@ impl<'a> KeysOfListener<'a> {
         let remedy = "write org.apache.kafka.common.security.plain.PlainLoginModule required \
                       user_NAME=\"PASSWORD\" … ;";
         let config = match self.own(PLAIN_JAAS).map(str::parse::<JaasConfig>) {
-            None => Err("PLAIN is enabled, and nothing says which users there are".to_owned()),
+            None => Err("PLAIN is enabled, but its users are not configured".to_owned()),
             Some(Err(error)) => Err(error.to_string()),
             Some(Ok(config)) if !config.is_for(Mechanism::Plain) => {
                 Err("the login module is for another mechanism".to_owned())

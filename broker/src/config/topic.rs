@@ -158,8 +158,9 @@ impl TopicKey {
                 "Tiered storage is not supported."
             }
             Fallback::Own(..) => {
-                "The replicas for which the broker's rate of the same name holds, as \
-                 partition:broker,…, or * for all."
+                "The throttled replicas, as partition:broker,…, or * for all. The broker key \
+                 leader.replication.throttled.rate or follower.replication.throttled.rate sets the \
+                 rate."
             }
         }
     }

@@ -162,7 +162,7 @@ impl fmt::Display for Changes {
         ];
         let mut some = counts.iter().filter(|(count, _)| 0 < *count);
         let Some((count, what)) = some.next() else {
-            return f.write_str("no member came or went");
+            return f.write_str("no member joined or left");
         };
         write!(f, "{count} {what}")?;
         some.try_for_each(|(count, what)| write!(f, ", {count} {what}"))

@@ -138,7 +138,7 @@ impl Collector for Lags {
         }
         let mut family = encoder.encode_descriptor(
             "odradek_consumer_group_lag",
-            "Records that a group has not read, by its committed offset",
+            "Records that a group has not read, counted from its committed offset",
             None,
             MetricType::Gauge,
         )?;

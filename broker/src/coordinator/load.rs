@@ -92,7 +92,7 @@ impl Report {
             tracing::warn!(
                 broken_batches,
                 broken_records,
-                "some records of {what} are broken and were left out"
+                "some records of {what} are invalid and were skipped"
             );
         }
         if 0 < records {

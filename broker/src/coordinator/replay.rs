@@ -49,7 +49,7 @@ pub(crate) struct Replayed {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ReplayError {
     /// This broker does not lead the partition.
-    #[error("the state log is not here")]
+    #[error("the state log is not available on this broker")]
     Partition(#[from] PartitionError),
     /// The batches could not be found.
     #[error("find batches in the state log")]

@@ -223,7 +223,7 @@ impl Shard {
         outcome: Result<(), StateLogError>,
     ) {
         if let Err(error) = &outcome {
-            tracing::warn!(group = &**group, error = %ErrorChain(error), "a group was not stored");
+            tracing::warn!(group = &**group, error = %ErrorChain(error), "cannot store a group");
         }
         let outcome = outcome.map_err(GroupError::NotStored);
         self.on_group(state, group, |group, now, effects| {

@@ -74,7 +74,7 @@ pub(crate) struct Marker {
 #[derive(Debug, Clone, thiserror::Error)]
 pub(crate) enum StateLogError {
     /// This broker does not lead the partition.
-    #[error("the state log cannot be written here")]
+    #[error("this broker cannot write the state log")]
     Partition(#[from] PartitionError),
     /// The log refused the append.
     #[error("append to the state log")]
@@ -83,7 +83,7 @@ pub(crate) enum StateLogError {
     #[error("encode a record for the state log")]
     Encode(#[from] EncodeError),
     /// The append timed out. It may still succeed.
-    #[error("the state log did not take the records in time")]
+    #[error("the write to the state log timed out")]
     TimedOut,
     /// The broker is stopping, or the append panicked.
     #[error("the broker is stopping")]

@@ -34,7 +34,7 @@ const BUSY_PARTITIONS_MAX: usize = 500;
 
 /// The broker was unregistered after its registration, before it was unfenced.
 #[derive(Debug, thiserror::Error)]
-#[error("this broker was unregistered while it started. If it should serve, start it again")]
+#[error("this broker was unregistered while it started. To use this broker, start it again")]
 pub(crate) struct Unregistered;
 
 /// Sends the heartbeats of this broker.
@@ -141,7 +141,7 @@ impl Heartbeats {
                 Ok(standing) => {
                     self.standing.send_replace(standing);
                 }
-                Err(error) => tracing::debug!(%error, "a heartbeat did not count"),
+                Err(error) => tracing::debug!(%error, "a heartbeat failed"),
             }
         }
     }

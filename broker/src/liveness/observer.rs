@@ -92,10 +92,10 @@ pub(crate) enum HeartbeatError {
     #[error("this broker is not the active controller")]
     NotController,
     /// The heartbeat belongs to an earlier registration of the broker.
-    #[error("the broker has registered again since")]
+    #[error("the broker has a newer registration")]
     Superseded,
     /// The change that the broker asks for was not committed.
-    #[error("record what the broker asks for")]
+    #[error("record the change that the broker requests")]
     Change(#[source] ChangeError),
 }
 

@@ -70,7 +70,7 @@ async fn step(metadata: &MetadataHandle, quorum: &Quorum, active_for: Duration) 
     let members = quorum.view().status().members;
     let ids = members.iter().map(|member| BrokerId(member.key.node_id));
     if let Err(error) = metadata.carry_on_removals(ids.collect()).await {
-        tracing::debug!(%error, "could not carry on with removals");
+        tracing::debug!(%error, "could not continue to remove brokers");
         return;
     }
     let image = metadata.image();
@@ -134,11 +134,11 @@ async fn leave_quorum(quorum: &Quorum, member: &Member, is_running: bool) {
     };
     match left {
         Ok(()) if member.is_voter => {
-            tracing::info!("voter {key} leaves the cluster: its vote was taken away");
+            tracing::info!("voter {key} leaves the cluster: removed it from the quorum");
         }
         Ok(()) => {}
         // If this broker is the one that leaves, the next controller continues.
-        Err(error) => tracing::debug!(%error, "could not take voter {key} out of the quorum"),
+        Err(error) => tracing::debug!(%error, "could not remove voter {key} from the quorum"),
     }
 }
 
@@ -152,11 +152,11 @@ async fn take_back(quorum: &Quorum, observer: Option<&Member>, is_running: bool)
     let added = quorum.add_voter(*key, address.clone(), CATCH_UP_TIME_MAX);
     match added.await {
         Ok(()) => {
-            tracing::info!("voter {key} stays in the cluster: it votes again");
+            tracing::info!("voter {key} stays in the cluster: added it to the quorum again");
             true
         }
         Err(error) => {
-            tracing::debug!(%error, "could not give voter {key} its vote back");
+            tracing::debug!(%error, "could not add voter {key} to the quorum again");
             false
         }
     }
@@ -170,6 +170,6 @@ async fn stays(metadata: &MetadataHandle, broker: BrokerId) {
     };
     let altered = metadata.alter_configs(vec![alteration], false, Duration::ZERO);
     if let Err(error) = altered.await {
-        tracing::debug!(%error, "could not note that broker {broker} stays");
+        tracing::debug!(%error, "could not cancel the removal of broker {broker}");
     }
 }

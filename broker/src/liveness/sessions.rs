@@ -154,7 +154,7 @@ impl Sessions {
             let reason = match session.evidence {
                 Evidence::Awaited | Evidence::Heard => return None,
                 Evidence::Gone => "its process is gone",
-                Evidence::Silent => "it was silent for too long",
+                Evidence::Silent => "it sent no heartbeat for too long",
             };
             Some(Lost {
                 broker: *broker,

@@ -229,7 +229,7 @@ fn tell_of_shortage(short: &[Short]) {
         tracing::warn!(
             partitions = short.len(),
             first = %format_args!("{}-{index}", topic.name),
-            "too few replicas are in sync: writes to all of them have to wait"
+            "too few replicas are in sync: writes with acks=all are refused"
         );
     }
 }

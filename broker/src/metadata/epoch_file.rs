@@ -70,7 +70,10 @@ impl Noted {
         };
         match written {
             Err(error) if is_no_space(&error) || error.kind() == io::ErrorKind::NotFound => {
-                tracing::warn!("the disk is full: the next start may have to copy its records");
+                tracing::warn!(
+                    "the disk is full: after the next start, this broker may have to copy its \
+                     records from other replicas"
+                );
                 Ok(())
             }
             written => written,

@@ -73,8 +73,8 @@ pub(crate) enum RegisterError {
     Refused(Refusal),
     /// No controller has answered within the time limit.
     #[error(
-        "no controller has registered this broker within {REGISTRATION_TIME_MAX:?}; most voters \
-         must run and reach each other"
+        "no controller has registered this broker within {REGISTRATION_TIME_MAX:?}; a majority of \
+         the voters must run and reach each other"
     )]
     NoController,
 }
@@ -277,13 +277,13 @@ impl MetadataHandle {
                     tracing::warn!(
                         "still waiting for a controller: {}",
                         if self.local.is_some() {
-                            "most voters must run, and know this node by the disk that was \
-                             formatted for it. If its controller was removed meanwhile, add it \
-                             again (kafka-metadata-quorum.sh add-controller), or start this node \
-                             with process.roles=broker"
+                            "a majority of the voters must run, and must know the directory id of \
+                             this node. If this node was removed from the quorum, add it again \
+                             (kafka-metadata-quorum.sh add-controller), or start it with \
+                             process.roles=broker"
                         } else {
-                            "most voters must run, and one must answer at an address in \
-                             controller.quorum.bootstrap.servers"
+                            "a majority of the voters must run, and one voter must answer at an \
+                             address in controller.quorum.bootstrap.servers"
                         }
                     );
                 }

@@ -40,7 +40,7 @@ pub(super) enum CopyError {
     #[error("the controller refuses: {0}")]
     Refused(ErrorCode),
     /// The response does not continue at this broker's position in the log.
-    #[error("the answer does not continue where this broker is")]
+    #[error("the response does not continue at this broker's position in the log")]
     OutOfOrder,
     /// A later version has written the metadata. All controllers have the same metadata, so no
     /// other one is tried.

@@ -108,7 +108,7 @@ impl LogReader {
                     let error = ErrorChain(&error);
                     tracing::debug!(
                         %address, %error,
-                        "the next controller is asked for the metadata"
+                        "asking the next controller for the metadata"
                     );
                 }
             }

@@ -99,8 +99,8 @@ pub(crate) enum StartError {
     /// identity without it.
     #[error(
         "{DIRECTORY} is missing in the data folder. Put it back. If it is lost, and other \
-         controllers run, replace this one: remove it with kafka-metadata-quorum.sh, format an \
-         empty data folder, and add it again"
+         controllers run, replace this controller: remove the controller with \
+         kafka-metadata-quorum.sh, format an empty data folder, and add the controller again"
     )]
     LostLog,
 }
@@ -162,7 +162,7 @@ impl Metadata {
         };
         if let Err(error) = voter_file::note(&*machine.disk, log_directory) {
             // For example, the disk is full. The next start tries again.
-            tracing::debug!(%error, "note that there is a metadata log");
+            tracing::debug!(%error, "cannot record that the metadata log exists");
         }
         let (requests, queue) = mpsc::channel(request::QUEUE_REQUESTS_MAX);
         let stop = CancellationToken::new();

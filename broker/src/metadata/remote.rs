@@ -217,7 +217,7 @@ impl RemoteController {
         let answer = self.ask(&request, REQUEST_TIMEOUT, code, |_| true).await?;
         let mut partitions = answer.topics.iter().flat_map(|topic| &topic.partitions);
         let found = partitions.find_map(|it| u64::try_from(it.high_watermark).ok());
-        found.ok_or_else(|| Refusal::new(answer.error_code, "the quorum was not described"))
+        found.ok_or_else(|| Refusal::new(answer.error_code, "the answer has no high watermark"))
     }
 
     /// Retries until the active controller responds, for at most `timeout`. `may_repeat` says which

@@ -68,7 +68,7 @@ enum Closed {
     Stopping,
     #[error("it was idle for too long")]
     Idle,
-    #[error("the client has not logged in in time")]
+    #[error("the client took too long to log in")]
     NotLoggedIn,
     #[error("the client could not log in")]
     LoginFailed,

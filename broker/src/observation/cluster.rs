@@ -104,14 +104,14 @@ pub(super) fn reason(image: &MetadataImage, partition: &PartitionImage, id: Brok
     match image.brokers.get(&id).map(|broker| state(broker)) {
         None => format!("broker {id} never registered"),
         Some(BrokerState::Fenced) if partition.elr.contains(&id) => {
-            format!("broker {id} is gone; it has every acknowledged record and may lead again")
+            format!("broker {id} is fenced; it has every acknowledged record and may lead again")
         }
-        Some(BrokerState::Fenced) => format!("broker {id} is gone"),
+        Some(BrokerState::Fenced) => format!("broker {id} is fenced"),
         Some(BrokerState::Stopping) => format!("broker {id} is stopping"),
         Some(BrokerState::Serving) if partition.leader.is_none() => {
-            format!("broker {id} may lack acknowledged records, so it may not lead")
+            format!("broker {id} may lack acknowledged records, so it cannot lead")
         }
-        Some(BrokerState::Serving) => format!("broker {id} copies what it lacks"),
+        Some(BrokerState::Serving) => format!("broker {id} is catching up"),
     }
 }
 

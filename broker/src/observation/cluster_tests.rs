@@ -88,9 +88,9 @@ fn each_partition_is_counted_where_it_is_worst_off_and_says_why() {
     let troubled: Vec<_> = troubled
         .map(|it| (it.partition, it.trouble, it.reasons.join("; ")))
         .collect();
-    let gone = "broker 1 is gone";
+    let gone = "broker 1 is fenced";
     let eligible = format!("{gone}; it has every acknowledged record and may lead again");
-    let lacks = |id| format!("broker {id} may lack acknowledged records, so it may not lead");
+    let lacks = |id| format!("broker {id} may lack acknowledged records, so it cannot lead");
     assert_eq!(
         troubled,
         [
@@ -102,7 +102,7 @@ fn each_partition_is_counted_where_it_is_worst_off_and_says_why() {
             (
                 2,
                 Trouble::UnderMinIsr,
-                format!("{eligible}; broker 3 copies what it lacks")
+                format!("{eligible}; broker 3 is catching up")
             ),
             (1, Trouble::UnderReplicated, gone.to_owned()),
         ]

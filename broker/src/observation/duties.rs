@@ -78,8 +78,8 @@ const fn name(duty: Duty) -> DutyName {
 fn why_led(id: BrokerId, partition: &PartitionImage, image: &MetadataImage) -> (String, bool) {
     let others = || partition.replicas.iter().filter(|other| **other != id);
     if others().next().is_none() {
-        let only = "it has no other replica: give it one (kafka-reassign-partitions.sh), or it is \
-                    away whenever this broker is";
+        let only = "it has no other replica: add a replica (kafka-reassign-partitions.sh), or the \
+                    partition is offline whenever this broker is down";
         return (only.to_owned(), false);
     }
     if let Some(other) = others().find(|other| partition.isr.contains(other)) {
@@ -112,7 +112,7 @@ fn why_held(id: BrokerId, partition: &PartitionImage, image: &MetadataImage) -> 
             ("it waits for its turn to move".to_owned(), true)
         } else {
             (
-                "no other broker can take it over: add one".to_owned(),
+                "no other broker can take it over: add a broker".to_owned(),
                 false,
             )
         };
@@ -147,7 +147,7 @@ fn message(status: &BrokerDuty, away: &[BrokerId]) -> String {
         DutyName::Full => format!("Broker {id} gets new replicas and leads partitions."),
         DutyName::Cordoned => format!("Broker {id} gets no new replicas."),
         DutyName::Drained if status.leaders == 0 => {
-            format!("Broker {id} is drained: it leads nothing.")
+            format!("Broker {id} is drained: it leads no partitions.")
         }
         DutyName::Drained => {
             format!(
@@ -170,13 +170,17 @@ fn message(status: &BrokerDuty, away: &[BrokerId]) -> String {
             )
         }
         DutyName::Leaving if status.is_voter => {
-            format!("Broker {id} has no replicas any more, and is about to lose its vote.")
+            format!(
+                "Broker {id} has no replicas any more, and will soon leave the metadata quorum."
+            )
         }
         DutyName::Leaving if status.state == BrokerState::Fenced => {
-            format!("Broker {id} is about to be forgotten.")
+            format!("Broker {id} will soon be unregistered.")
         }
         DutyName::Leaving => {
-            format!("Broker {id} has nothing left: stop its process, and the cluster forgets it.")
+            format!(
+                "Broker {id} has nothing left: stop its process. The cluster then unregisters it."
+            )
         }
     }
 }

@@ -90,7 +90,7 @@ fn a_drained_broker_is_done_when_waiting_does_not_help_any_more() {
             .contains("Partition t-0: it has no other replica")
     );
     assert!(
-        waiting.left[1].reason.contains("broker 2 copies"),
+        waiting.left[1].reason.contains("broker 2 is catching up"),
         "{waiting:?}"
     );
     assert!(status(&[(&[1], &[1], 1)]).is_done);
@@ -104,10 +104,10 @@ fn a_broker_that_leaves_is_done_when_it_may_be_stopped() {
     let held = status(&[(&[1, 2], &[1, 2], 2), (&[1, 2, 3], &[1, 2, 3], 2)], &[1]);
     let reasons: Vec<_> = held.left.iter().map(|left| &*left.reason).collect();
     assert_eq!(reasons[0], "it waits for its turn to move");
-    assert!(reasons[1].contains("add one"), "{reasons:?}");
+    assert!(reasons[1].contains("add a broker"), "{reasons:?}");
     let voting = status(&[], &[1]);
     assert!(!held.is_done && !voting.is_done);
-    assert!(voting.message.contains("its vote"), "{}", voting.message);
+    assert!(voting.message.contains("quorum"), "{}", voting.message);
     let waiting = status(&[], &[1, 2, 4]).message;
     assert!(waiting.contains("start broker 4"), "{waiting}");
     let done = status(&[], &[2]);

@@ -33,7 +33,7 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
 /// Why the size of logs is unknown.
 #[derive(Debug, thiserror::Error)]
 enum Unknown {
-    #[error("broker {0} is not there")]
+    #[error("broker {0} is not available")]
     Away(BrokerId),
     #[error(transparent)]
     Dial(#[from] DialError),

@@ -84,7 +84,7 @@ impl Question {
         let parameter = |name: &str| parameters.get(name).map_or("", |value| &**value);
         let principal = parameter("principal");
         if !principal.contains(':') {
-            return Err("name a principal with its type: principal=User:alice");
+            return Err("specify a principal with its type: principal=User:alice");
         }
         let mut operations = Operation::ALL.iter().copied();
         let operation = operations.find(|it| is_same_name(it.name(), parameter("operation")));
@@ -94,18 +94,18 @@ impl Question {
         let (resource_type, name) = match types.find(|it| is_same_name(it.name(), kind)) {
             Some(ResourceType::Cluster) => (ResourceType::Cluster, CLUSTER_NAME),
             Some(resource_type) if !name.is_empty() => (resource_type, name),
-            _ => return Err("name a resource: resource=Topic:orders, Group:billing or Cluster"),
+            _ => return Err("specify a resource: resource=Topic:orders, Group:billing or Cluster"),
         };
         let host: IpAddr = match parameter("host") {
             "" => Ipv4Addr::UNSPECIFIED.into(),
             host => host
                 .parse()
-                .map_err(|_| "name the host by its address: host=10.0.0.7")?,
+                .map_err(|_| "specify the host by its address: host=10.0.0.7")?,
         };
         Ok(Self {
             principal: principal.to_owned(),
             host: host.to_canonical(),
-            operation: operation.ok_or("name one of Kafka's operations: operation=Write")?,
+            operation: operation.ok_or("specify one of Kafka's operations: operation=Write")?,
             resource_type,
             name: name.to_owned(),
         })

@@ -47,7 +47,7 @@ pub(crate) enum DialError {
     #[error("exchange identities with the broker")]
     Introduce(#[from] CallError),
     /// The other broker refuses this one, for example because it belongs to another cluster.
-    #[error("the broker at {address} refuses this one: {code}")]
+    #[error("the broker at {address} refuses this broker: {code}")]
     Refused {
         /// The other broker's address.
         address: Address,

@@ -123,7 +123,10 @@ impl Manager {
                 // The logs are recovered. Only the mark for that is missing, so the next start
                 // recovers them again.
                 let error = ErrorChain(&error);
-                tracing::warn!(%error, "cannot note the recovery: the next start repeats it");
+                tracing::warn!(
+                    %error,
+                    "cannot mark the recovery as done: the next start repeats it"
+                );
                 Ok(())
             }
             noted => Ok(noted?),

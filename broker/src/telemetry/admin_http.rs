@@ -188,7 +188,7 @@ async fn cluster(State(admin): State<Arc<Admin>>) -> Json<ClusterStatus> {
 
 async fn restart_safety(State(admin): State<Arc<Admin>>, RawQuery(query): RawQuery) -> Response {
     let Some(brokers) = brokers_in(&query.unwrap_or_default()) else {
-        let reason = "name brokers by their numbers: ?broker=1,2\n";
+        let reason = "specify brokers by their ids: ?broker=1,2\n";
         return (StatusCode::BAD_REQUEST, reason).into_response();
     };
     Json((admin.restart_safety)(brokers)).into_response()
@@ -202,7 +202,7 @@ async fn group(State(admin): State<Arc<Admin>>, Path(id): Path<String>) -> Respo
             (StatusCode::SERVICE_UNAVAILABLE, reason).into_response()
         }
         GroupDocument::Unknown => {
-            (StatusCode::NOT_FOUND, "there is no such group here\n").into_response()
+            (StatusCode::NOT_FOUND, "this broker has no such group\n").into_response()
         }
     }
 }

@@ -92,7 +92,7 @@ async fn change(
     headers: HeaderMap,
 ) -> Response {
     let Some(change) = DutyChange::named(&change) else {
-        let reason = "a broker can be asked to cordon, drain, remove or undrain\n";
+        let reason = "the action must be cordon, drain, remove or undrain\n";
         return (StatusCode::NOT_FOUND, reason).into_response();
     };
     if let Err(answer) = brokers.permission.check(&headers) {

@@ -114,6 +114,6 @@ async fn hand_on(node: &Node, cluster: Cluster) -> Response {
             Err(reason) => (StatusCode::CONFLICT, format!("{reason}\n")).into_response(),
         };
     }
-    let reason = "this node has just got its cluster: try again\n";
+    let reason = "this node has just received its cluster id: try again\n";
     (StatusCode::SERVICE_UNAVAILABLE, reason).into_response()
 }

@@ -148,25 +148,25 @@ impl Metrics {
             requests: Box::default(),
             errors: add.metric(
                 "kafka_network_requestmetrics_errors",
-                "Answers by API and Kafka error code, counted per partition where an answer has \
-                 several",
+                "Responses by API and Kafka error code, counted per partition if a response has \
+                 several partitions",
             ),
             connections: add.metric("odradek_connections", "Open connections"),
             connections_refused: add.metric(
                 "odradek_connections_refused",
-                "Connections closed on arrival",
+                "New connections that the broker refused",
             ),
             authentication_failures: add.metric(
                 "odradek_authentication_failures",
-                "Clients that could not show who they are, by TLS or SASL",
+                "Failed client authentications, by TLS or SASL",
             ),
             certificate_expiry: add.metric(
                 "odradek_certificate_expiry_seconds",
-                "When the listener's certificate ends, in seconds since 1970",
+                "Expiry time of the listener's certificate, in seconds since 1970",
             ),
             denials: add.metric(
                 "odradek_authorization_denials",
-                "What clients wanted to do and may not",
+                "Client operations that were denied",
             ),
             bytes_in: add.metric(
                 "kafka_server_brokertopicmetrics_bytesin",
@@ -186,11 +186,11 @@ impl Metrics {
             ),
             isr_shrinks: add.metric(
                 "kafka_server_replicamanager_isrshrinks",
-                "Changes that took a slow replica out of an in-sync set",
+                "Removals of a slow replica from an in-sync set",
             ),
             isr_expands: add.metric(
                 "kafka_server_replicamanager_isrexpands",
-                "Changes that put a replica into an in-sync set",
+                "Additions of a replica to an in-sync set",
             ),
             messages_in: add.metric(
                 "kafka_server_brokertopicmetrics_messagesin",
@@ -198,11 +198,11 @@ impl Metrics {
             ),
             produce_requests_failed: add.metric(
                 "kafka_server_brokertopicmetrics_failedproducerequests",
-                "Produce requests of which a partition failed",
+                "Produce requests that failed for at least one partition",
             ),
             fetch_requests_failed: add.metric(
                 "kafka_server_brokertopicmetrics_failedfetchrequests",
-                "Fetch requests of which a partition failed",
+                "Fetch requests that failed for at least one partition",
             ),
             log_flush_duration: add.histogram(
                 "odradek_log_flush_duration_seconds",
@@ -210,23 +210,23 @@ impl Metrics {
             ),
             cleaner_runs: add.metric(
                 "odradek_log_cleaner_runs",
-                "Passes of compaction over a log that succeeded",
+                "Successful compaction passes over a log",
             ),
             cleaner_bytes_before: add.metric(
                 "odradek_log_cleaner_before_bytes",
-                "Bytes of the segments that compaction went through",
+                "Bytes of the compacted segments before compaction",
             ),
             cleaner_bytes_after: add.metric(
                 "odradek_log_cleaner_after_bytes",
-                "Bytes of what compaction left of them",
+                "Bytes of the compacted segments after compaction",
             ),
             cleaner_last_run_seconds: add.metric(
                 "odradek_log_cleaner_last_run_seconds",
-                "How long the last pass of compaction took",
+                "Duration of the last compaction pass",
             ),
             cleaner_failures: add.metric(
                 "odradek_log_cleaner_failures",
-                "Passes of compaction over a log that failed",
+                "Failed compaction passes over a log",
             ),
             group_rebalances: add
                 .metric("odradek_group_rebalances", "Rebalances of consumer groups"),

@@ -50,22 +50,23 @@ impl Permission {
             Self::Token(token) if has_token(headers, token) => return Ok(()),
             Self::Token(_) => (
                 StatusCode::UNAUTHORIZED,
-                "the secret of admin.token.file is needed: Authorization: Bearer SECRET\n",
+                "send the secret of admin.token.file in the header Authorization: Bearer SECRET\n",
             ),
             Self::Local if !names_this_machine(headers) || headers.contains_key(header::ORIGIN) => {
                 (
                     StatusCode::FORBIDDEN,
-                    "without an admin.token.file, changes are taken only from this machine\n",
+                    "without admin.token.file, changes are accepted only from this machine\n",
                 )
             }
             Self::Local if !is_json(headers) => (
                 StatusCode::UNSUPPORTED_MEDIA_TYPE,
-                "a change is JSON: Content-Type: application/json\n",
+                "a change needs the header Content-Type: application/json\n",
             ),
             Self::Local => return Ok(()),
             Self::Nobody => (
                 StatusCode::FORBIDDEN,
-                "this port takes no changes: others reach it, and there is no admin.token.file\n",
+                "this port accepts no changes: it is not on a loopback address, and \
+                 admin.token.file is not set\n",
             ),
         };
         Err(Box::new((status, reason).into_response()))

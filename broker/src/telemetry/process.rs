@@ -56,7 +56,7 @@ impl Collector for Process {
             encode_gauge(&mut encoder, "process_open_fds", help, open)?;
         }
         let limits = rustix::process::getrlimit(rustix::process::Resource::Nofile);
-        let help = "The most file descriptors this process may open";
+        let help = "Maximum number of file descriptors that this process may open";
         encode_gauge(
             &mut encoder,
             "process_max_fds",

@@ -19,6 +19,6 @@ spec:
   selector:
     matchLabels: {{- include "operator.selector" . | nindent 6 }}
   podMetricsEndpoints:
-    # The label `namespace` of a condition is that of its KafkaCluster.
+    # Keeps the metric's own label `namespace`: the namespace of the KafkaCluster.
     - {port: metrics, honorLabels: true}
 {{- end }}

@@ -46,7 +46,10 @@ pub(crate) enum Problem {
     Client(#[from] Error),
     #[error(transparent)]
     Config(#[from] ConfigError),
-    #[error("no broker has an admin port, or this user lacks DescribeConfigs: see admin.listener")]
+    #[error(
+        "no broker has an admin port, or this user lacks the DescribeConfigs permission: see \
+         admin.listener"
+    )]
     NoPort,
     #[error("{0}")]
     Unreachable(String),
@@ -60,7 +63,7 @@ pub(crate) enum Problem {
 enum Unanswered {
     #[error(transparent)]
     Http(#[from] HttpError),
-    #[error("another program answers there")]
+    #[error("another program answers at this address")]
     Foreign,
 }
 
@@ -215,7 +218,8 @@ impl Port {
         let host: Option<IpAddr> = address.host.parse().ok();
         let has_answered = matches!(error, Unanswered::Http(HttpError::Tls(_)));
         let hint = if !has_answered && host.is_some_and(|host| host.is_loopback()) {
-            ": that port is open on its own machine only, so run this there"
+            ": this port accepts only local connections, so run this command on the broker's \
+             machine"
         } else {
             ""
         };

@@ -10,10 +10,10 @@ const API_TIMEOUT_MS: &str = "15000";
 /// Where the cluster is, for tools that administer it.
 #[derive(Debug, clap::Args)]
 pub(crate) struct ConnectionOptions {
-    /// Brokers to ask first: host:port, several separated by commas.
+    /// The brokers to connect to first, as host:port, separated by commas.
     #[arg(long, value_name = "HOST:PORT", value_parser = parse_servers)]
     pub(crate) bootstrap_server: Servers,
-    /// A file of the administration client's configuration, one key=value a line.
+    /// A configuration file for the admin client, with one key=value per line.
     #[arg(long, alias = "admin.config", value_name = "FILE", value_parser = read_admin_file)]
     command_config: Option<PropertiesFile>,
 }
@@ -22,10 +22,10 @@ pub(crate) struct ConnectionOptions {
 /// their configuration.
 #[derive(Debug, clap::Args)]
 pub(crate) struct ClientOptions {
-    /// Brokers to ask first: host:port, several separated by commas.
+    /// The brokers to connect to first, as host:port, separated by commas.
     #[arg(long, value_name = "HOST:PORT", value_parser = parse_servers)]
     pub(crate) bootstrap_server: Servers,
-    /// A file of the client's configuration, one key=value a line.
+    /// A configuration file for the client, with one key=value per line.
     #[arg(long, value_name = "FILE", value_parser = properties_file::read)]
     #[arg(aliases = ["producer.config", "consumer.config"])]
     command_config: Option<PropertiesFile>,

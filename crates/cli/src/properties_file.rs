@@ -93,7 +93,7 @@ fn unescaped(text: &str) -> Result<String, String> {
                 let digits: String = characters.by_ref().take(4).collect();
                 let code = u32::from_str_radix(&digits, 16).ok();
                 let character = code.filter(|_| digits.len() == 4).and_then(char::from_u32);
-                plain.push(character.ok_or_else(|| format!("\\u{digits} is no character"))?);
+                plain.push(character.ok_or_else(|| format!("\\u{digits} is not a character"))?);
             }
             Some(other) => plain.push(other),
             None => {}
@@ -135,7 +135,7 @@ mod tests {
     #[test]
     fn an_escape_that_is_no_character_is_told_with_its_line() {
         let error = parse("a=1\nb=\\u00").unwrap_err();
-        assert_eq!(error, "line 2: \\u00 is no character");
+        assert_eq!(error, "line 2: \\u00 is not a character");
         assert!(
             read("/no/such/file")
                 .unwrap_err()

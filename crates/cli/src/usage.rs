@@ -60,7 +60,7 @@ fn complain(problem: &str, command: &mut Command) {
     let usage = command.render_usage();
     let usage = usage.to_string();
     output::error(&format!(
-        "{problem}\n\n{usage}\n\n--help tells of every option."
+        "{problem}\n\n{usage}\n\n--help lists all options."
     ));
 }
 

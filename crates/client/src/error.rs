@@ -27,7 +27,7 @@ pub enum Error {
     /// The cluster has no such broker.
     #[error("broker {0} is not known to the cluster")]
     UnknownBroker(i32),
-    /// There is no broker for this request, for example no leader.
+    /// The client has no address to connect to: `bootstrap.servers` is empty.
     #[error("no broker is known: bootstrap.servers is empty")]
     NoBroker,
     /// No response arrived before the timeout.
@@ -55,7 +55,7 @@ pub enum Error {
         partition: i32,
     },
     /// There is no committed offset, and `auto.offset.reset` is `none`.
-    #[error("no position for {topic}-{partition}, and auto.offset.reset is none")]
+    #[error("no committed offset for {topic}-{partition}, and auto.offset.reset is none")]
     NoOffset {
         /// The topic.
         topic: Arc<str>,
@@ -72,7 +72,10 @@ pub enum Error {
     },
     /// The log has lost records that the consumer has already read (KIP-320), and
     /// `auto.offset.reset` is `none`.
-    #[error("{topic}-{partition} was read up to offset {offset}, and has lost records before it")]
+    #[error(
+        "{topic}-{partition} was truncated: the consumer had read up to offset {offset}, and \
+         records before that offset are lost"
+    )]
     Truncated {
         /// The topic.
         topic: Arc<str>,
@@ -88,7 +91,7 @@ pub enum Error {
     #[error("a group.id is needed to subscribe and to commit")]
     NoGroup,
     /// A consumer cannot have assigned partitions and subscribed topics at the same time.
-    #[error("assign and subscribe exclude each other: unsubscribe first")]
+    #[error("assign and subscribe cannot be used together: unsubscribe first")]
     AssignedAndSubscribed,
     /// The pattern is not a valid regular expression.
     #[error("the pattern {pattern} is not a regular expression: {reason}")]
@@ -108,15 +111,15 @@ pub enum Error {
     /// The commit came too late: other members already have the partitions, and read again from the
     /// last commit.
     #[error(
-        "not committed: group {group} has gone on without this consumer; if processing took \
-             longer than max.poll.interval.ms, raise it or lower max.poll.records"
+        "not committed: group {group} has removed this consumer; if processing took longer than \
+         max.poll.interval.ms, raise it or lower max.poll.records"
     )]
     NotAMember {
         /// The group.
         group: String,
     },
     /// The subscription of a member is too large for the protocol.
-    #[error("write for the group: {0}")]
+    #[error("encode the consumer group message: {0}")]
     Unwritable(#[source] EncodeError),
     /// Too many commits wait for the coordinator.
     #[error("not committed: {0} commits are waiting for the coordinator already")]
@@ -137,7 +140,7 @@ pub enum Error {
         reason: String,
     },
     /// A part of the request has no result in the broker's response.
-    #[error("the broker did not answer for {0}")]
+    #[error("the broker's response has no result for {0}")]
     Incomplete(String),
     /// All attempts failed.
     #[error("{what}: not done within {:?}: {last}", to_ms(*.after))]

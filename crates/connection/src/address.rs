@@ -24,7 +24,7 @@ pub enum AddressError {
     #[error("\"{0}\" has no host: write host:port")]
     NoHost(String),
     /// A list without an entry.
-    #[error("no address is given: write host:port, several separated by commas")]
+    #[error("no address is given: write host:port, and separate several addresses with commas")]
     Empty,
 }
 

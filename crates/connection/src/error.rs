@@ -77,7 +77,7 @@ pub enum LoginError {
     #[error(transparent)]
     Lost(#[from] Lost),
     /// The broker does not support the SASL mechanism.
-    #[error("the broker does not speak {mechanism}, but {offered}")]
+    #[error("the broker does not support {mechanism}; it supports {offered}")]
     Mechanism {
         /// The requested mechanism.
         mechanism: Mechanism,
@@ -157,10 +157,10 @@ pub enum Lost {
     #[error("{0}")]
     Frame(#[from] FrameError),
     /// A response cannot be decoded.
-    #[error("read an answer: {0}")]
+    #[error("read a response: {0}")]
     Decode(#[from] DecodeError),
     /// A response has an unexpected correlation id.
-    #[error("an answer to request {found}, where {expected:?} was next")]
+    #[error("the response has correlation id {found}, but {expected:?} was expected")]
     Correlation {
         /// The expected id. `None` if no request was waiting.
         expected: Option<i32>,
@@ -168,13 +168,13 @@ pub enum Lost {
         found: i32,
     },
     /// The broker refused the `ApiVersions` request.
-    #[error("it refused to say what it serves: {0}")]
+    #[error("the broker refused the ApiVersions request: {0}")]
     Refused(ErrorCode),
     /// This side closed it.
-    #[error("it was closed here")]
+    #[error("this side closed the connection")]
     ClosedHere,
     /// The login expires soon.
-    #[error("its login has to be repeated")]
+    #[error("the SASL session is about to expire")]
     LoginEnds,
 }
 
@@ -190,7 +190,7 @@ pub enum CallError {
         reason: Lost,
     },
     /// The broker and this client have no version of the API in common.
-    #[error("{address} does not serve {api} in a version of {ours}")]
+    #[error("{address} does not support {api} in any of the versions {ours}")]
     Unserved {
         /// The broker.
         address: Address,

@@ -74,18 +74,18 @@ impl Login {
         value: impl Fn(&str) -> Option<&'a str>,
     ) -> Result<Self, LoginKeyError> {
         let value = |key: &str| value(key).filter(|text| !text.is_empty());
-        let jaas = value(JAAS).ok_or_else(|| wrong(JAAS, "it is needed to log in"))?;
+        let jaas = value(JAAS).ok_or_else(|| wrong(JAAS, "this key is needed to log in"))?;
         let jaas = jaas
             .parse::<JaasConfig>()
             .map_err(|error| wrong(JAAS, error.to_string()))?;
         if !jaas.is_for(mechanism) {
             return Err(wrong(
                 JAAS,
-                format!("its login module is not for {mechanism}"),
+                format!("the login module does not support {mechanism}"),
             ));
         }
         let option = |name: &str| {
-            let missing = || wrong(JAAS, format!("it has no {name}"));
+            let missing = || wrong(JAAS, format!("the option {name} is missing"));
             jaas.option(name).ok_or_else(missing)
         };
         Ok(match mechanism {
@@ -121,18 +121,18 @@ fn token_source<'a>(
         if let Some(class) = value(key).and_then(|class| class.rsplit('.').next())
             && !BUILT_IN_CLASSES.contains(&class)
         {
-            let what = "is not supported: tokens come from a file or by client credentials";
+            let what = "is not supported: use a token file or client credentials";
             return Err(wrong(key, format!("{class} {what}")));
         }
     }
-    let url = value(TOKEN_URL).ok_or_else(|| wrong(TOKEN_URL, "OAUTHBEARER needs it"))?;
+    let url = value(TOKEN_URL).ok_or_else(|| wrong(TOKEN_URL, "OAUTHBEARER needs this key"))?;
     let endpoint = Endpoint::new(url, Some(jaas));
     let endpoint = endpoint.map_err(|error| wrong(TOKEN_URL, error.to_string()))?;
     let either = |key: &'static str, option: &str| {
         let given = value(key)
             .map(Secret::from)
             .or_else(|| jaas.option(option).cloned());
-        given.ok_or_else(|| wrong(key, format!("set it, or {option} in {JAAS}")))
+        given.ok_or_else(|| wrong(key, format!("set this key, or set {option} in {JAAS}")))
     };
     let credentials = if endpoint.file().is_some() {
         None

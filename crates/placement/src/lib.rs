@@ -58,7 +58,8 @@ pub struct NewPartitions<'a> {
 /// There are fewer brokers than replicas, or no broker is active.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 #[error(
-    "{replication_factor} replicas of a partition need as many brokers, but there are {brokers}"
+    "replication factor {replication_factor} needs {replication_factor} brokers, but there are \
+     only {brokers}"
 )]
 pub struct TooFewBrokers {
     /// The requested number of replicas.

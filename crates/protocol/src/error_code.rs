@@ -113,7 +113,7 @@ error_codes! {
     56 KafkaStorageError (retry): "the log directory failed";
     57 LogDirNotFound: "the log directory is not configured";
     58 SaslAuthenticationFailed: "authentication failed";
-    59 UnknownProducerId: "the broker knows nothing of this producer id any more";
+    59 UnknownProducerId: "the broker no longer knows this producer id";
     60 ReassignmentInProgress: "a reassignment of the partition is in progress";
     61 DelegationTokenAuthDisabled: "delegation tokens are disabled";
     62 DelegationTokenNotFound: "the delegation token does not exist";
@@ -125,17 +125,17 @@ error_codes! {
     68 NonEmptyGroup: "the group still has members";
     69 GroupIdNotFound: "the group does not exist";
     70 FetchSessionIdNotFound (retry): "the fetch session does not exist";
-    71 InvalidFetchSessionEpoch (retry): "the fetch session is at another epoch";
+    71 InvalidFetchSessionEpoch (retry): "the fetch session epoch is wrong";
     72 ListenerNotFound (retry): "the leader has no listener matching this one";
     73 TopicDeletionDisabled: "topic deletion is disabled";
     74 FencedLeaderEpoch (retry): "the leader epoch is older than the broker's";
     75 UnknownLeaderEpoch (retry): "the leader epoch is newer than the broker's";
     76 UnsupportedCompressionType: "the compression type is not supported in this version";
-    77 StaleBrokerEpoch: "the broker has registered again since";
+    77 StaleBrokerEpoch: "the broker epoch is outdated";
     78 OffsetNotAvailable (retry): "the new leader does not know its high watermark yet";
     79 MemberIdRequired: "join again with the member id in this response";
     80 PreferredLeaderNotAvailable (retry): "the preferred leader is not available";
-    81 GroupMaxSizeReached: "the group has as many members as allowed";
+    81 GroupMaxSizeReached: "the group has reached its maximum size";
     82 FencedInstanceId: "another member with the same group instance id has joined";
     83 EligibleLeadersNotAvailable (retry): "no replica can become leader";
     84 ElectionNotNeeded (retry): "the partition needs no leader election";
@@ -157,10 +157,10 @@ error_codes! {
     100 UnknownTopicId (retry): "this broker does not host a topic with that id";
     101 DuplicateBrokerRegistration: "a broker with the same id is registered and alive";
     102 BrokerIdNotRegistered: "the broker id is not registered";
-    103 InconsistentTopicId (retry): "the topic id is not the one of the log";
-    104 InconsistentClusterId: "the cluster id is not ours";
+    103 InconsistentTopicId (retry): "the topic id does not match the log's topic id";
+    104 InconsistentClusterId: "the cluster id does not match";
     105 TransactionalIdNotFound: "the transactional id does not exist";
-    106 FetchSessionTopicIdError (retry): "the fetch session began without topic ids, or with them";
+    106 FetchSessionTopicIdError (retry): "the fetch session uses topic ids inconsistently";
     107 IneligibleReplica: "the replica may not join the in-sync replicas";
     108 NewLeaderElected: "the update has elected a new leader";
     109 OffsetMovedToTieredStorage: "the offset has moved to tiered storage";
@@ -177,7 +177,7 @@ error_codes! {
     120 TransactionAbortable: "the transaction failed and must be aborted";
     121 InvalidRecordState: "the record is in another state of delivery";
     122 ShareSessionNotFound (retry): "the share session does not exist";
-    123 InvalidShareSessionEpoch (retry): "the share session is at another epoch";
+    123 InvalidShareSessionEpoch (retry): "the share session epoch is wrong";
     124 FencedStateEpoch: "the share group's state epoch is outdated";
     125 InvalidVoterKey: "the voter key is not the one the receiver expects";
     126 DuplicateVoter: "the voter is in the set already";
@@ -187,7 +187,7 @@ error_codes! {
     130 StreamsInvalidTopology: "the streams topology is invalid";
     131 StreamsInvalidTopologyEpoch: "the streams topology epoch is invalid";
     132 StreamsTopologyFenced: "the streams topology epoch is outdated";
-    133 ShareSessionLimitReached (retry): "there are as many share sessions as allowed";
+    133 ShareSessionLimitReached (retry): "the limit of share sessions is reached";
 }
 
 #[expect(

@@ -135,9 +135,6 @@ impl StateKey {
     ///
     /// # Errors
     /// If a name is longer than Kafka's strings can be.
-    ///
-    /// # Panics
-    /// Never. Callers do not encode `Unknown` keys.
     pub fn encode(&self) -> Result<Bytes, EncodeError> {
         let mut encoder = Encoder::new();
         match self {

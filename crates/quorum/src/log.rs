@@ -321,7 +321,7 @@ impl QuorumLog {
                 let error: &dyn std::error::Error = &error;
                 warn!(
                     error,
-                    room, "no new segment for the metadata log; its reserve is used"
+                    room, "cannot create a segment for the metadata log; using the reserved space"
                 );
                 Ok(())
             }
@@ -456,7 +456,7 @@ impl QuorumLog {
                 return Err(LogError::Corrupt {
                     path: segment.path().to_owned(),
                     position: 0,
-                    what: "the entry before the first is not the last of the segment before".into(),
+                    what: "this segment does not start where the previous segment ends".into(),
                 });
             }
             let torn = segment.scan(end)?;

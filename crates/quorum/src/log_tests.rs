@@ -286,7 +286,7 @@ fn damage_below_the_synced_point_is_an_error_that_names_the_place() {
         );
         assert_eq!(
             what,
-            format!("entry {index} was durable and cannot be read")
+            format!("entry {index} was synced to disk, but cannot be read")
         );
     }
 }

@@ -34,13 +34,13 @@ const HEARD_WITHIN: Duration = Duration::from_secs(3);
 #[derive(Debug, Clone, Error)]
 pub enum BootstrapError {
     /// This voter is not in the list. Perhaps it has a new disk.
-    #[error("voter {me} is not among the first voters of the quorum")]
+    #[error("voter {me} is not one of the initial voters of the quorum")]
     NotAmongVoters {
         /// This voter.
         me: ReplicaKey,
     },
     /// Two of the voters have the same node id.
-    #[error("node {node_id} is named twice")]
+    #[error("node {node_id} is listed twice")]
     Twice {
         /// The id.
         node_id: i32,
@@ -60,7 +60,7 @@ pub enum ChangeVotersError {
         leader: Option<ReplicaKey>,
     },
     /// Another change is in progress.
-    #[error("another change of voters is on its way")]
+    #[error("another change of voters is in progress")]
     InProgress,
     /// The node votes already, with this directory or another one.
     #[error("voter {voter} belongs to the metadata quorum already")]
@@ -75,26 +75,28 @@ pub enum ChangeVotersError {
         voter: ReplicaKey,
     },
     /// The list of voters would be empty, or would have a node twice.
-    #[error("a quorum needs voters, and each node once")]
+    #[error("a quorum needs at least one voter, and no node may be listed twice")]
     Impossible,
     /// Most of the remaining voters are unreachable. The rest could commit nothing, not even this
     /// change.
-    #[error("most of the other voters are away, {voter} among them: start them first")]
+    #[error("most of the other voters are unreachable, including {voter}: start them first")]
     MostAreAway {
         /// The first unreachable voter.
         voter: ReplicaKey,
     },
     /// New voters cannot be reached, or are too slow to receive the log. Nothing was changed.
     #[error(
-        "voter {voter} did not receive the metadata log in time: does it run, and is it reached at \
-         that address?"
+        "voter {voter} did not receive the metadata log in time: check that it is running and \
+         reachable at its address"
     )]
     NotCaughtUp {
         /// The first voter that has not caught up.
         voter: ReplicaKey,
     },
     /// The leader changed meanwhile. The membership shows whether the change was made.
-    #[error("the leader of the metadata quorum changed; the voters may have changed or not")]
+    #[error(
+        "the leader of the metadata quorum changed; it is unknown whether the voters were changed"
+    )]
     Unknown,
     /// This voter has stopped.
     #[error("the metadata quorum has stopped")]

@@ -128,7 +128,7 @@ pub enum PeerRefusal {
     #[error("the message is for another voter")]
     OtherReceiver,
     /// Fields contradict each other.
-    #[error("the message makes no sense")]
+    #[error("the fields of the message contradict each other")]
     Malformed,
     /// The voter has just started. Before its restart it may have promised not to vote for some
     /// time.
@@ -138,7 +138,7 @@ pub enum PeerRefusal {
     #[error("this part of the snapshot does not follow the last one")]
     OutOfOrder,
     /// The receiver cannot take over, because its log or its vote differs from the leader's.
-    #[error("the voter cannot take over yet")]
+    #[error("the voter cannot become the leader yet")]
     NotReady,
     /// The receiver's disk has no room for the entries.
     #[error("the voter's disk is full")]

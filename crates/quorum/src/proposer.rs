@@ -42,7 +42,7 @@ pub enum ProposeError {
         leader: Option<ReplicaKey>,
     },
     /// The leader changed meanwhile. The payloads, or the first of them, may have been committed.
-    #[error("the leader of the metadata quorum changed; the change may have been made or not")]
+    #[error("the leader of the metadata quorum changed; it is unknown whether the change was made")]
     Unknown,
     /// The disk is full. Nothing was written.
     #[error("make room in the metadata log")]

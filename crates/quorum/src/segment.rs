@@ -236,7 +236,7 @@ impl Segment {
             return Err(LogError::Corrupt {
                 path: self.path.clone(),
                 position: self.end,
-                what: format!("entry {index} was durable and cannot be read"),
+                what: format!("entry {index} was synced to disk, but cannot be read"),
             });
         }
         if torn > 0 {
@@ -343,7 +343,7 @@ impl Segment {
                 return Err(LogError::Corrupt {
                     path: self.path.clone(),
                     position: from + start,
-                    what: format!("entry {index} was durable and cannot be read"),
+                    what: format!("entry {index} was synced to disk, but cannot be read"),
                 });
             };
             entries.push(entry);

@@ -45,7 +45,7 @@ pub enum StartError {
     Log(#[from] LogError),
     /// The directory belongs to another voter.
     #[error(
-        "the metadata log in {} belongs to the voters {found:?}, this is {expected:?}",
+        "the metadata log in {} belongs to the voters {found:?}, but this voter is {expected:?}",
         directory.display()
     )]
     OtherMembers {
@@ -57,7 +57,7 @@ pub enum StartError {
         expected: ReplicaKey,
     },
     /// The membership in the log was written by a later version.
-    #[error("read who belongs to the metadata quorum")]
+    #[error("read the members of the metadata quorum")]
     Membership(#[from] MembershipError),
     /// The log was opened, but a later step failed. Most likely the state machine has refused an
     /// entry.
@@ -201,7 +201,10 @@ pub(crate) async fn lead_alone(
 
 pub(crate) fn has_failed(health: &QuorumHealth) -> StartError {
     StartError::Failed {
-        reason: health.failure().unwrap_or("its log failed").to_owned(),
+        reason: health
+            .failure()
+            .unwrap_or("the metadata log failed")
+            .to_owned(),
     }
 }
 

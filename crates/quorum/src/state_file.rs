@@ -125,7 +125,7 @@ impl StateFile {
             slots.push(decode_slot(slot).ok_or_else(|| LogError::Corrupt {
                 path: path.clone(),
                 position: position as u64,
-                what: "this slot may have held the latest vote".into(),
+                what: "this slot cannot be read, and it may have held the latest vote".into(),
             })?);
         }
         let Some((sequence, state)) = slots.into_iter().max_by_key(|(sequence, _)| *sequence)

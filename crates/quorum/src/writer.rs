@@ -121,14 +121,14 @@ pub(crate) async fn run(
         match progress {
             Progress::Idle if is_full => {
                 is_full = false;
-                info!("there is room again for the metadata log");
+                info!("there is disk space again for the metadata log");
             }
             Progress::Idle => {}
             Progress::Closed => return,
             Progress::DiskFull(cause) => {
                 if !is_full {
                     let cause: &dyn std::error::Error = &*cause;
-                    warn!(cause, "changes of the metadata wait for room on the disk");
+                    warn!(cause, "metadata changes are waiting for free disk space");
                 }
                 is_full = true;
                 tokio::time::sleep(FULL_DISK_PAUSE).await;
@@ -245,7 +245,7 @@ impl Writer {
         }
         if let Err(error) = worked {
             let error: &dyn std::error::Error = &error;
-            warn!(error, "could not tidy up the metadata log");
+            warn!(error, "could not clean up the metadata log");
         }
     }
 }

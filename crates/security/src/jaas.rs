@@ -32,7 +32,10 @@ pub enum JaasError {
     #[error("{0}: write CLASS required KEY=\"VALUE\" … ; with the semicolon at the end")]
     Malformed(&'static str),
     /// The class belongs to an unsupported mechanism.
-    #[error("the login module {0} is not supported: use Kafka's for PLAIN, SCRAM or OAUTHBEARER")]
+    #[error(
+        "the login module {0} is not supported: use Kafka's login module for PLAIN, SCRAM or \
+         OAUTHBEARER"
+    )]
     UnknownModule(String),
 }
 
@@ -86,7 +89,7 @@ impl FromStr for JaasConfig {
         let flag = tokens.next()?.unwrap_or_default().to_ascii_lowercase();
         if !["required", "requisite", "sufficient", "optional"].contains(&flag.as_str()) {
             return Err(JaasError::Malformed(
-                "\"required\" is missing behind the class",
+                "\"required\" is missing after the class",
             ));
         }
         let mut options = Vec::new();
@@ -106,7 +109,7 @@ impl FromStr for JaasConfig {
         }
         match tokens.next()? {
             None => Ok(Self { module, options }),
-            Some(_) => Err(JaasError::Malformed("there is text behind the semicolon")),
+            Some(_) => Err(JaasError::Malformed("there is text after the semicolon")),
         }
     }
 }

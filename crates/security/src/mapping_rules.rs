@@ -39,13 +39,14 @@ enum Case {
 pub enum RuleError {
     /// The text is not a list of rules.
     #[error(
-        "\"{0}\" begins with no rule: write RULE:pattern/replacement/, with L or U at the end \
-             for lower or upper case, or DEFAULT"
+        "\"{0}\" does not begin with a rule: write DEFAULT or RULE:pattern/replacement/; add L or \
+         U at the end for lower or upper case"
     )]
     Malformed(String),
     /// The pattern is not a supported regular expression.
     #[error(
-        "the pattern \"{0}\" cannot be used: look-around and references back are not supported"
+        "the pattern \"{0}\" is not a valid regular expression (hint: look-around and \
+         backreferences are not supported)"
     )]
     Pattern(String),
     /// The replacement names a group that the pattern does not have.

@@ -167,7 +167,7 @@ pub enum LogError {
     #[error("change the log")]
     Io(#[from] IoError),
     /// A read that the change needs has failed.
-    #[error("read for a change")]
+    #[error("read the log before changing it")]
     Read(#[from] ReadError),
     /// The leader epoch checkpoint cannot be written.
     #[error("save leader epochs")]

@@ -105,8 +105,8 @@ pub enum LogDirError {
     },
     /// Another process has locked the directory.
     #[error(
-        "log directory {} is in use by another process: stop that one, or set log.dirs to another \
-         directory", path.display()
+        "log directory {} is in use by another process: stop that process, or set log.dirs to \
+         another directory", path.display()
     )]
     Locked {
         /// The directory.
@@ -123,8 +123,8 @@ pub enum LogDirError {
     },
     /// The directory belongs to another cluster.
     #[error(
-        "log directory {} belongs to cluster {found}, but this broker is to join {expected}: set \
-         log.dirs to this cluster's directory or to an empty one", path.display()
+        "log directory {} belongs to cluster {found}, but this broker must join cluster \
+         {expected}: set log.dirs to this cluster's directory or to an empty one", path.display()
     )]
     OtherCluster {
         /// The directory.

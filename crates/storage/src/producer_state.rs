@@ -110,7 +110,7 @@ pub enum Verdict {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum SequenceError {
     /// The producer's epoch is older than the newest one seen.
-    #[error("producer {producer_id} uses epoch {epoch}, but epoch {current} was seen already")]
+    #[error("producer {producer_id} uses epoch {epoch}, but its current epoch is {current}")]
     InvalidProducerEpoch {
         /// The producer.
         producer_id: i64,
@@ -120,7 +120,7 @@ pub enum SequenceError {
         current: i16,
     },
     /// A sequence number is missing, or a new epoch does not start at 0.
-    #[error("producer {producer_id} sent sequence {sequence} where {expected} was due")]
+    #[error("producer {producer_id} sent sequence {sequence}, but {expected} was expected")]
     OutOfOrderSequence {
         /// The producer.
         producer_id: i64,
@@ -130,7 +130,10 @@ pub enum SequenceError {
         expected: i32,
     },
     /// The batch was appended before, but so long ago that its offset is forgotten.
-    #[error("producer {producer_id} repeats sequence {sequence}, whose offset is forgotten")]
+    #[error(
+        "producer {producer_id} sent sequence {sequence} again; the offset of the original batch \
+         is no longer known"
+    )]
     DuplicateSequence {
         /// The producer.
         producer_id: i64,

@@ -386,7 +386,7 @@ impl Opening<'_> {
         tracing::warn!(
             segment = %segment.log().path().display(),
             position,
-            "cut a torn tail off the log"
+            "removed an incomplete batch (torn tail) from the end of the log"
         );
         Ok(())
     }

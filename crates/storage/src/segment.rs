@@ -457,7 +457,7 @@ impl Segment {
                 tracing::warn!(
                     path = %path.display(),
                     error = &error as &dyn std::error::Error,
-                    "cannot remove a file; the next start will"
+                    "cannot remove a file; the next start removes it"
                 );
             }
         }

@@ -269,7 +269,8 @@ impl SegmentWriter {
         if let Err(error) = self.write_indexes() {
             tracing::warn!(
                 error = &error as &dyn std::error::Error,
-                "index entries cannot be written now; after a crash more will be scanned"
+                "index entries cannot be written now; recovery after a crash will scan more of the \
+                 log"
             );
         }
     }

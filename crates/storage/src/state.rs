@@ -128,12 +128,12 @@ impl LogState {
         let (start, end) = (opened.log_start_offset, opened.log_end_offset);
         assert!(
             first_offset <= start,
-            "the log starts at {start}, its files at {first_offset}"
+            "the log starts at {start}, but its first segment starts at {first_offset}"
         );
         assert!(start <= end, "the log starts at {start} and ends at {end}");
         assert!(
             opened.recovery_point <= end,
-            "more is synced than the log has"
+            "the recovery point is above the log end offset"
         );
         Arc::new(Self {
             context,

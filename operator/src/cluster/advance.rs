@@ -68,7 +68,7 @@ impl Step {
     fn too_few_replicas(observed: &Observed, needed: usize) -> Self {
         let message = format!(
             "the retained volumes belong to a cluster of {needed} brokers: set spec.replicas to \
-             {needed}, and lower it when the cluster is ready. To begin without the records, \
+             {needed}, and lower it when the cluster is ready. To start without the records, \
              delete all volume claims of the cluster"
         );
         let reason = "TooFewReplicas";

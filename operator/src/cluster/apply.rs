@@ -166,7 +166,8 @@ pub(super) fn refused(error: &WriteError) -> Option<Obstacle> {
     let final_refusal = matches!(status.code, 400..500) && !matches!(status.code, 409 | 429);
     let is_unknown = status.code == 404 && error.action.starts_with("write PodMonitor");
     let hint = if is_unknown {
-        ". Install the Prometheus operator, which brings this kind, or set spec.podMonitor to false"
+        ". Install the Prometheus operator, which defines this kind, or set spec.podMonitor to \
+         false"
     } else {
         ""
     };

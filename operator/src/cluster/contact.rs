@@ -55,7 +55,7 @@ impl Waiting {
         (START_MAX <= self.age(now)).then(|| {
             let message = &self.message;
             format!(
-                "{message}. If a NetworkPolicy keeps the operator away, set spec.networkPolicy to true"
+                "{message}. If a NetworkPolicy blocks the operator, set spec.networkPolicy to true"
             )
         })
     }

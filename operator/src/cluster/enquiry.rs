@@ -64,9 +64,9 @@ fn of_pod(pod: &BrokerPod, now: Timestamp) -> Option<Obstacle> {
         return Some(Obstacle {
             reason: "NodeUnreachable",
             message: format!(
-                "{name} is to end, and its node {node} does not answer. If that machine is off, tell \
-                 Kubernetes, which then starts the broker anew: kubectl taint nodes {node} \
-                 node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
+                "{name} is stuck in Terminating, and its node {node} does not answer. If that \
+                 machine is off, taint the node, so that Kubernetes recreates the pod: kubectl \
+                 taint nodes {node} node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
             ),
             passes: false,
         });
@@ -79,7 +79,7 @@ fn of_pod(pod: &BrokerPod, now: Timestamp) -> Option<Obstacle> {
         // A new node may be starting.
         Obstacle {
             reason: "WaitingForNodes",
-            message: format!("there is no node for {name}: {}", stuck.message),
+            message: format!("{name} cannot be scheduled: {}", stuck.message),
             passes: true,
         }
     } else {
@@ -121,7 +121,7 @@ async fn missing<B>(context: &Context<B>, names: &Names, observed: &Observed) ->
     Some(Obstacle {
         reason: "PodsRefused",
         message: format!(
-            "Kubernetes does not create a pod of {set}: {}",
+            "Kubernetes cannot create a pod of {set}: {}",
             last.data["message"].as_str().unwrap_or_default()
         ),
         passes: false,

@@ -59,13 +59,16 @@ pub(super) async fn finalize<B: Brokers>(
     let levels = levels.collect::<Vec<_>>().join(", ");
     let spec = &resource.spec;
     if !spec.upgrade.finalize || spec.rollout.paused {
-        let message = format!("spec.upgrade.finalize or spec.rollout.paused holds back {levels}");
+        let message = format!(
+            "the operator does not set {levels}: spec.upgrade.finalize is false, or \
+             spec.rollout.paused is true"
+        );
         return state(false, "FinalizeHeld", &message);
     }
     let due = last_start + SignedDuration::from_secs(spec.upgrade.finalize_after_seconds.into());
     if (context.now)() < due {
         let message =
-            format!("the brokers can go back until {due}; then the operator sets {levels}");
+            format!("a rollback is possible until {due}; then the operator sets {levels}");
         return Features {
             due: Some(due),
             ..state(false, "RollbackPossible", &message)
@@ -74,7 +77,7 @@ pub(super) async fn finalize<B: Brokers>(
     if let Err(error) = context.brokers.finalize(&bootstrap, &newer).await {
         return state(false, "FinalizeRefused", &error.to_string());
     }
-    let note = format!("set {levels}: older versions cannot start in this cluster any more");
+    let note = format!("finalized {levels}: older versions cannot start in this cluster any more");
     tell(
         &context.recorder,
         &resource.object_ref(&()),

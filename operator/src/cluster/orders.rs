@@ -75,7 +75,7 @@ impl<'a, B: Brokers> Orders<'a, B> {
     fn witness(&self, of: usize) -> Result<&Witness<'a>, Failure> {
         let witness = self.serving.iter().min_by_key(|witness| witness.id == of);
         witness.ok_or_else(|| Failure {
-            message: "no broker serves".to_owned(),
+            message: "no broker is ready".to_owned(),
             is_refusal: false,
         })
     }

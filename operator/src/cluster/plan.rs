@@ -279,7 +279,7 @@ pub fn belongs_elsewhere(origin: &Origin, existing: &Value) -> Option<Obstacle> 
     if existing.pointer("/metadata/deletionTimestamp").is_some() {
         return Some(Obstacle {
             reason: "Deleting",
-            message: format!("waiting until the {kind} {name} is gone, which is being deleted"),
+            message: format!("the {kind} {name} is being deleted: waiting until it is gone"),
             passes: true,
         });
     }

@@ -141,18 +141,22 @@ impl<'a, B: Brokers> Restart<'a, B> {
                 return Ok(self.catching_up(broker).await);
             }
             Ok(_) => {}
-            Err(silence) => return Ok(format!("{name} may lack records: {silence}")),
+            Err(silence) => {
+                return Ok(format!(
+                    "cannot check whether {name} has caught up: {silence}"
+                ));
+            }
         }
         if let Err(silence) = orders.give(broker.id, Order::Undrain).await {
-            return Ok(format!("{name} does not lead again: {silence}"));
+            return Ok(format!("cannot end the drain of {name}: {silence}"));
         }
         match self.restore_leaders(broker).await {
             Ok(true) => {}
-            Ok(false) => return Ok(format!("{name} takes its partitions back")),
-            Err(error) => return Ok(format!("{name} takes its partitions back: {error}")),
+            Ok(false) => return Ok(format!("moving leadership back to {name}")),
+            Err(error) => return Ok(format!("cannot move leadership back to {name}: {error}")),
         }
         self.assign(broker, None).await?;
-        Ok(format!("{name} leads again"))
+        Ok(format!("{name} leads its partitions again"))
     }
 
     /// The message for a broker that is not in sync yet.
@@ -160,8 +164,8 @@ impl<'a, B: Brokers> Restart<'a, B> {
         let bootstrap = self.cluster.names.bootstrap_host();
         let existing = self.context.brokers.read(&bootstrap, &[]).await;
         match leaders::behind(&existing.unwrap_or_default(), broker.id as i32) {
-            Some(partition) => format!("{} catches up with {partition}", broker.name),
-            None => format!("{} catches up", broker.name),
+            Some(partition) => format!("{} is catching up on {partition}", broker.name),
+            None => format!("{} is catching up", broker.name),
         }
     }
 
@@ -217,7 +221,7 @@ impl<'a, B: Brokers> Restart<'a, B> {
                 let (asked, cause) = (&asked.name, root_cause(&error));
                 Objections {
                     awaited: Some(format!(
-                        "{asked} does not say whether {name} may go: {cause}"
+                        "cannot ask {asked} whether {name} can restart safely: {cause}"
                     )),
                     never_safe: Vec::new(),
                 }
@@ -312,13 +316,14 @@ fn warning(name: &str, never_safe: &[String]) -> Option<String> {
         more => format!(" and {more} more"),
     };
     Some(format!(
-        "{name} restarts next. Meanwhile clients wait for {first}{more}: too few other replicas"
+        "{name} restarts next. During the restart, clients must wait for {first}{more}: there are \
+         too few other replicas"
     ))
 }
 
 fn budget(cluster: &ValidCluster, pod: &str) -> String {
     let budget = cluster.names.brokers();
-    format!("{pod} waits until the PodDisruptionBudget {budget} lets it go")
+    format!("waiting until the PodDisruptionBudget {budget} allows the eviction of {pod}")
 }
 
 #[cfg(test)]
@@ -347,9 +352,9 @@ mod tests {
         assert!(
             note(3)
                 .unwrap()
-                .contains("clients wait for a-0 and 2 more: ")
+                .contains("clients must wait for a-0 and 2 more: ")
         );
-        assert!(note(1).unwrap().contains("clients wait for a-0: "));
+        assert!(note(1).unwrap().contains("clients must wait for a-0: "));
         assert_eq!(note(0), None);
     }
 }

@@ -45,7 +45,7 @@ pub async fn roll<B: Brokers>(
             (restart.end(broker).await?, true)
         }
         Next::Restart(_) if is_paused => {
-            let state = "spec.rollout.paused holds up the next one";
+            let state = "spec.rollout.paused blocks the next restart";
             (state.to_owned(), false)
         }
         Next::Restart(broker) => restart.begin(&round, broker, plan).await?,

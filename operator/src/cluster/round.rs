@@ -112,7 +112,7 @@ impl<'a> Round<'a> {
         };
         let next = outdated.min_by_key(is_late);
         let (true, Some(next)) = (self.is_prepared, next) else {
-            return Next::Wait("Kubernetes takes up the new settings".to_owned());
+            return Next::Wait("waiting until the StatefulSets have the new settings".to_owned());
         };
         match self.missing_beside(next) {
             Some(missing) => Next::Wait(format!("waiting until {} is ready", missing.name)),

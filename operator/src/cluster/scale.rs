@@ -154,7 +154,9 @@ async fn unregister<B: Brokers>(
         Some(ErrorCode::BrokerIdNotRegistered) => Ok(()),
         // The controller of an earlier version unregisters only stopped brokers.
         Some(ErrorCode::InvalidRequest | ErrorCode::UnsupportedVersion) => {
-            tracing::info!(broker = id, %error, "a broker stops before it is unregistered");
+            tracing::info!(broker = id, %error,
+                "the broker cannot be unregistered, and is stopped anyway"
+            );
             Ok(())
         }
         _ => Err(error),
@@ -225,7 +227,7 @@ impl<B: Brokers> Scaling<'_, B> {
                     self.assign(*member, Some(Task::Fill)).await?;
                     format!("{name} stays in the cluster")
                 }
-                Err(silence) => format!("{name} is to stay in the cluster: {silence}"),
+                Err(silence) => format!("cannot cancel the removal of {name}: {silence}"),
             };
             called_back = Some(Activity::silent(MOVING, message));
         }
@@ -259,7 +261,7 @@ impl<B: Brokers> Scaling<'_, B> {
             )
             .await;
         }
-        let message = format!("{name} copies its partitions to its new volume");
+        let message = format!("{name} is copying its partitions to its new volume");
         Ok(Some(Activity::silent("ReplacingVolume", message)))
     }
 
@@ -273,7 +275,7 @@ impl<B: Brokers> Scaling<'_, B> {
         let activity = |state: &str| {
             Activity::silent(
                 REMOVING,
-                format!("from {all} to {staying} brokers: {state}"),
+                format!("scaling from {all} to {staying} brokers: {state}"),
             )
         };
         let new: Vec<_> = leaving
@@ -285,7 +287,7 @@ impl<B: Brokers> Scaling<'_, B> {
                 return Ok(activity("the volume claims have just changed"));
             }
             let note = format!(
-                "{} leaves the cluster: its partitions move",
+                "{} is leaving the cluster: its partitions move to other brokers",
                 member.claim.pod
             );
             self.tell("RemovingBroker", &note).await;
@@ -313,13 +315,13 @@ impl<B: Brokers> Scaling<'_, B> {
         for member in leaving {
             if self.assign(*member, Some(Task::Left)).await? {
                 let note = format!(
-                    "{} has left the cluster. Its volume stays",
+                    "{} has left the cluster. Its volume is kept",
                     member.claim.pod
                 );
                 self.tell("BrokerRemoved", &note).await;
             }
         }
-        Ok(activity("the empty brokers stop"))
+        Ok(activity("stopping the empty brokers"))
     }
 
     /// Orders a broker to leave. `Ok` if all brokers confirm that it has no replica and no vote;
@@ -411,14 +413,17 @@ impl<B: Brokers> Scaling<'_, B> {
             if let Some((partition, reason)) = refused.await?.pop_first() {
                 plan.obstacles.push(Obstacle {
                     reason: "MoveRefused",
-                    message: format!("the brokers do not move {partition}: {reason}"),
+                    message: format!("the brokers refuse to move {partition}: {reason}"),
                     passes: true,
                 });
             }
         }
         Ok((0 < left).then(|| Activity {
             backlog: Some(outlook.backlog),
-            ..Activity::silent(MOVING, format!("{left} partitions move to new brokers"))
+            ..Activity::silent(
+                MOVING,
+                format!("{left} partitions still have to move to new brokers"),
+            )
         }))
     }
 

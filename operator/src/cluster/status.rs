@@ -72,7 +72,7 @@ pub fn warnings(
     if let Some(old) = &earlier.cluster_id
         && earlier.cluster_id != status.cluster_id
     {
-        let note = format!("all volumes of the cluster {old} are gone; this is another cluster");
+        let note = format!("all volumes of the cluster {old} are gone; this is a new cluster");
         warnings.push(("ClusterReplaced", note));
     }
     warnings
@@ -82,7 +82,7 @@ pub fn warnings(
 pub fn paused(sight: &Sight<'_>) -> KafkaClusterStatus {
     let replicas = sight.observed.replicas();
     let serving = 0 < replicas && replicas <= sight.observed.ready();
-    let message = "spec.paused is true: the operator leaves this cluster alone";
+    let message = "spec.paused is true: the operator does not reconcile this cluster";
     let finding = |type_, holds| Finding::new(type_, holds, "Paused", message);
     let findings = vec![
         finding(READY, serving),
@@ -195,8 +195,9 @@ fn spread(pods: &[BrokerPod]) -> Finding {
             false,
             "BrokersShareNode",
             format!(
-                "{} run on node {node}: its loss can stop the cluster. More nodes, or fewer pods on \
-                 them, let Kubernetes place these apart when they are made anew",
+                "{} run on node {node}: the loss of this node can stop the cluster. Add nodes, or \
+                 free resources on the nodes. Kubernetes can then spread these pods when they are \
+                 recreated",
                 pods.join(" and ")
             ),
         ),

@@ -54,17 +54,17 @@ fn classes(cluster: &ValidCluster, claims: &[&Claim]) -> Option<Obstacle> {
     let (full, empty): (Vec<&Claim>, Vec<&Claim>) = others.partition(|claim| claim.has_volume);
     if !empty.is_empty() {
         let message = format!(
-            "spec.storage.class is {wanted}, but {} were made with another class or none. They have \
-             no volumes yet, and so no records: delete these volume claims and the pods that wait, \
-             and Kubernetes makes new ones",
+            "spec.storage.class is {wanted}, but the volume claims {} have another class or none. \
+             They have no volumes yet, and so no records. Delete these claims and their pending \
+             pods; Kubernetes recreates them",
             names(&empty)
         );
         return Some(obstacle("StorageClassDiffers", message));
     }
     let class = full.first()?.class.as_deref().unwrap_or("none");
     let message = format!(
-        "spec.storage.class is {wanted}, but the volumes of {} have the class {class}, and a volume \
-         keeps its class. The brokers go on with them. {}",
+        "spec.storage.class is {wanted}, but the volumes of {} have the class {class}, and the \
+         class of a volume cannot change. The brokers continue to use these volumes. {}",
         names(&full),
         way_out(&format!("storage.class {class}")),
     );
@@ -79,8 +79,8 @@ fn missing_class(cluster: &ValidCluster, claims: &[&Claim]) -> Option<Obstacle> 
     }
     let message = format!(
         "{} get no volumes: spec.storage.class is missing, and Kubernetes has no default \
-         StorageClass. Declare one the default, or delete the KafkaCluster and these volume \
-         claims, and apply it again with spec.storage.class",
+         StorageClass. Mark a StorageClass as the default. Or delete the KafkaCluster and these \
+         volume claims, and apply the KafkaCluster again with spec.storage.class",
         names(&lost)
     );
     Some(obstacle("NoStorageClass", message))
@@ -100,8 +100,8 @@ fn other_zones(cluster: &ValidCluster, layout: &Layout, claims: &[&Claim]) -> Op
         format!("zones [{}]", present.join(", "))
     };
     let message = format!(
-        "spec.zones is [{}], but the volumes of {} were made for {present}, and a volume stays where \
-         it is. The brokers go on there. {}",
+        "spec.zones is [{}], but the volumes of {} were created for {present}, and a volume cannot \
+         move. The brokers continue to use these volumes. {}",
         wanted.join(", "),
         names(&full),
         way_out(&present),
@@ -111,8 +111,9 @@ fn other_zones(cluster: &ValidCluster, layout: &Layout, claims: &[&Claim]) -> Op
 
 fn way_out(as_it_is: &str) -> String {
     format!(
-        "To keep the records, set deletionPolicy to Retain, delete the KafkaCluster and apply it with \
-         {as_it_is}. To begin without them, delete the KafkaCluster and these volume claims"
+        "To keep the records, set deletionPolicy to Retain, delete the KafkaCluster and apply it \
+         with {as_it_is}. To start without the records, delete the KafkaCluster and these volume \
+         claims"
     )
 }
 
@@ -134,8 +135,8 @@ fn sizes(cluster: &ValidCluster, claims: &[&Claim], plan: &mut Plan) -> Option<O
     let first = larger.first()?;
     let present = first.size.as_str().unwrap_or_default();
     let message = format!(
-        "spec.storage.size is {size}, but {} have {present}, and a volume cannot shrink: set \
-         spec.storage.size to {present}",
+        "spec.storage.size is {size}, but {} have the size {present}, and a volume cannot shrink: \
+         set spec.storage.size to {present}",
         names(&larger)
     );
     Some(obstacle("VolumesCannotShrink", message))

@@ -69,8 +69,8 @@ fn claims_of_another_class_are_named_and_may_go_only_if_they_are_empty() {
     let empty = with(None, false);
     let (reason, message) = obstacle_of(&empty);
     assert_eq!(reason, "StorageClassDiffers");
-    let expected = "data-demo-broker-0, data-demo-broker-1 were made with another class or none. \
-                    They have no volumes yet, and so no records: delete these";
+    let expected = "data-demo-broker-0, data-demo-broker-1 have another class or none. They have \
+                    no volumes yet, and so no records. Delete these";
     assert!(message.contains(expected), "{message}");
 
     let full = with(Some("slow"), true);
@@ -108,7 +108,7 @@ fn volumes_in_other_zones_are_told() {
     let plan = plan_with(&spec, claims(&claim));
     let (reason, message) = obstacle_of(&plan);
     assert_eq!(reason, "ZonesDiffer");
-    assert!(message.contains("were made for no zones"), "{message}");
+    assert!(message.contains("were created for no zones"), "{message}");
 }
 
 #[test]

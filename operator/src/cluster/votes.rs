@@ -35,7 +35,7 @@ pub(super) async fn balance<B: Brokers>(
         Ok(present) => present,
         // The next reconciliation asks again.
         Err(error) => {
-            tracing::debug!(%error, "who votes on the metadata?");
+            tracing::debug!(%error, "cannot read the voters of the metadata quorum");
             return;
         }
     };
@@ -43,7 +43,7 @@ pub(super) async fn balance<B: Brokers>(
     if let Err(error) = change(context, cluster, observed, &wanted, &present, plan).await {
         plan.obstacles.push(Obstacle {
             reason: "WaitingForBrokers",
-            message: format!("the votes on the metadata are not as they should be: {error}"),
+            message: format!("cannot change the voters of the metadata quorum: {error}"),
             passes: true,
         });
     }
@@ -131,7 +131,7 @@ async fn change<B: Brokers>(
         };
         let address = Address::new(names.host(&pods[id]), CONTROLLER_PORT);
         brokers.add_voter(&bootstrap, voter, address).await?;
-        tracing::info!(pod = pods[id], "a broker votes on the metadata now");
+        tracing::info!(pod = pods[id], "added a voter to the metadata quorum");
         return Ok(());
     }
     // A broker that loses its vote while it is away gets no metadata when it is back.
@@ -144,12 +144,15 @@ async fn change<B: Brokers>(
         brokers.remove_voter(&bootstrap, voter).await?;
         tracing::info!(
             broker = voter.id,
-            "a broker does not vote on the metadata any more"
+            "removed a voter from the metadata quorum"
         );
         // No event announces that the broker's file needs another role now.
         plan.obstacles.push(Obstacle {
             reason: "WaitingForBrokers",
-            message: format!("broker {} gives up its vote on the metadata", voter.id),
+            message: format!(
+                "broker {} was removed from the voters of the metadata quorum",
+                voter.id
+            ),
             passes: true,
         });
     }

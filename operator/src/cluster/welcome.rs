@@ -130,7 +130,9 @@ impl<B: Brokers> Welcome<'_, B> {
             // Without a vote it can do no harm: the controller never elects an empty replica.
             (Ok(true), false) => self.rebuild(newcomer, self.quorum).await?,
             (Ok(false), false) => self.tell(newcomer, self.quorum).await?,
-            (Err(failure), _) => tracing::debug!(%failure, "is the broker new?"),
+            (Err(failure), _) => tracing::debug!(%failure,
+                "cannot check whether the broker is new"
+            ),
         }
         Ok(())
     }
@@ -159,7 +161,7 @@ impl<B: Brokers> Welcome<'_, B> {
         let told = self.context.brokers.bootstrap(&newcomer.address, quorum);
         told.await?;
         let (pod, cluster_id) = (&newcomer.pod.name, &quorum.cluster_id);
-        tracing::info!(pod, cluster_id, "told a new broker its cluster");
+        tracing::info!(pod, cluster_id, "sent the cluster id to a new broker");
         Ok(())
     }
 
@@ -173,7 +175,7 @@ impl<B: Brokers> Welcome<'_, B> {
         if let Err(error) = self.remove_old_vote(newcomer.id).await {
             plan.obstacles.push(Obstacle {
                 reason: "ReplacingVolume",
-                message: format!("{name} still votes with its lost disk: {error}"),
+                message: format!("cannot remove the lost disk of {name} from the voters: {error}"),
                 passes: true,
             });
             return Ok(());
@@ -191,7 +193,8 @@ impl<B: Brokers> Welcome<'_, B> {
             return Ok(());
         }
         self.tell(newcomer, quorum).await?;
-        let note = format!("{name} has an empty volume, and copies its partitions from the others");
+        let note =
+            format!("{name} has an empty volume, and copies its partitions from the other brokers");
         let resource = self.resource.object_ref(&());
         warn(&self.context.recorder, &resource, "ReplacingVolume", &note).await;
         Ok(())
@@ -217,8 +220,8 @@ impl<B: Brokers> Welcome<'_, B> {
             return Some(Obstacle {
                 reason: "VolumeLost",
                 message: format!(
-                    "{name} has an empty volume, and too few other brokers serve. Bring them back, or \
-                     the old volume"
+                    "{name} has an empty volume, and too few other brokers are ready. Restore \
+                     these brokers, or restore the old volume"
                 ),
                 passes: false,
             });
@@ -236,7 +239,7 @@ impl<B: Brokers> Welcome<'_, B> {
                     Some(partition) => (
                         format!(
                             "{name} has an empty volume, and {partition} has records that no other \
-                             broker has. Bring the old volume back, or give up these records: \
+                             broker has. Restore the old volume, or give up these records: \
                              kafka-leader-election.sh --election-type unclean"
                         ),
                         false,
@@ -244,7 +247,9 @@ impl<B: Brokers> Welcome<'_, B> {
                 },
                 Err(error) => {
                     let (pod, cause) = (&pod.name, root_cause(&error));
-                    let message = format!("{pod} does not say what {name} alone has: {cause}");
+                    let message = format!(
+                        "cannot ask {pod} whether {name} had the only copy of any records: {cause}"
+                    );
                     (message, true)
                 }
             };
@@ -262,9 +267,9 @@ fn of_another_cluster(pod: &BrokerPod, known: &Quorum, ours: &Quorum) -> Obstacl
     Obstacle {
         reason: "VolumeOfAnotherCluster",
         message: format!(
-            "{} has the volume of the Kafka cluster {}, and the other brokers belong to {}: bring its \
-             own volume back. If there are no records yet, delete the KafkaCluster and its volume \
-             claims, and apply it again",
+            "{} has the volume of the Kafka cluster {}, and the other brokers belong to {}: \
+             restore the original volume of this broker. If there are no records yet, delete the \
+             KafkaCluster and its volume claims, and apply the KafkaCluster again",
             pod.name, known.cluster_id, ours.cluster_id
         ),
         passes: false,

@@ -19,9 +19,9 @@ use super::{
     upkeep::{Failover, Moves, Rebalance, Repair, Upgrade},
 };
 
-/// What a cluster is to be. Brokers take up `image`, `resources`, `pod`, `config` and
-/// `topicDefaults` when they start: after a change the operator restarts them, one at a time, while
-/// clients go on.
+/// The desired state of a cluster. Brokers read `image`, `resources`, `pod`, `config` and
+/// `topicDefaults` when they start. After a change, the operator restarts the brokers one at a
+/// time, and clients continue to work.
 #[derive(CustomResource, KubeSchema, Deserialize, Serialize, Clone, Debug, PartialEq)]
 #[kube(
     group = "kafka.odradek.io",
@@ -60,8 +60,8 @@ use super::{
     ),
     validation = (
         "self.metadata.name.matches('^[a-z]([-a-z0-9]{0,38}[a-z0-9])?$')",
-        "metadata.name must be at most 40 lower case letters, digits and hyphens, begin with a letter \
-         and not end with a hyphen: the names of Services are made of it"
+        "metadata.name must be at most 40 lower case letters, digits and hyphens, begin with a \
+         letter and not end with a hyphen: it becomes part of the names of Services"
     ),
     validation = (
         "!has(oldSelf.status) || !has(oldSelf.status.storageSize) || \
@@ -75,7 +75,8 @@ use super::{
     validation = (
         "!has(self.topicDefaults) || !has(self.topicDefaults.replicationFactor) || \
          self.topicDefaults.replicationFactor <= self.replicas",
-        "topicDefaults.replicationFactor must not be above replicas: each replica needs a broker"
+        "topicDefaults.replicationFactor must not be above replicas: each replica needs its own \
+         broker"
     ),
     validation = (
         "!has(self.interBrokerTls) || self.interBrokerTls || \
@@ -85,7 +86,7 @@ use super::{
     ),
     validation = (
         "has(self.zones) == has(oldSelf.zones) && (!has(self.zones) || self.zones == oldSelf.zones)",
-        "zones cannot be changed: the brokers' volumes are where they are. Make a new cluster"
+        "zones cannot be changed: the brokers' volumes cannot move. Create a new cluster"
     )
 )]
 pub struct KafkaClusterSpec {
@@ -110,18 +111,18 @@ pub struct KafkaClusterSpec {
     /// Whether ACLs decide what a client may do. A change restarts the brokers, one at a time.
     #[serde(default)]
     pub authorization: Authorization,
-    /// Whether the brokers and the operator use mutual TLS among themselves. The default is true
-    /// for a new cluster and for one with `listeners` or `authorization`; other clusters stay as
-    /// they are. A change restarts each broker three times.
+    /// Whether the brokers and the operator use mutual TLS with each other. The default is true for
+    /// a new cluster and for one with `listeners` or `authorization`; other clusters stay as they
+    /// are. A change restarts each broker three times.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub inter_broker_tls: Option<bool>,
     /// The certificates that the operator issues. Their renewal restarts no broker.
     #[serde(default)]
     pub certificates: Certificates,
-    /// Zones over which the brokers are spread in turn, as nodes name them in their label
-    /// `topology.kubernetes.io/zone`. Without this list the operator reads the zones of the nodes
-    /// that the pods may run on, if it may, when it creates the cluster. The result is in
-    /// `status.zones`.
+    /// The zones for the brokers: values of the node label `topology.kubernetes.io/zone`. Brokers
+    /// are assigned to zones round-robin. By default, the operator uses the zones of the nodes that
+    /// the pods may run on. It reads them when it creates the cluster, if it has permission to read
+    /// nodes. The result is in `status.zones`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 9), inner(length(min = 1, max = 63)))]
     #[x_kube(merge_strategy = ListMerge::Set)]
@@ -131,14 +132,14 @@ pub struct KafkaClusterSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 512))]
     pub image: Option<String>,
-    /// CPU and memory of each broker. Without it a broker asks for 250m and 256Mi, and may use
+    /// CPU and memory of each broker. By default, a broker requests 250m and 256Mi, and may use
     /// more.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<Resources>,
     /// Where the brokers' pods may run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pod: Option<PodSettings>,
-    /// Settings of the brokers, by Kafka's names. Values need quotes unless they are whole numbers:
+    /// Broker configuration, with Kafka's keys. Values need quotes unless they are whole numbers:
     /// `'true'`, `'0.5'`. A new value of a dynamic key, such as `log.retention.ms`, needs no
     /// restart.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -152,9 +153,9 @@ pub struct KafkaClusterSpec {
              'controller.quorum.voters', 'controller.quorum.bootstrap.servers', 'admin.listener', \
              'admin.token.file', 'admin.bootstrap', \
              'log.dirs', 'log.dir'].exists(key, key in self)",
-            "config must not set who a broker is, where it listens or where its data lies (node.id, \
-             process.roles, broker.rack, listeners, controller.quorum.*, admin.*, log.dirs \
-             and their relatives): the operator does"
+            "config must not set the identity, listeners or data folders of a broker (node.id, \
+             process.roles, broker.rack, listeners, controller.quorum.*, admin.*, log.dirs and \
+             related keys): the operator sets them"
         ),
         validation = (
             "!['authorizer.class.name', 'super.users', 'controller.listener.plaintext', \
@@ -170,11 +171,11 @@ pub struct KafkaClusterSpec {
         )
     )]
     pub config: BTreeMap<String, Scalar>,
-    /// What topics get that do not say otherwise.
+    /// Defaults for topics that do not set these values.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub topic_defaults: Option<TopicDefaults>,
-    /// A time that you choose, such as the present one. Whenever it changes, the operator restarts
-    /// all brokers, one at a time.
+    /// Change this timestamp to restart all brokers, one at a time. Any time is valid, such as the
+    /// current time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 40), extend("format" = "date-time"))]
     pub restart_at: Option<String>,
@@ -190,20 +191,21 @@ pub struct KafkaClusterSpec {
     /// What happens when the volume of a broker is lost.
     #[serde(default)]
     pub repair: Repair,
-    /// What becomes of the volumes when the cluster is deleted. A cluster of the same name that is
-    /// created later takes over retained volumes with every record in them. A change holds at once,
-    /// also while the cluster is paused.
+    /// Whether the volumes are retained or deleted when the cluster is deleted. A later cluster
+    /// with the same name reuses retained volumes, with all their records. A change takes effect at
+    /// once, even while the cluster is paused.
     #[serde(default)]
     pub deletion_policy: DeletionPolicy,
-    /// Lets only the brokers and the operator reach the ports that clients do not need. Other
-    /// sources, such as Prometheus in another namespace, then need a NetworkPolicy of their own.
+    /// Creates a NetworkPolicy: only the brokers and the operator can reach the ports that are not
+    /// for clients. Other sources, such as Prometheus in another namespace, then need their own
+    /// NetworkPolicy.
     #[serde(default)]
     pub network_policy: bool,
     /// Creates a PodMonitor for the Prometheus operator, which must be installed.
     #[serde(default)]
     pub pod_monitor: bool,
-    /// Makes the operator leave this cluster, its topics and its users alone. It still applies
-    /// `deletionPolicy` and renews the brokers' certificate. Brokers go on running.
+    /// Pauses the reconciliation of this cluster, its topics and its users. The operator still
+    /// applies `deletionPolicy` and renews the brokers' certificate. The brokers continue to run.
     #[serde(default)]
     pub paused: bool,
 }
@@ -230,7 +232,7 @@ pub struct Storage {
         regex(pattern = r"^[0-9]*[1-9][0-9]*(\.[0-9]+)?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$")
     )]
     pub size: String,
-    /// The StorageClass; without it the default one of Kubernetes.
+    /// The StorageClass. If unset, Kubernetes uses its default StorageClass.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub class: Option<String>,
@@ -240,11 +242,11 @@ pub struct Storage {
 #[derive(JsonSchema, Deserialize, Serialize, Clone, Debug, PartialEq, Eq, Default)]
 #[serde(rename_all = "camelCase")]
 pub struct Resources {
-    /// What a node must have free. Fractions need quotes: `'0.5'`.
+    /// The resources that a node must reserve for a broker. Fractions need quotes: `'0.5'`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 16))]
     pub requests: BTreeMap<String, Scalar>,
-    /// What a broker may use. Fractions need quotes: `'0.5'`.
+    /// The maximum resources that a broker may use. Fractions need quotes: `'0.5'`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 16))]
     pub limits: BTreeMap<String, Scalar>,
@@ -258,15 +260,15 @@ pub struct PodSettings {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 32))]
     pub node_selector: BTreeMap<String, ShortText>,
-    /// Rules about nodes and other pods, as in the specification of a pod.
+    /// Node and pod affinity, as in the spec of a pod.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
     #[schemars(extend("x-kubernetes-preserve-unknown-fields" = true))]
     pub affinity: Map<String, Value>,
-    /// Taints of nodes that do not keep the brokers away.
+    /// Tolerations of the brokers' pods.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 32))]
     pub tolerations: Vec<Toleration>,
-    /// Names of the Secrets with which the image is pulled.
+    /// Names of the Secrets for pulling the image.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 8), inner(length(min = 1, max = 253)))]
     pub image_pull_secrets: Vec<String>,
@@ -278,15 +280,15 @@ pub struct PodSettings {
 #[schemars(inline)]
 pub struct ShortText(#[schemars(length(max = 63))] pub String);
 
-/// A taint that does not keep a pod away, as in the specification of a pod.
+/// A toleration, as in the spec of a pod.
 #[derive(JsonSchema, Deserialize, Serialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct Toleration {
-    /// Key of the taint; without it every taint is meant.
+    /// Key of the taint. If unset, all taints match.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 316))]
     pub key: Option<String>,
-    /// How the value is compared; `Equal` where it is left out.
+    /// How the value is compared. The default is `Equal`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 16), regex(pattern = "^(Exists|Equal)$"))]
     pub operator: Option<String>,
@@ -294,19 +296,19 @@ pub struct Toleration {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 63))]
     pub value: Option<String>,
-    /// Effect of the taint; without it every effect is meant.
+    /// Effect of the taint. If unset, all effects match.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(
         length(max = 32),
         regex(pattern = "^(NoSchedule|PreferNoSchedule|NoExecute)$")
     )]
     pub effect: Option<String>,
-    /// How long a pod stays on a node that gets a `NoExecute` taint; without it for ever.
+    /// How long a pod stays on a node that gets a `NoExecute` taint. If unset, there is no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub toleration_seconds: Option<i64>,
 }
 
-/// What topics get that do not say otherwise.
+/// Defaults for topics that do not set these values.
 #[derive(KubeSchema, Deserialize, Serialize, Clone, Debug, PartialEq, Eq, Default)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = (
@@ -320,12 +322,12 @@ pub struct TopicDefaults {
     #[serde(default = "default_partitions")]
     #[schemars(range(min = 1, max = 10_000))]
     pub partitions: i32,
-    /// Replicas of each partition. Without it 3, or `replicas` where there are fewer brokers.
+    /// Replicas of each partition. The default is 3, or `replicas` if there are fewer brokers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 9))]
     pub replication_factor: Option<i32>,
-    /// Replicas that must have a record before it is acknowledged with `acks=all`. Without it one
-    /// less than the replicas, but at least 1.
+    /// Replicas that must have a record before it is acknowledged with `acks=all`. The default is
+    /// the replication factor minus 1, but at least 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 9))]
     pub min_in_sync_replicas: Option<i32>,
@@ -339,36 +341,36 @@ fn default_partitions() -> i32 {
 #[derive(JsonSchema, Deserialize, Serialize, Clone, Copy, Debug, PartialEq, Eq, Default)]
 #[serde(rename_all = "camelCase")]
 pub struct Rollout {
-    /// Stops the operator before the next broker, until you set it to `false`. A broker that
-    /// restarts already comes back.
+    /// Pauses a rolling restart before the next broker, until you set it to `false`. A restart that
+    /// has already begun is completed.
     #[serde(default)]
     pub paused: bool,
 }
 
-/// What becomes of data when its resource is deleted.
+/// Whether data is retained or deleted when its resource is deleted.
 #[derive(JsonSchema, Deserialize, Serialize, Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum DeletionPolicy {
-    /// It stays.
+    /// The data is retained.
     #[default]
     Retain,
-    /// It is deleted too.
+    /// The data is deleted too.
     Delete,
 }
 
-/// What a cluster is.
+/// The observed state of a cluster.
 #[derive(KubeSchema, Deserialize, Serialize, Clone, Debug, PartialEq, Eq, Default)]
 #[serde(rename_all = "camelCase")]
 pub struct KafkaClusterStatus {
-    /// The generation of the specification that this status speaks of.
+    /// The generation of the specification that this status describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// Pods of brokers that exist.
+    /// Number of existing broker pods.
     #[serde(default)]
     pub replicas: i32,
-    /// Brokers that serve clients.
+    /// Number of brokers that serve clients.
     #[serde(default)]
     pub ready_replicas: i32,
-    /// Selects the pods of the brokers.
+    /// The label selector for the brokers' pods.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256))]
     pub selector: Option<String>,
@@ -380,13 +382,13 @@ pub struct KafkaClusterStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub storage_size: Option<String>,
-    /// The progress of the partitions that move, while brokers are added or removed.
+    /// The progress of partition reassignments while brokers are added or removed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub moves: Option<Moves>,
     /// The last time that a broker stopped without handing over its partitions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_failover: Option<Failover>,
-    /// Zones over which the brokers are spread in turn; empty where zones do not matter.
+    /// The zones to which brokers are assigned round-robin. Empty if the cluster uses no zones.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 9), inner(length(max = 63)))]
     pub zones: Vec<String>,
@@ -401,7 +403,7 @@ pub struct KafkaClusterStatus {
     /// Whether all brokers require mutual TLS on their ports for other brokers.
     #[serde(default)]
     pub inter_broker_tls: bool,
-    /// When the certificate that the operator has issued to the brokers expires.
+    /// The expiry time of the brokers' certificate that the operator has issued.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 40), extend("format" = "date-time"))]
     pub certificate_expires_at: Option<String>,

@@ -15,26 +15,26 @@ pub const RECONCILING: &str = "Reconciling";
 /// `Stalled`: the operator cannot continue until a person makes the change that the message names.
 pub const STALLED: &str = "Stalled";
 
-/// One aspect of a resource.
+/// One condition of a resource.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Condition {
-    /// Which aspect.
+    /// The type of the condition, such as `Ready`.
     #[serde(rename = "type")]
     #[schemars(length(max = 63))]
     pub type_: String,
-    /// Whether it is so.
+    /// Whether the condition is true.
     pub status: ConditionStatus,
-    /// One word for programs.
+    /// The reason for the status: one word, for programs.
     #[schemars(length(max = 128))]
     pub reason: String,
-    /// A sentence for people.
+    /// An explanation for people.
     #[schemars(length(max = 4096))]
     pub message: String,
-    /// The generation of the resource that this was said about.
+    /// The generation of the resource that this condition describes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// When the status last became another one, in RFC 3339.
+    /// When the status last changed, in RFC 3339 format.
     #[schemars(length(max = 40), extend("format" = "date-time"))]
     pub last_transition_time: String,
 }
@@ -42,11 +42,11 @@ pub struct Condition {
 /// Whether a condition holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, Serialize, JsonSchema)]
 pub enum ConditionStatus {
-    /// It does.
+    /// The condition is true.
     True,
-    /// It does not.
+    /// The condition is false.
     False,
-    /// Nobody can tell at the moment.
+    /// The status is not known at the moment.
     Unknown,
 }
 

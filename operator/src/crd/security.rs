@@ -27,7 +27,7 @@ use super::scalar::Scalar;
     ),
     validation = (
         "self.tls || self.authentication != 'tls' && !has(self.certificateSecret)",
-        "tls must be true for authentication: tls and for certificateSecret"
+        "tls must be true if authentication is tls or certificateSecret is set"
     ),
     validation = (
         "self.type != 'nodePort' || has(self.nodePort) && has(self.advertisedHost)",
@@ -65,22 +65,22 @@ pub struct Listener {
     /// Whether connections are encrypted.
     #[serde(default)]
     pub tls: bool,
-    /// How clients prove who they are: with the password (`scram`) or the certificate (`tls`) of a
+    /// How clients authenticate: with the password (`scram`) or the certificate (`tls`) of a
     /// KafkaUser. With `none` every client is `User:ANONYMOUS`.
     #[serde(default)]
     pub authentication: Authentication,
-    /// A Secret of the type `kubernetes.io/tls` with the certificate that the brokers show. Without
-    /// it the operator issues the certificate. Brokers use a renewed Secret without a restart.
+    /// A Secret of the type `kubernetes.io/tls` with the certificate that the brokers present. If
+    /// unset, the operator issues the certificate. Brokers use a renewed Secret without a restart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub certificate_secret: Option<String>,
     /// The host name or IP address at which clients reach a broker. `{broker}` stands for the
-    /// broker's id. For `nodePort` it may lead to any nodes. The default is the address of the
-    /// broker's load balancer, or the host name of its pod.
+    /// broker's id. For `nodePort`, the host may resolve to any node. The default is the address of
+    /// the broker's load balancer, or the host name of its pod.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253), regex(pattern = r"^([-a-z0-9.]|\{broker\})+$"))]
     pub advertised_host: Option<String>,
-    /// The host that clients name in `bootstrap.servers`, if you have given the bootstrap Service a
+    /// The host that clients use in `bootstrap.servers`, if you have given the bootstrap Service a
     /// name. The operator adds it to the brokers' certificate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253), regex(pattern = "^[-a-z0-9.]+$"))]
@@ -120,13 +120,13 @@ pub enum ListenerType {
     /// Inside Kubernetes.
     #[default]
     Internal,
-    /// Outside; they connect to ports of the nodes.
+    /// Outside Kubernetes: clients connect to node ports.
     NodePort,
-    /// Outside; they connect to load balancers.
+    /// Outside Kubernetes: clients connect to load balancers.
     LoadBalancer,
 }
 
-/// How the clients of a listener prove who they are.
+/// How the clients of a listener authenticate.
 #[derive(JsonSchema, Deserialize, Serialize, Clone, Copy, Debug, PartialEq, Eq, Default)]
 #[serde(rename_all = "camelCase")]
 pub enum Authentication {
@@ -179,8 +179,8 @@ pub struct Certificates {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 6), regex(pattern = "^[1-9][0-9]*[hm]$"))]
     pub renew_after: Option<String>,
-    /// When this time has come, the operator replaces a certificate authority that is older.
-    /// Clients that trust only the old authority continue to work.
+    /// At this time, the operator replaces the certificate authority, if the authority was created
+    /// before this time. Clients that trust only the old authority continue to work.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 40), extend("format" = "date-time"))]
     pub renew_authority_at: Option<String>,

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{cluster::DeletionPolicy, conditions::Condition, scalar::Scalar};
 
-/// What a topic is to be.
+/// The desired state of a topic.
 #[derive(CustomResource, KubeSchema, Deserialize, Serialize, Clone, Debug, PartialEq)]
 #[kube(
     group = "kafka.odradek.io",
@@ -76,12 +76,12 @@ use super::{cluster::DeletionPolicy, conditions::Condition, scalar::Scalar};
 #[x_kube(
     validation = (
         "self.cluster == oldSelf.cluster",
-        "cluster cannot be changed: records do not move between clusters. Make a new KafkaTopic"
+        "cluster cannot be changed: records do not move between clusters. Create a new KafkaTopic"
     ),
     validation = (
         "has(self.topicName) == has(oldSelf.topicName) && \
          (!has(self.topicName) || self.topicName == oldSelf.topicName)",
-        "topicName cannot be changed: Kafka cannot rename a topic. Make a new KafkaTopic"
+        "topicName cannot be changed: Kafka cannot rename a topic. Create a new KafkaTopic"
     ),
     validation = (
         "!has(self.minInSyncReplicas) || !has(self.replicationFactor) || \
@@ -93,7 +93,7 @@ pub struct KafkaTopicSpec {
     /// Name of the KafkaCluster.
     #[schemars(length(min = 1, max = 40))]
     pub cluster: String,
-    /// Name of the topic, where it is not that of the resource.
+    /// Name of the topic. The default is the name of the resource.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 249), regex(pattern = "^[a-zA-Z0-9._-]+$"))]
     #[x_kube(validation = (
@@ -101,22 +101,23 @@ pub struct KafkaTopicSpec {
         "topicName must not be '.' or '..', and names that begin with '__' belong to the brokers"
     ))]
     pub topic_name: Option<String>,
-    /// Number of partitions. Without it a new topic gets what the cluster's `topicDefaults` say,
-    /// and an existing one keeps what it has. The number cannot go below `status.partitions`.
+    /// Number of partitions. If unset, a new topic uses the cluster's `topicDefaults`, and an
+    /// existing topic keeps its partitions. The number cannot go below `status.partitions`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 10_000))]
     pub partitions: Option<i32>,
-    /// Replicas of each partition; without it as with `partitions`.
+    /// Replicas of each partition. If unset, a new topic uses the cluster's `topicDefaults`, and an
+    /// existing topic keeps its replicas.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 9))]
     pub replication_factor: Option<i32>,
-    /// Replicas that must have a record before it is acknowledged with `acks=all`; without it what
-    /// the cluster's `topicDefaults` say.
+    /// Replicas that must have a record before it is acknowledged with `acks=all`. The default
+    /// comes from the cluster's `topicDefaults`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 9))]
     pub min_in_sync_replicas: Option<i32>,
-    /// Settings of the topic, by Kafka's names. A setting that is not here has the brokers'
-    /// default. Values need quotes unless they are whole numbers: `'true'`, `'0.5'`.
+    /// Topic configuration, with Kafka's keys. A key that is not set here has the brokers' default.
+    /// Values need quotes unless they are whole numbers: `'true'`, `'0.5'`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 64))]
     #[x_kube(validation = (
@@ -124,8 +125,8 @@ pub struct KafkaTopicSpec {
         "config must not set min.insync.replicas: use minInSyncReplicas"
     ))]
     pub config: BTreeMap<String, Scalar>,
-    /// What becomes of the topic when the resource is deleted while its KafkaCluster exists. If the
-    /// KafkaCluster is deleted first, or both together, the topic stays on the cluster's volumes.
+    /// Whether the topic is retained or deleted when this resource is deleted. If the KafkaCluster
+    /// is deleted first or at the same time, the topic stays on the cluster's volumes.
     #[serde(default = "delete")]
     pub deletion_policy: DeletionPolicy,
 }
@@ -134,31 +135,31 @@ fn delete() -> DeletionPolicy {
     DeletionPolicy::Delete
 }
 
-/// What a topic is.
+/// The observed state of a topic.
 #[derive(KubeSchema, Deserialize, Serialize, Clone, Debug, PartialEq, Eq, Default)]
 #[serde(rename_all = "camelCase")]
 pub struct KafkaTopicStatus {
-    /// The generation of the specification that this status speaks of.
+    /// The generation of the specification that this status describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// The topic's id. The operator deletes no other topic for this resource.
+    /// The topic's id. For this resource, the operator deletes only the topic with this id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 36))]
     pub topic_id: Option<String>,
-    /// Partitions that it has.
+    /// Number of partitions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partitions: Option<i32>,
     /// Replicas of each partition.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replication_factor: Option<i32>,
-    /// How many partitions each broker leads, by its id.
+    /// How many partitions each broker leads, by broker id.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 99))]
     pub leaders: BTreeMap<String, i32>,
-    /// Partitions that nobody leads.
+    /// Number of partitions without a leader.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub offline: Option<i32>,
-    /// Partitions that have fewer in-sync replicas than replicas.
+    /// Number of partitions with a replica that is not in sync.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub under_replicated: Option<i32>,
     /// `Ready`, `Reconciling` and `Stalled`.

@@ -28,13 +28,14 @@ impl Default for Upgrade {
 #[derive(JsonSchema, Deserialize, Serialize, Clone, Copy, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Rebalance {
-    /// While brokers are added or removed: the MiB per second that each broker sends to, and
-    /// receives for, replicas that are not in sync. It must be above the rate of the producers.
+    /// The replication throttle while brokers are added or removed, in MiB per second. It limits
+    /// how much each broker sends and receives for replicas that are not in sync. It must be above
+    /// the rate of the producers.
     #[serde(rename = "throttleMiBps")]
     #[schemars(range(min = 1))]
     pub throttle_mibps: i32,
-    /// A roll goes on when other brokers lead at most this percentage of the partitions whose
-    /// preferred leader is the restarted broker.
+    /// The percentage of a restarted broker's partitions that other brokers may still lead when a
+    /// rolling restart continues. Only partitions with this broker as preferred leader count.
     #[schemars(range(min = 0, max = 100))]
     pub skew_percent: i32,
 }
@@ -69,7 +70,7 @@ impl Default for Repair {
     }
 }
 
-/// The progress of the partitions that move. It is updated whenever a partition is done.
+/// The progress of partition reassignments. It is updated whenever a partition is done.
 #[derive(JsonSchema, Deserialize, Serialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct Moves {
@@ -82,7 +83,7 @@ pub struct Moves {
     pub total: i64,
     /// The size of the partitions that are not done.
     pub bytes_left: i64,
-    /// An estimate, from the pace so far. Missing until the first partition is done.
+    /// The estimated time left, from the speed so far. Missing until the first partition is done.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seconds_left: Option<i64>,
 }
@@ -93,10 +94,10 @@ pub struct Failover {
     /// The pod of the broker.
     #[schemars(length(max = 253))]
     pub pod: String,
-    /// When Kubernetes noticed it.
+    /// When Kubernetes noticed the failure.
     #[schemars(length(max = 40), extend("format" = "date-time"))]
     pub time: String,
-    /// `NodeNotReady`, or why the container ended, such as `OOMKilled` or `Error`.
+    /// `NodeNotReady`, or why the container terminated, such as `OOMKilled` or `Error`.
     #[schemars(length(max = 128))]
     pub reason: String,
 }

@@ -53,16 +53,16 @@ pub struct KafkaUserSpec {
     /// `scram` gives the user a password and the principal `User:NAME`. `tls` gives it a
     /// certificate and the principal `User:CN=NAME`.
     pub authentication: Credential,
-    /// What the user may do. The operator deletes all other ACLs of the principal.
+    /// The user's ACLs. The operator deletes all other ACLs of the principal.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 256))]
     pub acls: Vec<Acl>,
-    /// How much of each broker the user may use.
+    /// The user's quotas on each broker.
     #[serde(default)]
     pub quotas: Quotas,
 }
 
-/// How a user proves who it is.
+/// How a user authenticates.
 #[derive(JsonSchema, Deserialize, Serialize, Clone, Copy, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub enum Credential {
@@ -78,7 +78,7 @@ pub enum Credential {
 #[x_kube(validation = (
     "self.resource == 'cluster' ? !has(self.name) && !has(self.prefix) : \
      has(self.name) != has(self.prefix)",
-    "an ACL needs either name or prefix, and neither if its resource is cluster"
+    "an ACL needs either name or prefix; an ACL for the resource cluster must have neither"
 ))]
 pub struct Acl {
     /// The type of the resource.

@@ -34,7 +34,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 #[derive(Debug, thiserror::Error)]
 pub enum LeadershipError {
     /// Another operator has the lease.
-    #[error("another operator leads now")]
+    #[error("another operator is the leader now")]
     Taken,
     /// The lease could not be renewed in time.
     #[error("the lease could not be renewed in time")]
@@ -75,7 +75,7 @@ impl Election {
             match timeout(RENEW_INTERVAL, self.try_to_win(&mut last)).await {
                 Ok(Ok(true)) => return,
                 Ok(Ok(false)) | Err(_) => {}
-                Ok(Err(error)) => tracing::warn!("take part in the election: {error}"),
+                Ok(Err(error)) => tracing::warn!("take part in the leader election: {error}"),
             }
             sleep(RETRY_INTERVAL).await;
         }
@@ -157,7 +157,7 @@ impl Election {
         };
         if !matches!(timeout(RETRY_INTERVAL, release).await, Ok(Ok(()))) {
             tracing::warn!(
-                "the lease could not be given back: the next leader waits until it ends"
+                "the lease could not be released: the next leader must wait until it expires"
             );
         }
     }

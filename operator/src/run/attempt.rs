@@ -25,7 +25,10 @@ pub(super) async fn attempt<T, E: Display>(
     let began = Instant::now();
     let result = match timeout(RECONCILIATION_MAX, work).await {
         Ok(result) => result.map_err(|error| error.to_string()),
-        Err(_) => Err(format!("no end within {} s", RECONCILIATION_MAX.as_secs())),
+        Err(_) => Err(format!(
+            "timed out after {} s",
+            RECONCILIATION_MAX.as_secs()
+        )),
     };
     let resource = format!("{namespace}/{name}");
     metrics.reconciled(kind, resource, began.elapsed(), result.is_err());

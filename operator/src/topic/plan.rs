@@ -97,8 +97,8 @@ fn step(
         return Step::Stall {
             reason: "TopicDiffers",
             message: format!(
-                "the topic {name} existed before this resource and differs in {differences}: \
-                 describe it as it is, and change it afterwards"
+                "the topic {name} existed before this resource and differs in {differences}: first \
+                 make the spec match the topic, then change the spec"
             ),
         };
     }
@@ -187,7 +187,7 @@ fn change_replicas(topic: &str, replicas: usize, existing: &Existing, defaults: 
             let next = moves.into_iter().filter(|it| is_free(it.index)).take(room);
             let targets: BTreeMap<_, _> = next.map(|it| (it.index, it.to)).collect();
             if targets.is_empty() {
-                let message = "partitions move to other brokers".to_owned();
+                let message = "partitions are moving to other brokers".to_owned();
                 return Step::Wait { message };
             }
             Step::Move { targets }
@@ -222,7 +222,7 @@ fn too_few_brokers(error: TooFewBrokers, defaults: Defaults) -> Step {
     if error.replication_factor <= all {
         return Step::Wait {
             message: format!(
-                "{} replicas need as many brokers, and {} of {all} serve now",
+                "the replication factor is {}, but only {} of {all} brokers are ready",
                 error.replication_factor, error.brokers
             ),
         };

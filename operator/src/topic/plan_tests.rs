@@ -97,7 +97,7 @@ fn a_topic_waits_for_a_broker_that_starts_again() {
     let grown = json!({ "partitions": 3, "config": { "retention.ms": 5 } });
     let grown = resource("orders", 0, Some(7), grown);
     let steps = plan(&[&new, &grown], &existing, DEFAULTS);
-    let message = "3 replicas need as many brokers, and 2 of 3 serve now".to_owned();
+    let message = "the replication factor is 3, but only 2 of 3 brokers are ready".to_owned();
     assert_eq!(steps["new"], Step::Wait { message });
     assert!(matches!(steps["orders"], Step::Grow { .. }));
 }

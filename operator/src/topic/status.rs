@@ -56,8 +56,8 @@ pub fn described(cluster: &str, others: &[&str]) -> Finding {
     };
     let named = others.iter().take(NAMED_MAX).copied();
     let message = format!(
-        "{}{more}: no KafkaTopic describes them. If one was deleted while the operator was away, \
-         delete its topic: kubectl exec service/{cluster}-kafka -- kafka-topics.sh \
+        "{}{more}: these topics have no KafkaTopic. If a KafkaTopic was deleted while the operator \
+         was down, delete its topic: kubectl exec service/{cluster}-kafka -- kafka-topics.sh \
          --bootstrap-server localhost:9092 --delete --topic NAME",
         named.collect::<Vec<_>>().join(", "),
     );
@@ -113,7 +113,7 @@ fn progress(topic: Option<&Topic>, step: &Step, refusal: Option<&String>) -> Pro
     if let Some(refusal) = refusal {
         return Progress::Stalled {
             reason: "Refused",
-            message: format!("the brokers refuse it: {refusal}"),
+            message: format!("the brokers refuse the change: {refusal}"),
             serving,
         };
     }
@@ -138,7 +138,8 @@ fn progress(topic: Option<&Topic>, step: &Step, refusal: Option<&String>) -> Pro
         Step::Create { .. } | Step::Grow { .. } | Step::Move { .. } | Step::Configure { .. } => {
             Progress::Underway {
                 reason: "ChangingTopic",
-                message: "the brokers have taken the change, and do not show it yet".to_owned(),
+                message: "the brokers have accepted the change, but do not report it yet"
+                    .to_owned(),
             }
         }
     }

@@ -56,8 +56,8 @@ pub(super) fn applied(
 /// Whether the rights of users protect anything.
 pub(super) fn protection(cluster: &KafkaClusterSpec, has_authorizer: bool) -> Finding {
     if !has_authorizer {
-        let message = "every client may do everything: ACLs count only when all brokers run with \
-                       spec.authorization.enabled of the KafkaCluster";
+        let message = "every client may do everything: ACLs apply only when the KafkaCluster sets \
+                       spec.authorization.enabled and all brokers run with this setting";
         return Finding::new(PROTECTED, false, "NoAuthorizer", message);
     }
     let mut listeners = cluster.listeners.iter();

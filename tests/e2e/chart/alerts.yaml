@@ -12,7 +12,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, namespace: kafka, name: demo}
             exp_annotations:
-              summary: KafkaCluster kafka/demo needs a person. Its status says why.
+              summary: KafkaCluster kafka/demo needs manual action. Its status says why.
   - interval: 1m
     input_series:
       - series: odradek_operator_cluster_condition{namespace="kafka",name="demo",condition="Ready"}
@@ -96,7 +96,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations:
-              summary: No operator runs. Brokers serve, but nothing is repaired.
+              summary: No operator is running. Brokers serve clients, but nothing is repaired.
   - interval: 1m
     input_series:
       - series: odradek_operator_stalled_topics{namespace="kafka",name="demo"}
@@ -108,4 +108,4 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, namespace: kafka, name: demo}
             exp_annotations:
-              summary: KafkaTopics of kafka/demo need a person.
+              summary: KafkaTopics of kafka/demo need manual action.

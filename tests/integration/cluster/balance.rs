@@ -54,13 +54,10 @@ async fn a_new_broker_gets_its_share_while_clients_write() {
     load.wait_for_more(50);
 
     let planned = ok(&cluster, "rebalance");
-    assert!(planned.contains("Nothing has begun"), "{planned}");
+    assert!(planned.contains("Nothing was changed"), "{planned}");
     assert!(!shares(&cluster, "spread").await.contains_key(&4));
     let done = ok(&cluster, "rebalance --execute --concurrent-moves 2");
-    assert!(
-        done.ends_with("Everything is where it shall be.\n"),
-        "{done}"
-    );
+    assert!(done.ends_with("All partitions are in place.\n"), "{done}");
     let expected = (1..=4).map(|broker| (broker, (6, 2))).collect();
     assert_eq!(shares(&cluster, "spread").await, expected);
     let again = ok(&cluster, "rebalance --execute");
@@ -84,7 +81,7 @@ async fn a_topic_gets_more_replicas_and_fewer_again() {
     }
     let too_many = "rebalance --topic grown --replication-factor 4";
     let (code, _, problem) = said_by(&cluster.bootstrap(), too_many, "");
-    let expected = "grown-0 shall have 4 replica(s), but only 3 broker(s) may hold them\n";
+    let expected = "grown-0 needs 4 replica(s), but only 3 broker(s) may hold them\n";
     assert_eq!((code, problem.as_str()), (1, expected));
     // The cluster keeps `min.insync.replicas=2`.
     let too_few = "rebalance --topic grown --replication-factor 1 --execute";

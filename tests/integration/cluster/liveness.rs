@@ -132,7 +132,7 @@ fn a_broker_whose_port_has_another_incarnation_is_fenced_before_its_session_ends
 fn a_silent_broker_with_an_open_connection_is_fenced_when_its_session_ends() {
     let controller = Controller::start(&[]);
     let _open = controller.join(port::unused());
-    wait_for_words(&controller.broker, "it was silent for too long");
+    wait_for_words(&controller.broker, "it sent no heartbeat for too long");
 }
 
 #[test]

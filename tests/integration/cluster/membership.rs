@@ -120,7 +120,7 @@ async fn a_broker_of_another_cluster_is_refused() {
     let mut plan = with_another_first_node(&cluster.plan, Uuid::new_v4());
     plan.cluster_id = Plan::new().cluster_id;
     let mut stranger = plan.launch(1);
-    wait_for_words(&stranger, "the cluster id is not ours");
+    wait_for_words(&stranger, "the cluster id does not match");
     check_nobody_is_disturbed(&cluster).await;
     stranger.kill();
 }

@@ -107,7 +107,7 @@ async fn what_can_never_come_true_is_refused_and_changes_nothing() {
     change(asked, 1, "drain");
     change(asked, 2, "drain");
     let reason = refusal(asked, 3, "drain");
-    assert!(reason.contains("undrain another one"), "{reason}");
+    assert!(reason.contains("undrain another broker"), "{reason}");
     assert_eq!(state(cluster.broker(3), 3).unwrap()["duty"], "full");
 
     let (status, _) = http::post(asked.admin_port(), "/v1/brokers/9/drain").unwrap();

@@ -51,7 +51,10 @@ impl Checks {
         }
         let index = *seen.index_of.entry(value).or_insert(id.index);
         if index != id.index {
-            seen.fail(format!("{value} is at {index} and at {}", id.index));
+            seen.fail(format!(
+                "{value} is duplicated: at {index} and at {}",
+                id.index
+            ));
         }
     }
 
@@ -61,7 +64,7 @@ impl Checks {
         if seen.applied.get(&id.index) != Some(&(id, value)) {
             let found = seen.applied.get(&id.index).copied();
             seen.fail(format!(
-                "{value} was acknowledged at {id:?}, where {found:?} is"
+                "{value} was acknowledged at {id:?}, but that entry is {found:?}"
             ));
         }
         seen.acknowledged.insert(value, id);
@@ -92,7 +95,8 @@ impl Checks {
         let mut seen = self.0.lock();
         if last_applied < last {
             seen.fail(format!(
-                "{who} may decide and has applied {last_applied:?}, while {last:?} was acknowledged"
+                "{who} is a confirmed leader and has applied only {last_applied:?}, but {last:?} \
+                 was acknowledged"
             ));
         }
     }
@@ -111,7 +115,7 @@ impl Checks {
         }
         let phantom = found.keys().find(|value| seen.refused.contains(*value));
         if let Some(value) = phantom {
-            let problem = format!("{who} has {value}, of which nothing should be left");
+            let problem = format!("{who} has {value}, although that write was refused");
             seen.fail(problem);
         }
     }

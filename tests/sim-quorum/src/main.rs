@@ -36,7 +36,7 @@ use parking_lot::Mutex;
 
 use life::{Outcome, live};
 
-/// Runs seeds until one breaks a promise.
+/// Runs seeds until one violates an invariant.
 #[derive(Parser)]
 struct Arguments {
     /// How many seeds.
@@ -45,7 +45,7 @@ struct Arguments {
     /// The first seed.
     #[arg(long, default_value_t = 0)]
     seed: u64,
-    /// How many at the same time.
+    /// How many seeds run at the same time.
     #[arg(long, default_value_t = 1)]
     jobs: usize,
     /// Runs each seed twice and compares every message, disk operation and answer.
@@ -54,7 +54,7 @@ struct Arguments {
     /// A fault that must be noticed: the run fails if it is not.
     #[arg(long)]
     plant: Option<Plant>,
-    /// Ends after so many minutes, however many seeds are left.
+    /// Stops after this many minutes, even if seeds are left.
     #[arg(long)]
     minutes: Option<u64>,
     /// Passes although some kind of event never happened, which is likely with fewer than 50 seeds.
@@ -65,9 +65,9 @@ struct Arguments {
 /// A known fault, to check the checks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Plant {
-    /// The disk says that something is durable, and it is not.
+    /// The disk reports a successful sync, but the data is not durable.
     LyingSyncs,
-    /// A leader goes on after a restart without an election.
+    /// A leader continues to lead after a restart without an election.
     LeaderRestore,
 }
 
@@ -85,7 +85,7 @@ const MUST_HAPPEN: [&str; 14] = [
     "voters are 3",
     "voters are 5",
     "snapshot restored",
-    "leadership asked away",
+    "leadership transfer requested",
     "linearizable read",
 ];
 
@@ -161,7 +161,7 @@ fn main() -> anyhow::Result<()> {
     }
     if !broken.is_empty() {
         bail!(
-            "{} of {done} seeds broke a promise: {broken:?}",
+            "{} of {done} seeds violated an invariant: {broken:?}",
             broken.len()
         );
     }

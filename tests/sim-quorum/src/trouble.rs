@@ -114,7 +114,7 @@ pub(crate) async fn make(
             78..86 => around.network.mend(),
             86..91 => {
                 if let Some(leader) = machines.leader() {
-                    around.trace.event("leadership asked away", node_id);
+                    around.trace.event("leadership transfer requested", node_id);
                     leader.quorum.transfer_leadership(None).await;
                 }
             }

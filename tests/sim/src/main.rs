@@ -56,25 +56,25 @@ use trace::Trace;
 /// The limit for one seed, in real time. A seed needs a few seconds on an idle machine.
 const SEED_TIME_MAX: Duration = Duration::from_mins(15);
 
-/// Runs seeds until one breaks a promise.
+/// Runs seeds until one violates an invariant.
 #[derive(Debug, Parser)]
 struct Arguments {
     /// How many brokers: one with a bad disk, or several with a bad network.
     #[arg(long, default_value_t = 1, value_parser = brokers)]
     brokers: usize,
-    /// How many seeds; 100 if neither this nor --seconds is there.
+    /// How many seeds. The default is 100, unless --seconds is given.
     #[arg(long)]
     seeds: Option<u64>,
     /// The first seed.
     #[arg(long, default_value_t = 0)]
     seed: u64,
-    /// How many at the same time.
+    /// How many seeds run at the same time.
     #[arg(long, default_value_t = 1)]
     jobs: usize,
-    /// Ends after so many seconds, however many seeds are left.
+    /// Stops after this many seconds, even if seeds are left.
     #[arg(long)]
     seconds: Option<u64>,
-    /// Goes on with the next seed after a broken promise.
+    /// Continues with the next seed after a seed has failed.
     #[arg(long)]
     keep_going: bool,
     /// Passes although some kind of event never happened, which is likely with fewer than 50 seeds.
@@ -83,7 +83,8 @@ struct Arguments {
     /// Prints everything that happened.
     #[arg(long)]
     trace: bool,
-    /// Prints what the brokers log to standard error, such as `info` or `odradek_broker=debug`.
+    /// Prints the brokers' logs to standard error, with a filter such as `info` or
+    /// `odradek_broker=debug`.
     #[arg(long, value_name = "FILTER")]
     log: Option<String>,
 }
@@ -140,7 +141,7 @@ fn main() -> anyhow::Result<()> {
     println!("{done} seeds in {} s", begun.elapsed().as_secs());
     let missing = print_events(brokers, &events);
     if let Some(seed) = broken.lock().first() {
-        bail!("seed {seed} broke a promise");
+        bail!("seed {seed} violated an invariant");
     }
     ensure!(
         missing.is_empty() || arguments.allow_missing_events,
@@ -193,6 +194,6 @@ fn check_repetition(brokers: usize, seed: u64) -> anyhow::Result<()> {
     let traced = || live(brokers, seed, Trace::remembering()).trace;
     match traced().first_difference(&traced()) {
         None => Ok(()),
-        Some(difference) => bail!("seed {seed} is not the same twice, {difference}"),
+        Some(difference) => bail!("seed {seed} gives two different traces, {difference}"),
     }
 }

@@ -99,7 +99,7 @@ impl Simulation {
                 return acknowledged_records::check_end(&self.world.history);
             }
             if END_MS <= self.world.now_ms {
-                return Err("not everything can be read once the trouble is over".to_owned());
+                return Err("some records cannot be read after the faults have ended".to_owned());
             }
         }
     }
@@ -275,7 +275,9 @@ impl Simulation {
         offset_order::check(&broker.partitions())?;
         if let Some(failure) = broker.disk_failure() {
             if !self.is_disturbed {
-                return Err(format!("the disk is well, and the broker says: {failure}"));
+                return Err(format!(
+                    "the disk is healthy, but the broker reports: {failure}"
+                ));
             }
             self.crash(true);
             return Ok(());

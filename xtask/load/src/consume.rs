@@ -21,10 +21,10 @@ pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(30);
 pub(crate) struct Arguments {
     #[arg(long)]
     pub(crate) topic: String,
-    /// Bytes of values before the clock starts.
+    /// Bytes of values to consume before the measurement starts.
     #[arg(long, default_value_t = 0)]
     pub(crate) warm_up: u64,
-    /// Stop after this many bytes of values more, if the topic holds more.
+    /// Maximum bytes of values to consume after the warm-up.
     #[arg(long)]
     pub(crate) bytes: u64,
     /// How many partitions the topic has.
@@ -46,7 +46,7 @@ fn read(consumer: &BaseConsumer, bytes_wanted: u64) -> anyhow::Result<(u64, u64)
     while bytes < bytes_wanted {
         let message = consumer
             .poll(SILENCE_MAX)
-            .context("the broker sends nothing any more")??;
+            .context("the broker has stopped sending records")??;
         bytes += message.payload().map_or(0, <[u8]>::len) as u64;
         records += 1;
     }

@@ -223,11 +223,11 @@ fn read_back(broker: &str, topic: &str, partitions: usize) -> anyhow::Result<Vec
     while 0 < missing {
         let message = consumer
             .poll(Duration::from_secs(30))
-            .context("the broker falls silent")??;
+            .context("the broker has stopped sending records")??;
         let partition = usize::try_from(message.partition())?;
         let found = found
             .get_mut(partition)
-            .context("a partition nobody wrote to")?;
+            .context("a record from a partition that was not written to")?;
         let (key, value) = (message.key().unwrap_or_default(), message.payload());
         let value = value.context("a record without value")?;
         let object: Value = serde_json::from_slice(value)?;

@@ -33,10 +33,10 @@ pub(crate) struct Arguments {
     /// The producer's `linger.ms`.
     #[arg(long, default_value_t = 0)]
     linger_ms: u32,
-    /// Seconds that count.
+    /// Seconds of measurement.
     #[arg(long, default_value_t = 15)]
     seconds: u32,
-    /// Seconds before that do not.
+    /// Seconds of warm-up before the measurement.
     #[arg(long, default_value_t = 5)]
     warm_seconds: u32,
 }

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
-    /// First gives every partition to its preferred leader, where that one is in sync.
+    /// First elects the preferred leader of each partition, if that replica is in sync.
     #[arg(long)]
     elect_preferred: bool,
 }

@@ -37,10 +37,10 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 
-/// Load on a broker through librdkafka, and where the command says so through our own client.
+/// Puts load on a broker with librdkafka. Some commands use our own client, and say so.
 #[derive(Debug, Parser)]
 struct Arguments {
-    /// The broker, as host:port; several with commas between them.
+    /// The broker, as host:port. Separate several brokers with commas.
     #[arg(long)]
     broker: String,
     /// For the commands `own-…`: use TLS, and trust the authority in this file.
@@ -68,17 +68,18 @@ enum Command {
     Latency(latency::Arguments),
     /// Waits for a broker to acknowledge one record.
     FirstAck(first_ack::Arguments),
-    /// Produces at a fixed rate, tells the longest gap and how many acknowledged records are lost.
+    /// Produces at a fixed rate, and reports the longest gap and the lost acknowledged records.
     Steady(steady::Arguments),
     /// Produces flights from a CSV file, consumes them and compares.
     Flights(flights::Arguments),
-    /// Tells who leads and who has which partition.
+    /// Prints the leader and the replicas of each partition.
     Layout(layout::Arguments),
-    /// Answers each line of its input with the longest silence in acknowledgements.
+    /// For each input line, prints the longest gap between acknowledgements.
     Silence(silence::Arguments),
     /// Writes and reads until its input ends, and checks what the clients saw.
     History(history::Arguments),
-    /// Moves money in transactions until its input ends, and checks the balances for each line.
+    /// Moves money in transactions until its input ends, and checks the balances at each input
+    /// line.
     Transfers(transfers::Arguments),
 }
 

@@ -151,7 +151,7 @@ async fn read(consumer: &mut Consumer, bytes_wanted: u64) -> anyhow::Result<(u64
             silent_since = Instant::now();
         }
         let is_silent = consume::SILENCE_MAX < silent_since.elapsed();
-        ensure!(!is_silent, "the broker sends nothing any more");
+        ensure!(!is_silent, "the broker has stopped sending records");
         records += polled.len() as u64;
         let values = polled
             .iter()

@@ -20,10 +20,10 @@ use crate::client;
 pub(crate) struct Arguments {
     #[arg(long)]
     pub(crate) topic: String,
-    /// Bytes of values in all, rounded up to whole records.
+    /// Total bytes of values, rounded up to whole records.
     #[arg(long)]
     pub(crate) bytes: u64,
-    /// The same before the clock starts: the first gigabytes are not the fastest.
+    /// Bytes to produce before the measurement starts, because the first gigabytes are slower.
     #[arg(long, default_value_t = 0)]
     pub(crate) warm_up: u64,
     /// Bytes of one value.
@@ -32,7 +32,8 @@ pub(crate) struct Arguments {
     /// How long a batch waits for more records.
     #[arg(long, default_value_t = 5)]
     pub(crate) linger_ms: u32,
-    /// Bytes of a batch, and idempotence, instead of the client's own defaults for both.
+    /// Sets the batch size in bytes, and enables idempotence. If unset, the client's defaults
+    /// apply.
     #[arg(long)]
     pub(crate) batch_bytes: Option<u32>,
 }

@@ -30,7 +30,7 @@ pub(crate) struct Arguments {
     /// How many records in all.
     #[arg(long, default_value_t = 10_000)]
     records: usize,
-    /// Records in a second.
+    /// Records per second.
     #[arg(long, default_value_t = 500)]
     rate: u32,
 }
@@ -138,7 +138,10 @@ fn read(broker: &str, topic: &str, prefix: &str) -> anyhow::Result<BTreeSet<usiz
     consumer.assign(&assignment)?;
     let mut found = BTreeSet::new();
     while 0 < left {
-        ensure!(Instant::now() < deadline, "{left} records do not come");
+        ensure!(
+            Instant::now() < deadline,
+            "{left} records were not received"
+        );
         // librdkafka reports a restarting broker as an error, and recovers by itself.
         let Some(Ok(record)) = consumer.poll(Duration::from_millis(100)) else {
             continue;

@@ -16,13 +16,13 @@ const LIMIT: Duration = Duration::from_mins(2);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
-    /// The topic, or the beginning of the names when there are several.
+    /// The name of the topic, or the prefix of the names if there are several topics.
     #[arg(long)]
     name: String,
     /// How many topics.
     #[arg(long, default_value_t = 1)]
     count: usize,
-    /// Partitions of each.
+    /// Partitions of each topic.
     #[arg(long)]
     partitions: i32,
     /// Replicas of each partition.

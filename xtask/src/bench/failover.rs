@@ -50,20 +50,20 @@ const TOPICS: [(&str, &str, &str); 2] = [("everywhere", "6", "3"), ("on-two", "6
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
-    /// How often a leader is killed; every other fault is made a fifth as often.
+    /// How often a leader is killed. Each of the other faults is injected a fifth as often.
     #[arg(long, default_value_t = 100)]
     kills: u32,
-    /// How often each fault is made on Apache Kafka's cluster; 0 leaves it out.
+    /// How often each fault is injected into Apache Kafka's cluster; 0 skips Apache Kafka.
     #[arg(long, default_value_t = 5)]
     kafka_kills: u32,
-    /// Only these faults, separated by commas; without it all of them.
+    /// Only these faults, separated by commas. The default is all faults.
     #[arg(long, value_delimiter = ',')]
     faults: Vec<Fault>,
-    /// Who writes, side by side, separated by commas.
+    /// The clients that write at the same time, separated by commas.
     #[arg(long, value_delimiter = ',', default_value = "probe,librdkafka,java")]
     writers: Vec<Writer>,
-    /// How many seconds a restarted broker only follows: at most 10, as long as the controller
-    /// waits by itself. The broker then leads for twice that time before it is killed again.
+    /// How many seconds a restarted broker only follows. The maximum is 10, which is the
+    /// controller's own delay. The broker then leads for twice that time before it is killed again.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(..=10))]
     rest: u64,
     /// The first of nine ports, below 32768.
@@ -291,7 +291,8 @@ impl Failover {
                 others.min_by_key(|id| self.back_since.get(id))
             }
         };
-        self.victim.context("there is only the controller")
+        self.victim
+            .context("there is no broker other than the controller")
     }
 
     /// Injects one fault into a healthy cluster, measures, and lets the cluster recover. A
@@ -424,7 +425,7 @@ impl Silence {
         let mut partitions = layout.partitions.iter();
         partitions
             .find(|it| it.topic == self.topic && it.index == self.partition)
-            .context("a partition nobody knows")
+            .context("an unknown partition")
     }
 }
 

@@ -50,14 +50,14 @@ use crate::{
 pub(crate) struct Arguments {
     #[command(subcommand)]
     command: Option<BenchCommand>,
-    /// Only these rows, separated by commas; without it all of them.
+    /// Only these rows, separated by commas. The default is all rows.
     #[arg(long, value_delimiter = ',')]
     rows: Vec<Row>,
     /// Runs of each row and broker: 3, or 5 with `--against`.
     #[arg(long)]
     runs: Option<u32>,
-    /// Measure another commit of ours in place of Apache Kafka, and mark the figures that differ in
-    /// every run.
+    /// Measure another commit of Odradek instead of Apache Kafka, and mark the figures that differ
+    /// in every run.
     #[arg(long, value_name = "COMMIT", conflicts_with = "save")]
     against: Option<String>,
     /// Measure Odradek alone.
@@ -76,11 +76,11 @@ pub(crate) struct Arguments {
 
 #[derive(Debug, clap::Subcommand)]
 enum BenchCommand {
-    /// Measures how long writes wait when a broker of three fails.
+    /// Measures how long writes wait when one of three brokers fails.
     Failover(failover::Arguments),
-    /// Measures three brokers with three replicas, beside three of Apache Kafka.
+    /// Measures three brokers with three replicas, and compares them with Apache Kafka.
     Replication(replication::Arguments),
-    /// Measures what thousands of idle partitions cost three brokers.
+    /// Measures the cost of thousands of idle partitions on three brokers.
     Size(size::Arguments),
 }
 

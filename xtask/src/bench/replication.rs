@@ -24,7 +24,7 @@ const WARM_UP_BYTES: u64 = 2 * GB;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
-    /// Turns of each cluster.
+    /// Runs on each cluster.
     #[arg(long, default_value_t = 3)]
     runs: u32,
     /// Measure Odradek alone.

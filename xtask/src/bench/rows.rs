@@ -30,19 +30,19 @@ pub(super) const STOP_LIMIT: Duration = Duration::from_mins(2);
 pub(super) enum Row {
     /// 1 GB of 1 KB records, acks=all, 6 partitions.
     Produce,
-    /// The same topic back, from the page cache.
+    /// Consumes the same topic from the page cache.
     Consume,
     /// 5 000 records of 1 KB a second, acks=all.
     Latency,
-    /// From exec to the first answered Metadata, empty folder; memory 5 s later.
+    /// From exec to the first Metadata response, with an empty data folder; memory 5 s later.
     Start,
     /// The same with 1 000 partitions, after a clean stop.
     Start1000,
-    /// Memory after 2 GB went in and out.
+    /// Memory after 2 GB were produced and consumed.
     Memory,
     /// From exec to the first acknowledged record, after SIGKILL, with 4 GB of data.
     Restart,
-    /// Four clients in turn on one broker of ours: 1 GB in and out.
+    /// Four clients in turn produce and consume 1 GB on one Odradek broker.
     Clients,
     /// The tool that lists topics, from exec to its end.
     List,
@@ -348,7 +348,7 @@ impl Cost {
 
 pub(super) fn warm() -> anyhow::Result<()> {
     if memory_available()? < 2 * WARM_MEMORY_BYTES {
-        println!("too little memory to warm it: system time will be too high");
+        println!("too little free memory for the warm-up: system time will be too high");
         return Ok(());
     }
     warm_memory(WARM_MEMORY_BYTES)

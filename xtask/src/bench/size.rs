@@ -90,7 +90,7 @@ fn measure(
     // Every broker has its replicas, and leaders no longer move.
     failover.heal()?;
     let fenced = failover.cluster.count_in_logs("fenced a broker")?;
-    anyhow::ensure!(fenced == 0, "the creation has stalled heartbeats");
+    anyhow::ensure!(fenced == 0, "creating the topics has stalled heartbeats");
     let after = largest(failover.cluster.memory_mb()?);
     figures.extend([
         ("creation, s", created),
@@ -162,7 +162,7 @@ fn new_topic_ms(failover: &Failover) -> anyhow::Result<f64> {
     for number in 0..NEW_TOPICS {
         producer
             .check_alive()
-            .context("it should write all the time")?;
+            .context("the client stopped writing")?;
         times.push(failover.create(&format!("new-{number}"), 1)? * 1000.0);
     }
     Ok(median(times))

@@ -128,7 +128,7 @@ pub(super) fn run(
     ensure!(
         arguments.steps < VERBS.len() as u32
             || VERBS.iter().all(|it| operator.done.contains_key(it)),
-        "not every verb had its turn: {:?}",
+        "not every kind of operation has run: {:?}",
         operator.done
     );
     println!("steps without a kill wrote {states} states of partitions, none below min ISR");

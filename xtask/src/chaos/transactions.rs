@@ -104,7 +104,7 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     );
     ensure!(
         ![aborted, doubtful, coordinator_kills, compactions].contains(&0),
-        "a count is 0, so the run proves too little"
+        "one kind of event never happened, so the run proves too little"
     );
     Ok(())
 }

@@ -33,13 +33,13 @@ pub(super) const CASES: &[Case] = &[
     ),
     case(
         "consume-from-beginning",
-        "a consumer without offsets reads all that is there",
+        "a consumer without offsets reads all records",
     ),
     case(
         "consume-from-timestamp",
         "a timestamp finds the first record at or after it",
     ),
-    case("seek", "a consumer goes back and forth"),
+    case("seek", "a consumer seeks backward and forward"),
     case(
         "large-message",
         "a record of 900 KB, below the broker's limit of 1 MiB",
@@ -47,11 +47,11 @@ pub(super) const CASES: &[Case] = &[
     case("group-one-member", "one member gets all partitions"),
     case(
         "group-join-leave",
-        "a second member joins and both have work; one leaves, the other has all",
+        "a second member joins and both get partitions; one leaves and the other gets all",
     ),
     case(
         "group-member-death",
-        "a member vanishes; after its session timeout the other has all",
+        "a member dies; after its session timeout the other member gets all partitions",
     ),
     case(
         "group-cooperative",
@@ -59,17 +59,20 @@ pub(super) const CASES: &[Case] = &[
     ),
     case(
         "group-static-member",
-        "a member with an instance id returns to its partitions",
+        "a member with an instance id gets its partitions back",
     ),
     case(
         "group-spare-member",
-        "more members than partitions: the spare one waits, and takes over",
+        "more members than partitions: the spare member waits, and later takes over",
     ),
     case(
         "commit-and-resume",
-        "a second consumer continues at the first one's commit",
+        "a second consumer continues at the offset that the first consumer committed",
     ),
-    case("commit-metadata", "a commit's text comes back"),
+    case(
+        "commit-metadata",
+        "the metadata of a committed offset is returned",
+    ),
     case(
         "reset-earliest",
         "without a commit, earliest begins at the first record",
@@ -81,20 +84,24 @@ pub(super) const CASES: &[Case] = &[
     ),
     case(
         "transaction-abort",
-        "of three transactions the second is aborted, and read_committed skips it",
+        "the second of three transactions is aborted, and read_committed skips it",
     ),
     case(
         "transaction-offsets",
-        "the offset of a committed transaction counts, that of an aborted one does not",
+        "an offset in a transaction is stored on commit, and discarded on abort",
     ),
     case(
         "transaction-fencing",
-        "a second producer with the same transactional id aborts and fences the first",
+        "a second producer with the same transactional id fences the first producer and aborts its \
+         transaction",
     ),
-    case("create-topic", "a topic with partitions and settings"),
+    case(
+        "create-topic",
+        "a topic is created with partitions and settings",
+    ),
     case(
         "create-partitions",
-        "a topic grows, and its new partitions take records",
+        "partitions are added to a topic, and accept records",
     ),
     case("delete-topic", "a deleted topic is gone"),
     case(
@@ -103,15 +110,15 @@ pub(super) const CASES: &[Case] = &[
     ),
     case(
         "describe-configs",
-        "a topic's and a broker's settings, with their sources",
+        "the settings of a topic and of a broker are listed with their sources",
     ),
     case(
         "alter-configs",
-        "all settings of a topic replaced (the old API)",
+        "all settings of a topic are replaced (the old API)",
     ),
     case(
         "incremental-alter-configs",
-        "settings of a topic set and unset one by one",
+        "settings of a topic are set and unset one by one",
     ),
     case(
         "list-offsets",
@@ -123,27 +130,27 @@ pub(super) const CASES: &[Case] = &[
     ),
     case(
         "error-unknown-topic",
-        "a topic that is not there is told as that",
+        "a missing topic is reported as unknown",
     ),
     case(
         "error-too-large-record",
-        "a record above the topic's limit is told as that",
+        "a record above the topic's limit is refused as too large",
     ),
     case(
         "error-invalid-topic-name",
-        "a name with a blank is told as that",
+        "a topic name with a space is refused as invalid",
     ),
     case(
         "error-duplicate-topic",
-        "a second topic of one name is told as that",
+        "a second topic with the same name is refused as a duplicate",
     ),
     case(
         "error-bad-partition-count",
-        "fewer partitions than there are is told as that",
+        "a lower partition count is refused as invalid",
     ),
     case(
         "error-unknown-group",
-        "deleting a group that is not there is told as that",
+        "deleting a missing group fails with a not-found error",
     ),
 ];
 
@@ -157,7 +164,7 @@ pub(super) fn named(names: &[String]) -> anyhow::Result<Vec<&'static Case>> {
         .iter()
         .find(|name| CASES.iter().all(|case| case.name != **name))
     {
-        anyhow::bail!("{unknown} is no case; they are in xtask/src/compat/cases.rs");
+        anyhow::bail!("{unknown} is not a case; xtask/src/compat/cases.rs lists the cases");
     }
     let wanted = |case: &&Case| names.is_empty() || names.iter().any(|name| name == case.name);
     Ok(CASES.iter().filter(wanted).collect())

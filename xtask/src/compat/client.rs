@@ -84,7 +84,7 @@ pub(super) fn find(ids: &[String]) -> anyhow::Result<Vec<Client>> {
         .iter()
         .find(|id| clients.iter().all(|client| client.id != **id))
     {
-        bail!("{unknown} is no folder of tests/compat with a client.toml");
+        bail!("{unknown} is not a folder of tests/compat with a client.toml");
     }
     clients.retain(|client| ids.is_empty() || ids.contains(&client.id));
     Ok(clients)
@@ -209,7 +209,7 @@ impl Program {
                 let said = last_line(&fs::read_to_string(log).unwrap_or_default());
                 Err(said.unwrap_or_else(|| status.to_string()))
             }
-            None => Err(format!("no end within {} s", BUILD_LIMIT.as_secs())),
+            None => Err(format!("timed out after {} s", BUILD_LIMIT.as_secs())),
         })
     }
 }

@@ -108,12 +108,12 @@ pub(super) fn finish(child: Child, place: &Place<'_>, case: &Case) -> anyhow::Re
     let said = |ending: &str| last_line(&fs::read_to_string(log(ending)).unwrap_or_default());
     Ok(match status {
         Some(status) => judge(status, said("out"), said("err")),
-        None => Outcome::Failed(format!("no end within {} s", CASE_LIMIT.as_secs())),
+        None => Outcome::Failed(format!("timed out after {} s", CASE_LIMIT.as_secs())),
     })
 }
 
 fn judge(status: ExitStatus, output: Option<String>, errors: Option<String>) -> Outcome {
-    let silent = || "it does not say why".to_owned();
+    let silent = || "no reason given".to_owned();
     match status.code() {
         Some(0) => Outcome::Passed,
         Some(CANNOT) => Outcome::Cannot(output.unwrap_or_else(silent)),

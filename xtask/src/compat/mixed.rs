@@ -198,7 +198,7 @@ impl<'a> Group<'a> {
         let status = wait_at_most(child, PATIENCE)?;
         ensure!(
             status.is_some_and(|status| status.success()),
-            "{name} did not leave in good order: {status:?}"
+            "{name} did not exit cleanly: {status:?}"
         );
         self.forget(name);
         Ok(())
@@ -230,7 +230,7 @@ impl<'a> Group<'a> {
                 Err(_) => {}
             }
         }
-        bail!("{name} does not end")
+        bail!("{name} does not exit")
     }
 
     /// Waits until all partitions are assigned evenly and the group is stable.
@@ -244,7 +244,7 @@ impl<'a> Group<'a> {
             }
             ensure!(
                 now < deadline,
-                "the group does not settle: {:?}",
+                "the group does not become stable: {:?}",
                 self.seen.assigned
             );
         }

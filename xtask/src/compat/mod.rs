@@ -54,7 +54,8 @@ const DEFAULT_PORT: u16 = 19592;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
-    /// Only this part; without it everything, or the clients where some of their cases are chosen.
+    /// Only this part. The default is all parts; with `--clients`, `--cases` or a single broker, it
+    /// is `clients`.
     #[arg(value_enum)]
     part: Option<Part>,
     /// Only these clients (folders of tests/compat), separated by commas.
@@ -75,8 +76,8 @@ pub(crate) struct Arguments {
     /// Cases of a client that run at the same time.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..=64))]
     jobs: u16,
-    /// Where to look for free ports, from here on; below 32768. With another port than the
-    /// default, data and logs are in `target/compat/port-PORT`.
+    /// The search for free ports starts at this port, which must be below 32768. With another port
+    /// than the default, data and logs are in `target/compat/port-PORT`.
     #[arg(long, default_value_t = DEFAULT_PORT)]
     port: u16,
     /// Run clients and tools against three brokers with three replicas, instead of one.
@@ -95,7 +96,8 @@ enum Part {
     Mixed,
     /// The command line: both sets of tools on both brokers.
     Cli,
-    /// Every client over TLS and SASL, with each mechanism that it has. Runs only if it is named.
+    /// Every client over TLS and SASL, with each mechanism that it supports. Runs only if it is
+    /// named.
     Security,
 }
 
@@ -154,7 +156,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         && arguments.broker == Against::Both;
     ensure!(
         complete || !arguments.save,
-        "--save is for all clients, all cases and both brokers"
+        "--save needs all clients, all cases and both brokers"
     );
     let begin = Instant::now();
     let wants = |part| complete || arguments.part.unwrap_or(Part::Clients) == part;

@@ -283,9 +283,9 @@ pub(super) fn save(findings: &Findings) -> anyhow::Result<()> {
 /// The description of the second table.
 const MIXED: &str = "\
 Java, librdkafka and this project's client share the six partitions of one topic while a producer
-writes. They join and leave one after the other, and one is killed. After each change every
-partition has one reader and every member its equal part, never do two members read one partition,
-and in the end every record was read.";
+writes. They join and leave one after the other, and one is killed. After each change, every
+partition has one reader and every member has an equal share. Two members never read the same
+partition. In the end every record was read.";
 
 #[cfg(test)]
 mod tests {

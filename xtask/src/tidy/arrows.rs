@@ -104,7 +104,7 @@ pub(super) fn check(findings: &mut Findings) -> anyhow::Result<()> {
     for package in &metadata.packages {
         let Some((_, allowed)) = CRATES.iter().find(|(name, _)| *name == package.name) else {
             findings.add_whole(format!(
-                "{}: name it in xtask/src/tidy/arrows.rs",
+                "{}: add this crate to xtask/src/tidy/arrows.rs",
                 package.name
             ));
             continue;

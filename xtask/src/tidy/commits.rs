@@ -52,8 +52,9 @@ fn problem(title: &str) -> Option<String> {
     match title.split_once(": ") {
         Some((area, change)) if is_area(area) && !change.trim().is_empty() => {
             let length = title.chars().count();
-            (TITLE_CHARS_MAX < length)
-                .then(|| format!("a title of {length} characters: {TITLE_CHARS_MAX} are enough"))
+            (TITLE_CHARS_MAX < length).then(|| {
+                format!("the title has {length} characters; the maximum is {TITLE_CHARS_MAX}")
+            })
         }
         _ => Some("write the title as `area: what changes for whom`".to_owned()),
     }

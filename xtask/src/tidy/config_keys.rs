@@ -23,7 +23,7 @@ pub(super) fn check(files: &[File], findings: &mut Findings) {
         let used = |file: &&File| file.text.contains(&format!(".{field}"));
         if !broker.iter().any(used) {
             let what =
-                format!("nobody reads {field}: obey it, or move its key to the accepted ones");
+                format!("no code reads {field}: use it, or move its key to the accepted keys");
             findings.add(config, number, what);
         }
     }

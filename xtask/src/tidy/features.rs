@@ -39,8 +39,8 @@ pub(super) fn check(findings: &mut Findings) -> anyhow::Result<()> {
         let second = dependencies(second)?;
         for dependency in dependencies(first)?.difference(&second) {
             findings.add_whole(format!(
-                "{dependency}: compiled again with other features by `cargo build {}`; name the \
-                 missing ones in {place}",
+                "{dependency}: compiled again with other features by `cargo build {}`; list the \
+                 missing features in {place}",
                 first.get(1..).unwrap_or_default().join(" "),
             ));
         }

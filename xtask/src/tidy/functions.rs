@@ -65,7 +65,7 @@ fn check_with(long: &[(&str, &str)], sources: &[(&File, Syntax)], findings: &mut
             };
             if lines_max < function.lines {
                 let (name, lines) = (&function.name, function.lines);
-                let what = format!("{name} has {lines} lines: {lines_max} are enough");
+                let what = format!("{name} has {lines} lines; the maximum is {lines_max}");
                 findings.add(file, function.line - 1, what);
             }
         }
@@ -95,7 +95,10 @@ mod tests {
     #[test]
     fn long_functions_are_found_with_their_first_line() {
         assert_eq!(findings(&[], 70), [""; 0]);
-        assert_eq!(findings(&[], 71), ["a.rs:1: f has 71 lines: 70 are enough"]);
+        assert_eq!(
+            findings(&[], 71),
+            ["a.rs:1: f has 71 lines; the maximum is 70"]
+        );
     }
 
     #[test]

@@ -109,7 +109,7 @@ fn check_layers(
     };
     for module in modules.in_folder(folder) {
         if layer(module).is_none() {
-            let what = "give it a place in xtask/src/tidy/layers.rs";
+            let what = "add this module to xtask/src/tidy/layers.rs";
             findings.add_whole(format!("{folder}/{module}: {what}"));
         }
     }
@@ -148,7 +148,8 @@ fn check_circles(
             .iter()
             .any(|arrow| (arrow.from, arrow.to) == (*from, *to));
         if !is_there || way(to, from, arrows).is_none() {
-            let what = "closes no circle any more: remove it from xtask/src/tidy/layers.rs";
+            let what =
+                "no longer causes a dependency cycle: remove it from xtask/src/tidy/layers.rs";
             findings.add_whole(format!("{folder}: {from} -> {to} {what}"));
         }
     }
@@ -236,7 +237,7 @@ mod tests {
         assert_eq!(findings(&files, &["api", "fetch", "disk"], &[]), [""; 0]);
         let expected = ["a/src/fetch.rs:1: fetch may not use disk"];
         assert_eq!(findings(&files, &["api", "fetch disk"], &[]), expected);
-        let expected = ["a/src/disk: give it a place in xtask/src/tidy/layers.rs"];
+        let expected = ["a/src/disk: add this module to xtask/src/tidy/layers.rs"];
         let without_disk = findings(&files[..1], &["api"], &[]);
         assert_eq!(without_disk, [""; 0]);
         assert_eq!(findings(&files[2..], &["api"], &[]), expected);
@@ -255,8 +256,8 @@ mod tests {
         assert_eq!(findings(&files, &[], &[]), [circle]);
         let known = [("a/src", "partition", "manager")];
         assert_eq!(findings(&files, &[], &known), [""; 0]);
-        let expected = "a/src: partition -> manager closes no circle any more: remove it from \
-                        xtask/src/tidy/layers.rs";
+        let expected = "a/src: partition -> manager no longer causes a dependency cycle: remove it \
+                        from xtask/src/tidy/layers.rs";
         assert_eq!(findings(&files[1..], &[], &known), [expected]);
     }
 }

@@ -17,7 +17,7 @@ pub(super) fn check(file: &File, findings: &mut Findings) {
             let path = link.split('#').next().unwrap_or_default();
             let outside = link.contains("://") || link.starts_with("mailto:");
             if !outside && !path.is_empty() && !workspace::root().join(folder).join(path).exists() {
-                findings.add(file, number, format!("the link {link} leads nowhere"));
+                findings.add(file, number, format!("the link {link} is broken"));
             }
         }
         let about_the_whole = !file.path.contains('/') || file.path.starts_with("docs/");

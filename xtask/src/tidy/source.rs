@@ -8,7 +8,11 @@ const FILE_LINES_MAX: usize = 600;
 
 pub(super) fn check(file: &File, findings: &mut Findings) {
     if !file.text.starts_with("//! ") && !is_test_file(file) {
-        findings.add(file, 0, "begin the file with //! and its one job");
+        findings.add(
+            file,
+            0,
+            "begin the file with a //! comment that states its purpose",
+        );
     }
     for (number, line) in file.text.lines().enumerate() {
         if line.chars().count() > LINE_CHARS_MAX && !is_table_row(line) {

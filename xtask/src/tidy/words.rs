@@ -13,12 +13,9 @@ const BANNED: &[(&str, &str)] = &[
     (concat!("todo", "!("), "write it"),
     (concat!("unimplemented", "!("), "write it"),
     (concat!("dbg", "!("), "remove it"),
-    (concat!("/ro", "ot/"), "no path of one machine"),
-    (concat!("/wo", "rk/"), "no path of one machine"),
-    (
-        concat!("#[ign", "ore"),
-        "a test that does not run is not a test",
-    ),
+    (concat!("/ro", "ot/"), "remove this machine-specific path"),
+    (concat!("/wo", "rk/"), "remove this machine-specific path"),
+    (concat!("#[ign", "ore"), "make the test run, or remove it"),
 ];
 
 pub(super) fn check(file: &File, findings: &mut Findings) {

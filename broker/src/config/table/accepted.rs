@@ -36,7 +36,7 @@ pub const REMOVED: &str = "Apache Kafka removed it in version 4.0 or earlier.";
 #[rustfmt::skip]
 pub const GROUPS: &[Group] = &[
     Group {
-        reason: "Groups are of the classic kind; the newer consumer protocol is not supported yet.",
+        reason: "Groups use the classic protocol. The new consumer protocol is not supported yet.",
         keys: &[
             ("group.consumer.assignment.interval.ms", INT, Some("1000")),
             ("group.consumer.assignors", LIST, Some("uniform,range")),
@@ -58,8 +58,8 @@ pub const GROUPS: &[Group] = &[
         ],
     },
     Group {
-        reason: "The leader of a partition always asks whether the partition belongs to the \
-                 transaction, and repeats the question by itself.",
+        reason: "The leader always verifies that a partition belongs to the transaction, and \
+                 retries this check automatically.",
         keys: &[
             ("add.partitions.to.txn.retry.backoff.max.ms", INT, Some("100")),
             ("add.partitions.to.txn.retry.backoff.ms", INT, Some("20")),
@@ -67,7 +67,7 @@ pub const GROUPS: &[Group] = &[
         ],
     },
     Group {
-        reason: "Transactions in two phases are not supported.",
+        reason: "Transactions with two-phase commit are not supported.",
         keys: &[("transaction.two.phase.commit.enable", BOOLEAN, Some("false"))],
     },
     Group {
@@ -127,7 +127,7 @@ pub const GROUPS: &[Group] = &[
         ],
     },
     Group {
-        reason: "The metadata quorum and the hand-over at a stop have fixed settings.",
+        reason: "The metadata quorum and the controlled shutdown have fixed settings.",
         keys: &[
             ("controlled.shutdown.enable", BOOLEAN, Some("true")),
             ("controller.quorum.append.linger.ms", INT, Some("25")),
@@ -145,7 +145,7 @@ pub const GROUPS: &[Group] = &[
         ],
     },
     Group {
-        reason: "Copies between brokers need no settings of this kind.",
+        reason: "Replication in Odradek does not need this setting.",
         keys: &[
             ("alter.log.dirs.replication.quota.window.num", INT, Some("11")),
             ("alter.log.dirs.replication.quota.window.size.seconds", INT, Some("1")),
@@ -161,7 +161,7 @@ pub const GROUPS: &[Group] = &[
         ],
     },
     Group {
-        reason: "The metadata log has its own, smaller format and bounds.",
+        reason: "The metadata log has its own, smaller format and its own limits.",
         keys: &[
             ("metadata.log.max.record.bytes.between.snapshots", LONG, Some("20971520")),
             ("metadata.log.max.snapshot.interval.ms", LONG, Some("3600000")),
@@ -177,7 +177,7 @@ pub const GROUPS: &[Group] = &[
         keys: &[("log.cleaner.io.buffer.size", INT, Some("524288"))],
     },
     Group {
-        reason: "Batches are stored as the producer compressed them.",
+        reason: "The broker stores batches with the producer's compression.",
         keys: &[
             ("compression.gzip.level", Kind::UnsetOrInt(1, 9), Some("-1")),
             ("compression.lz4.level", Kind::Int(1, 17), Some("9")),
@@ -186,15 +186,15 @@ pub const GROUPS: &[Group] = &[
         ],
     },
     Group {
-        reason: "Quotas are set with `kafka-configs.sh`, also those on new connections. There are \
-                 no plug-ins, and no other limits for single addresses.",
+        reason: "Set quotas with `kafka-configs.sh`, including connection rate quotas. Quota \
+                 plug-ins and other limits for individual IP addresses are not supported.",
         keys: &[
             ("client.quota.callback.class", CLASS, None),
             ("max.connections.per.ip.overrides", TEXT, Some("")),
         ],
     },
     Group {
-        reason: "Metrics are always on, in Prometheus form, on the admin port.",
+        reason: "Metrics are always on, in Prometheus format, on the admin port.",
         keys: &[
             ("kafka.metrics.polling.interval.secs", INT, Some("10")),
             ("kafka.metrics.reporters", LIST, Some("")),
@@ -237,7 +237,8 @@ pub const GROUPS: &[Group] = &[
         ],
     },
     Group {
-        reason: "SASL is built in: no Java classes, Kerberos, delegation tokens or assertions.",
+        reason: "SASL is built in. Java classes, Kerberos, delegation tokens and OAuth assertions \
+                 are not supported.",
         keys: &[
             ("delegation.token.expiry.check.interval.ms", LONG, Some("3600000")),
             ("delegation.token.expiry.time.ms", LONG, Some("86400000")),
@@ -281,8 +282,8 @@ pub const GROUPS: &[Group] = &[
         ],
     },
     Group {
-        reason: "TLS is built in and has no providers to choose; names of hosts and users are not \
-                 compared when a certificate changes.",
+        reason: "TLS is built in, so you cannot choose a provider. When a certificate changes, the \
+                 broker does not compare the old and new names (DN and SAN).",
         keys: &[
             ("security.providers", TEXT, None),
             ("ssl.allow.dn.changes", BOOLEAN, Some("false")),

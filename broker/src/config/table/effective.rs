@@ -29,11 +29,11 @@ const fn key(
 
 /// The keys under the headings of the documentation.
 pub const SECTIONS: &[(&str, &[Key])] = &[
-    ("Who this node is", IDENTITY),
-    ("Where clients reach it", LISTENERS),
-    ("Who clients are", security::KEYS),
+    ("Node identity", IDENTITY),
+    ("Listeners", LISTENERS),
+    ("TLS, SASL and ACLs", security::KEYS),
     ("Sockets, threads and memory", RESOURCES),
-    ("Brokers of one cluster", CLUSTER),
+    ("Heartbeats and leader balance", CLUSTER),
     ("Topics", TOPICS),
     ("The log", log::KEYS),
     ("Producers and consumers", CLIENTS),
@@ -49,28 +49,28 @@ const IDENTITY: &[Key] = &[
         "node.id",
         COUNT,
         Some("1"),
-        "The number by which clients and peers know this node. It is written into the data \
-         folder; a folder of another node is refused. Kafka has no default.",
+        "The id of this node, for clients and other nodes. It is stored in the data folder, and \
+         the broker refuses the folder of another node. Kafka has no default.",
     ),
     key(
         "broker.id",
         Kind::Int(-1, i32::MAX),
         Some("-1"),
-        "The older name of `node.id`. When both are written they must agree. `-1` means unset.",
+        "The older name of `node.id`. If both are set, they must be equal. `-1` means unset.",
     ),
     key(
         "process.roles",
         Kind::ChoiceList(&["broker", "controller"]),
         Some("broker,controller"),
-        "What this process does. A `controller` votes on the cluster's metadata; a process that is \
-         only a `broker` follows the controllers. `controller` alone is not supported yet. Kafka \
-         has no default.",
+        "The roles of this process. A `controller` votes in the metadata quorum. A process that is \
+         only a `broker` reads the metadata from the controllers. `controller` alone is not \
+         supported yet. Kafka has no default.",
     ),
     key(
         "broker.rack",
         Kind::Text,
         None,
-        "The rack or zone this node stands in, handed to clients in Metadata.",
+        "The rack or zone of this node. Clients get it in Metadata responses.",
     ),
 ];
 
@@ -80,17 +80,17 @@ const LISTENERS: &[Key] = &[
         Kind::List,
         Some("PLAINTEXT://127.0.0.1:9092"),
         "The addresses the broker listens on, as `NAME://host:port`. An empty host or `0.0.0.0` \
-         listens on every interface and then needs `advertised.listeners`. Port `0` takes any \
-         free port. Kafka listens on every interface.",
+         means every interface, and needs `advertised.listeners`. Port `0` takes any free port. \
+         Kafka's default is every interface.",
     )
     .while_running(),
     key(
         "advertised.listeners",
         Kind::List,
         None,
-        "The addresses clients are told to dial, as `NAME://host:port`, for the listeners of the \
-         same names. Unset: the addresses of `listeners`; a listener on port `0` then advertises \
-         the port it got.",
+        "The addresses that clients are told to connect to, as `NAME://host:port`. Each belongs to \
+         the listener with the same name. If unset, the addresses of `listeners` are used. A \
+         listener on port `0` then advertises its actual port.",
     )
     .while_running(),
     key(
@@ -107,21 +107,21 @@ const LISTENERS: &[Key] = &[
         "inter.broker.listener.name",
         Kind::Text,
         None,
-        "The listener brokers use among themselves. Unset: the listener whose protocol is \
-         `security.inter.broker.protocol`.",
+        "The listener for connections between brokers. If unset, brokers use the listener whose \
+         protocol is `security.inter.broker.protocol`.",
     ),
     key(
         "security.inter.broker.protocol",
         Kind::Choice(&["PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]),
         Some("PLAINTEXT"),
-        "The protocol by which the inter-broker listener is found when it is not named. It must \
-         not be set together with `inter.broker.listener.name`.",
+        "Selects the inter-broker listener by its security protocol. Do not set it together with \
+         `inter.broker.listener.name`.",
     ),
     key(
         "controller.listener.names",
         Kind::List,
         Some("CONTROLLER"),
-        "The listeners reserved for the metadata quorum; the first one that `listeners` has is used. \
+        "The listeners reserved for the metadata quorum. The first of them in `listeners` is used. \
          Kafka has no default.",
     ),
     key(
@@ -129,9 +129,9 @@ const LISTENERS: &[Key] = &[
         Kind::List,
         Some(""),
         "The nodes of the metadata quorum, as `host:port` of their controller listeners. With \
-         several, the data folder has to be formatted before the first start \
-         (`kafka-storage.sh format`), which says who votes. A broker that does not vote finds the \
-         controllers here, and needs one that answers.",
+         several nodes, format the data folder before the first start (`kafka-storage.sh format`). \
+         Formatting sets the voters. A broker that does not vote finds the controllers at these \
+         addresses, and at least one must answer.",
     ),
     key(
         "controller.quorum.voters",
@@ -143,33 +143,35 @@ const LISTENERS: &[Key] = &[
         "admin.listener",
         Kind::Text,
         Some("127.0.0.1:9644"),
-        "Odradek's own: `host:port` of the HTTP admin port (`/livez`, `/readyz`, `/metrics`, \
+        "Odradek only: `host:port` of the HTTP admin port (`/livez`, `/readyz`, `/metrics`, \
          `/v1/broker`, `/v1/brokers/{id}`, `/v1/cluster`, `/v1/restart-safety`, \
-         `/v1/groups/{id}`). Port `0` takes any free port; an empty value switches it off.",
+         `/v1/groups/{id}`). Port `0` takes any free port. An empty value disables the admin port.",
     ),
     key(
         "admin.token.file",
         Kind::Text,
         None,
-        "Odradek's own: a file with the secret that changes through the admin port need, as \
-         `Authorization: Bearer SECRET`. Without it, only programs on the same machine can change \
-         something there, and only if the port listens on loopback. With an authorizer every path \
-         except `/livez`, `/readyz` and `/metrics` needs the secret, for reading too.",
+        "Odradek only: a file with the secret of the admin port. Requests that change something \
+         must send it as `Authorization: Bearer SECRET`. Without this file, only programs on the \
+         same machine can make changes, and only if the port listens on loopback. With an \
+         authorizer, every path except `/livez`, `/readyz` and `/metrics` needs the secret, also \
+         for reading.",
     ),
     key(
         "admin.ssl.enable",
         Kind::Boolean,
         Some("false"),
-        "Odradek's own: whether the admin port speaks HTTPS, with the `ssl.*` keys or those behind \
-         `listener.name.admin.`. Plain HTTP then serves only `/livez`, `/readyz` and `/metrics`.",
+        "Odradek only: whether the admin port uses HTTPS. It uses the `ssl.*` keys, with or \
+         without the prefix `listener.name.admin.`. Plain HTTP then serves only `/livez`, \
+         `/readyz` and `/metrics`.",
     ),
     key(
         "admin.bootstrap",
         Kind::Boolean,
         Some("false"),
-        "Odradek's own: whether a node without a formatted data folder waits until \
-         `POST /v1/bootstrap` at the admin port tells it its cluster, as the Kubernetes operator \
-         does.",
+        "Odradek only: whether a node without a formatted data folder waits for `POST \
+         /v1/bootstrap` on the admin port. This request tells the node which cluster it belongs \
+         to. The Kubernetes operator sends it.",
     ),
 ];
 
@@ -178,88 +180,93 @@ const RESOURCES: &[Key] = &[
         "num.network.threads",
         Kind::Int(1, 256),
         Some("2"),
-        "Threads that run the connections and requests. They never block on a disk. Kafka: 3.",
+        "The number of threads that handle connections and requests. They never block on a disk. \
+         Kafka's default is `3`.",
     ),
     key(
         "num.io.threads",
         Kind::Int(1, 256),
         Some("4"),
-        "Threads that may block on the disk: appends, flushes, reads outside the page cache. \
-         Kafka: 8.",
+        "The number of threads that may block on the disk: for appends, flushes and reads outside \
+         the page cache. Kafka's default is `8`.",
     ),
     key(
         "socket.request.max.bytes",
         POSITIVE,
         Some("104857600"),
-        "The largest request in bytes. A longer one closes the connection before any of it is \
-         read.",
+        "The maximum size of a request in bytes. The broker does not read a larger request, and \
+         closes the connection.",
     ),
     key(
         "queued.max.request.bytes",
         Kind::Long(-1, i64::MAX),
         Some("16777216"),
-        "The budget in bytes for requests in memory, over all connections. When it is used up, \
-         sockets are not read until some requests are answered, but for one request at a time, \
-         so that one larger than the whole budget passes too. Requests and answers together stay \
-         within twice the budget and one request of `socket.request.max.bytes`. `-1` removes the \
-         bound. Kafka: `-1`.",
+        "The memory limit for the requests of all connections, in bytes. At the limit, the broker \
+         stops reading from sockets until some requests are answered. It still reads one request \
+         at a time, so a request larger than the limit is served too. Requests and responses \
+         together use at most twice the limit, plus one request of `socket.request.max.bytes`. \
+         `-1` means no limit. Kafka's default is `-1`.",
     ),
     key(
         "socket.send.buffer.bytes",
         Kind::Int(-1, i32::MAX),
         Some("-1"),
-        "The send buffer of a connection in bytes. `-1` leaves it to the operating system. \
-         Kafka: 102400, which also switches off the kernel's own tuning.",
+        "The send buffer of a connection in bytes. With `-1`, the operating system chooses the \
+         size. Kafka's default is `102400`, which also disables the kernel's automatic tuning.",
     ),
     key(
         "socket.receive.buffer.bytes",
         Kind::Int(-1, i32::MAX),
         Some("-1"),
-        "The receive buffer of a connection in bytes. `-1` leaves it to the operating system. \
-         Kafka: 102400.",
+        "The receive buffer of a connection in bytes. With `-1`, the operating system chooses the \
+         size. Kafka's default is `102400`.",
     ),
     key(
         "socket.listen.backlog.size",
         POSITIVE,
         Some("1024"),
-        "Connections the kernel may hold that are not accepted yet. Kafka: 50.",
+        "The maximum number of connections that wait in the kernel until the broker accepts them. \
+         Kafka's default is `50`.",
     ),
     key(
         "max.connections",
         POSITIVE,
         Some("2147483647"),
-        "Connections at once over all listeners. Further ones are closed when they arrive. Kafka \
-         allows 0, which would keep out whoever could undo it.",
+        "The maximum number of open connections on all listeners together. Further connections are \
+         closed at once. Unlike in Kafka, `0` is not allowed, because nobody could then connect to \
+         change it back.",
     )
     .while_running(),
     key(
         "max.connections.per.ip",
         POSITIVE,
         Some("2147483647"),
-        "Connections at once from one address. Further ones are closed when they arrive.",
+        "The maximum number of open connections from one IP address. Further connections are \
+         closed at once.",
     )
     .while_running(),
     key(
         "max.connection.creation.rate",
         POSITIVE,
         Some("2147483647"),
-        "New connections per second over all listeners. Further ones wait. The controller \
-         listener is exempt, and so is the inter-broker listener if clients have another one.",
+        "The maximum number of new connections per second on all listeners together. Further \
+         connections wait. The limit does not apply to the controller listener. It does not apply \
+         to the inter-broker listener if clients have another listener.",
     )
     .while_running(),
     key(
         "connections.max.idle.ms",
         LONG,
         Some("600000"),
-        "A connection without a request for this many milliseconds is closed. `-1` or less: \
-         never.",
+        "The broker closes a connection after this many milliseconds without a request. `-1` or \
+         less means never.",
     ),
     key(
         "socket.stall.timeout.ms",
         PERIOD_MS,
         Some("30000"),
-        "Odradek's own: a connection is closed when a request that has begun to arrive, or an \
-         answer that has begun to leave, makes no progress for this many milliseconds.",
+        "Odradek only: the broker closes a connection if a partly received request or a partly \
+         sent response makes no progress for this many milliseconds.",
     ),
 ];
 
@@ -268,29 +275,30 @@ const CLUSTER: &[Key] = &[
         "broker.heartbeat.interval.ms",
         POSITIVE,
         Some("250"),
-        "How often this broker tells the active controller that it lives. Kafka's default is \
+        "How often this broker sends a heartbeat to the active controller. Kafka's default is \
          `2000`.",
     ),
     key(
         "broker.session.timeout.ms",
         POSITIVE,
         Some("3000"),
-        "How long a broker may be silent before others take over what it led. A broker whose \
-         process has ended is replaced at once. Kafka's default is `9000`.",
+        "How long a broker may send no heartbeat before other brokers become the leaders of its \
+         partitions. If its process has ended, they take over at once. Kafka's default is `9000`.",
     ),
     key(
         "auto.leader.rebalance.enable",
         Kind::Boolean,
         Some("true"),
-        "Whether a partition goes back to its first replica once that one is in sync again.",
+        "Whether the preferred replica of a partition (the first in its list) becomes the leader \
+         again when it is back in sync.",
     ),
     key(
         "leader.imbalance.check.interval.seconds",
         Kind::Long(1, i64::MAX),
         Some("10"),
-        "How often the active controller looks for such partitions. A broker must have served \
-         since the previous check. Kafka's default is `300`, and Kafka leaves small imbalances \
-         alone.",
+        "How often the active controller looks for partitions whose preferred replica can lead \
+         again. The broker of that replica must have been serving since the previous check. \
+         Kafka's default is `300`, and Kafka ignores small imbalances.",
     ),
 ];
 
@@ -299,7 +307,7 @@ const TOPICS: &[Key] = &[
         "auto.create.topics.enable",
         Kind::Boolean,
         Some("true"),
-        "Whether a topic that a client asks for by name is created when it does not exist.",
+        "Whether the broker creates a missing topic when a client asks for it by name.",
     ),
     key(
         "delete.topic.enable",
@@ -311,34 +319,35 @@ const TOPICS: &[Key] = &[
         "max.request.partition.size.limit",
         POSITIVE,
         Some("2000"),
-        "Partitions in one page of DescribeTopicPartitions; clients ask for the next page.",
+        "The maximum number of partitions in one DescribeTopicPartitions response. Clients ask \
+         again for the next page.",
     ),
     key(
         "num.partitions",
         POSITIVE,
         Some("1"),
-        "Partitions of a topic that is created without saying how many.",
+        "The default number of partitions for new topics.",
     ),
     key(
         "default.replication.factor",
         POSITIVE,
         Some("1"),
-        "Replicas of a topic that is created without saying how many.",
+        "The default replication factor for new topics.",
     ),
     key(
         "min.insync.replicas",
         POSITIVE,
         Some("1"),
-        "In-sync replicas a produce with acks=all needs to be accepted. Topic key: \
-         `min.insync.replicas`.",
+        "The minimum number of in-sync replicas for a produce request with acks=all. With fewer, \
+         the request is refused. Topic key: `min.insync.replicas`.",
     )
     .while_running(),
     key(
         "message.max.bytes",
         COUNT,
         Some("1048588"),
-        "The largest record batch in bytes, as sent, compression included. Topic key: \
-         `max.message.bytes`.",
+        "The maximum size of a record batch in bytes, as the producer sends it (after \
+         compression). Topic key: `max.message.bytes`.",
     )
     .while_running(),
 ];
@@ -355,14 +364,14 @@ const CLIENTS: &[Key] = &[
         "fetch.max.bytes",
         Kind::Int(1024, i32::MAX),
         Some("57671680"),
-        "The most bytes one fetch answers, whatever the client asks.",
+        "The maximum number of bytes in one fetch response, even if the client asks for more.",
     ),
     key(
         "max.incremental.fetch.session.cache.slots",
         COUNT,
         Some("1000"),
-        "Fetch sessions remembered at once. A client without one sends its whole list of \
-         partitions each time.",
+        "The maximum number of fetch sessions that the broker keeps. A client without a session \
+         sends its whole list of partitions in each fetch.",
     ),
 ];
 
@@ -374,66 +383,69 @@ const REPLICAS: &[Key] = &[
         "replica.lag.time.max.ms",
         PERIOD_MS,
         Some("30000"),
-        "A follower that has lacked something for longer than this many milliseconds leaves the \
-         in-sync replicas, so that commits go on without it. It is noticed after half as long \
-         again at the latest.",
+        "A follower that is behind the leader for more than this many milliseconds is removed from \
+         the in-sync replicas, so that commits continue without it. The leader notices this after \
+         at most 1.5 times this time.",
     ),
     key(
         "replica.selector.class",
         Kind::Choice(&[RACK_AWARE]),
         None,
-        "Set it to let consumers read from a replica in their own rack: leaders then send those that \
-         have a `client.rack` to an in-sync replica on a broker with that `broker.rack`.",
+        "Set it to let consumers read from a replica in their own rack. The leader then directs a \
+         consumer with a `client.rack` to an in-sync replica whose broker has the same \
+         `broker.rack`.",
     ),
     key(
         "replica.fetch.wait.max.ms",
         COUNT,
         Some("500"),
-        "How long the leader lets a follower's fetch wait for something new, in milliseconds. \
-         Neither commits nor elections wait for it.",
+        "How long a follower's fetch may wait on the leader for new data, in milliseconds. This \
+         wait does not delay commits or elections.",
     ),
     key(
         "replica.fetch.min.bytes",
         COUNT,
         Some("1"),
-        "Bytes of new records that are worth an answer to a follower before that time.",
+        "The leader answers a follower's fetch before `replica.fetch.wait.max.ms` ends if it has \
+         this many bytes of new records.",
     ),
     key(
         "replica.fetch.max.bytes",
         COUNT,
         Some("1048576"),
-        "Bytes of records that a follower asks for in one partition at a time. A larger batch \
-         comes all the same.",
+        "How many bytes of records a follower asks for per partition in one fetch. A larger batch \
+         is still sent.",
     ),
     key(
         "replica.fetch.response.max.bytes",
         COUNT,
         Some("10485760"),
-        "Bytes of records in one answer to a follower, a first batch that is larger excepted. \
-         For each leader that it copies, a broker has at most two answers in memory.",
+        "The maximum bytes of records in one fetch response to a follower. A larger first batch is \
+         still sent. A broker keeps at most two responses in memory for each leader that it \
+         fetches from.",
     ),
     key(
         "replica.fetch.backoff.ms",
         POSITIVE,
         Some("1000"),
-        "The longest pause before a follower asks again after an error, in milliseconds. The \
-         first one is 10, and each is twice the one before.",
+        "The longest pause before a follower fetches again after an error, in milliseconds. The \
+         pause starts at 10 and doubles each time.",
     ),
     key(
         "leader.replication.throttled.rate",
         Kind::Long(0, i64::MAX),
         Some("9223372036854775807"),
-        "Bytes per second that this broker sends at most to replicas that lack committed records, \
-         of the partitions that `leader.replication.throttled.replicas` names. Something is sent \
-         every ten seconds, however low the rate is.",
+        "The maximum bytes per second that this broker sends to replicas that lack committed \
+         records. It applies to the partitions in `leader.replication.throttled.replicas`. Even at \
+         a very low rate, the broker sends some data every ten seconds.",
     )
     .while_running(),
     key(
         "follower.replication.throttled.rate",
         Kind::Long(0, i64::MAX),
         Some("9223372036854775807"),
-        "The same for what this broker receives, of the partitions that \
-         `follower.replication.throttled.replicas` names.",
+        "Like `leader.replication.throttled.rate`, but for the bytes that this broker receives. It \
+         applies to the partitions in `follower.replication.throttled.replicas`.",
     )
     .while_running(),
 ];
@@ -449,22 +461,22 @@ const GROUPS: &[Key] = &[
         "group.max.session.timeout.ms",
         POSITIVE,
         Some("1800000"),
-        "The longest session timeout that a group member may ask for, in milliseconds. A member \
-         that dies is missed for as long as it asked for.",
+        "The longest session timeout that a group member may ask for, in milliseconds. If a member \
+         dies, the group waits for it until its session timeout ends.",
     ),
     key(
         "group.initial.rebalance.delay.ms",
         COUNT,
         Some("3000"),
         "How long the first rebalance of an empty group waits for more members, in milliseconds. \
-         It waits again for each that comes, up to the members' rebalance timeout. `0` suits \
-         development; with many members it costs a rebalance for each.",
+         Each new member extends the wait, up to the members' rebalance timeout. `0` is good for \
+         development, but then each new member causes a rebalance.",
     ),
     key(
         "group.max.size",
         POSITIVE,
         Some("2147483647"),
-        "Members that a group may have.",
+        "The maximum number of members in a group.",
     ),
 ];
 
@@ -473,55 +485,57 @@ const OFFSETS: &[Key] = &[
         "offsets.topic.num.partitions",
         POSITIVE,
         Some("50"),
-        "Partitions of `__consumer_offsets`, which is created when the first group appears. Where \
-         a group is kept depends on it, so it has no effect once the topic exists.",
+        "The number of partitions of `__consumer_offsets`. The topic is created when the first \
+         group appears. The number decides which partition stores a group, so the key has no \
+         effect once the topic exists.",
     ),
     key(
         "offsets.topic.replication.factor",
         Kind::Short(1, i16::MAX),
         Some("3"),
-        "Replicas of `__consumer_offsets`. A cluster with fewer brokers at that moment gives it \
-         one on each, and one on each new broker until there are enough.",
+        "The replication factor of `__consumer_offsets`. If the cluster has fewer brokers when the \
+         topic is created, each broker gets one replica. Each new broker then gets one too, until \
+         there are enough.",
     ),
     key(
         "offsets.topic.segment.bytes",
         SEGMENT_BYTES,
         Some("104857600"),
-        "Segment size of `__consumer_offsets`. Small segments are compacted sooner, and so \
-         replayed faster.",
+        "The segment size of `__consumer_offsets`. Small segments are compacted sooner, so the \
+         topic loads faster.",
     ),
     key(
         "offsets.topic.compression.codec",
         Kind::Int(0, 4),
         Some("0"),
-        "How the broker compresses what it writes to `__consumer_offsets`: 0 not at all, 1 gzip, \
-         2 snappy, 3 lz4, 4 zstd.",
+        "The compression of the broker's writes to `__consumer_offsets`: 0 none, 1 gzip, 2 snappy, \
+         3 lz4, 4 zstd.",
     ),
     key(
         "offset.metadata.max.bytes",
         COUNT,
         Some("4096"),
-        "The longest metadata that a client may keep with a committed offset, in characters as \
-         Kafka counts them.",
+        "The maximum length of the metadata that a client stores with a committed offset. It is \
+         counted in characters, as in Kafka.",
     ),
     key(
         "offsets.commit.timeout.ms",
         POSITIVE,
         Some("5000"),
-        "How long the answer to a commit waits for the log, in milliseconds.",
+        "How long an offset commit waits for its write to the log, in milliseconds.",
     ),
     key(
         "offsets.load.buffer.size",
         POSITIVE,
         Some("5242880"),
-        "Bytes read at once while committed offsets are loaded.",
+        "How many bytes the broker reads at a time when it loads committed offsets.",
     ),
     key(
         "offsets.retention.minutes",
         POSITIVE,
         Some("10080"),
-        "How long committed offsets outlive their use: counted from when their group lost its \
-         last member, or from the commit where a consumer assigns partitions to itself.",
+        "How long committed offsets are kept after their group lost its last member. If a consumer \
+         assigns partitions to itself, the time counts from the commit.",
     ),
     key(
         "offsets.retention.check.interval.ms",

@@ -5,10 +5,10 @@
 
 use super::{Key, Kind, Status, Update};
 
-const NO_GENERAL_JAAS: &str = "users belong to a listener and a mechanism; write \
+const NO_GENERAL_JAAS: &str = "users are set per listener and mechanism; use \
      listener.name.NAME.plain.sasl.jaas.config";
-const NO_PROVIDERS: &str = "values are taken as written and ${…} is not resolved; write the \
-     values themselves";
+const NO_PROVIDERS: &str = "config providers are not supported, so ${…} is not resolved; write \
+     the values directly";
 const NO_TIERING: &str = "tiered storage is not supported; remove the line";
 
 const fn refused(
@@ -41,33 +41,33 @@ pub const KEYS: &[Key] = &[
         "early.start.listeners",
         Kind::List,
         None,
-        "every listener opens once the broker can serve; remove the line",
+        "all listeners open when the broker is ready; remove the line",
     ),
     refused(
         "metadata.log.dir",
         Kind::Text,
         None,
-        "the metadata log lives in the first folder of log.dirs; remove the line",
+        "the metadata log is always in the first folder of log.dirs; remove the line",
     ),
     refused(
         "cordoned.log.dirs",
         Kind::List,
         Some(""),
-        "a broker is cordoned while it runs, with kafka-configs.sh; remove the line",
+        "use kafka-configs.sh to cordon a running broker; remove the line",
     )
     .while_running(),
     refused(
         "broker.drained",
         Kind::Boolean,
         Some("false"),
-        "a broker is drained while it runs, with kafka-configs.sh; remove the line",
+        "use kafka-configs.sh to drain a running broker; remove the line",
     )
     .while_running(),
     refused(
         "broker.leaving",
         Kind::Boolean,
         Some("false"),
-        "a broker is removed while the cluster runs, with `odradek broker remove`; remove the line",
+        "use `odradek broker remove` to remove a broker from a running cluster; remove the line",
     )
     .while_running(),
     refused(

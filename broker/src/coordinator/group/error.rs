@@ -36,7 +36,7 @@ pub(crate) enum GroupError {
     #[error("another member has taken over the instance id")]
     FencedInstance,
     /// The member is in another generation.
-    #[error("the generation is not the group's")]
+    #[error("the generation is not the current generation of the group")]
     IllegalGeneration,
     /// The member must join again.
     #[error("the group is rebalancing")]

@@ -230,7 +230,7 @@ impl Group {
             return;
         }
         let why = if member.is_new {
-            "its first JoinGroup waited for too long".to_owned()
+            "its first JoinGroup request timed out".to_owned()
         } else {
             format!("no heartbeat for {} ms", member.session_timeout.as_millis())
         };

@@ -168,17 +168,17 @@ fn append(shard: &Arc<Shard>, forgotten: Vec<Forgotten>) {
                     group.forget(&forgetting);
                 }
                 match (positions, groups) {
-                    (0, _) => tracing::info!(partition, groups, "empty groups forgotten"),
+                    (0, _) => tracing::info!(partition, groups, "empty groups deleted"),
                     (_, 0) => tracing::info!(partition, positions, "offsets expired"),
                     _ => tracing::info!(
                         partition,
                         positions,
                         groups,
-                        "offsets expired, and empty groups forgotten"
+                        "offsets expired, and empty groups deleted"
                     ),
                 }
             }
-            Err(error) => tracing::warn!(partition, %error, "offsets could not expire"),
+            Err(error) => tracing::warn!(partition, %error, "cannot delete expired offsets"),
         }
     });
     // No caller waits for the append.

@@ -141,7 +141,11 @@ impl Markers {
                     Ok(()) => marked.push(partition),
                     Err(error) => {
                         let is_outdated = error.refusal().is_some_and(is_outdated);
-                        tracing::debug!(%partition, error = %ErrorChain(&error), "no marker");
+                        tracing::debug!(
+                            %partition,
+                            error = %ErrorChain(&error),
+                            "marker not written"
+                        );
                         marked.extend(is_outdated.then_some(partition));
                     }
                 }
@@ -151,7 +155,7 @@ impl Markers {
         match self.ask(leader, lane, &partitions, end).await {
             Ok(marked) => marked,
             Err(error) => {
-                tracing::debug!(%leader, %error, "a leader was not told the end of a transaction");
+                tracing::debug!(%leader, %error, "cannot send transaction markers to a leader");
                 Vec::new()
             }
         }
@@ -193,7 +197,7 @@ impl Markers {
         });
         let marked = results.filter(|(partition, code)| {
             if code.is_error() {
-                tracing::debug!(%partition, %leader, %code, "no marker");
+                tracing::debug!(%partition, %leader, %code, "marker not written");
             }
             matches!(code, ErrorCode::None | ErrorCode::InvalidProducerEpoch)
         });
@@ -258,7 +262,7 @@ impl Decided {
                 Ok(()) | Err(TransactionError::Refused(Refusal::InvalidState)) => return,
                 Err(error) => {
                     let (id, error) = (&*self.id, ErrorChain(&error));
-                    tracing::debug!(transactional_id = id, %error, "not completed yet");
+                    tracing::debug!(transactional_id = id, %error, "cannot complete yet");
                 }
             }
             sleep(pause).await;
@@ -278,7 +282,7 @@ async fn store_again(shard: &Arc<TransactionShard>, id: &str) {
         let Err(error) = outcome else {
             return;
         };
-        tracing::debug!(transactional_id = id, error = %ErrorChain(&error), "not taken over yet");
+        tracing::debug!(transactional_id = id, error = %ErrorChain(&error), "cannot take over yet");
         sleep(pause).await;
         pause = (2 * pause).min(pause_max);
     }

@@ -372,7 +372,7 @@ impl Transactions {
     async fn next_producer_id(&self) -> Result<i64, TransactionError> {
         let next = self.metadata.next_producer_id().await;
         next.map_err(|error| {
-            tracing::warn!(error = %ErrorChain(&error), "no producer id can be given out");
+            tracing::warn!(error = %ErrorChain(&error), "cannot allocate a producer id");
             TransactionError::NoProducerId
         })
     }

@@ -47,7 +47,7 @@ pub(crate) enum TransactionError {
     #[error("the transaction time-out is out of range")]
     InvalidTimeout,
     /// No producer id can be given out at the moment.
-    #[error("no producer id can be given out")]
+    #[error("cannot allocate a producer id")]
     NoProducerId,
 }
 

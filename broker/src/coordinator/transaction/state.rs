@@ -59,7 +59,7 @@ pub(crate) enum Decision<T> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Refusal {
     /// Another change of this transactional id is in progress. The client should retry.
-    #[error("the last change of the transaction is still being carried out")]
+    #[error("the previous change of the transaction is still in progress")]
     Concurrent,
     /// The transactional id is not known, or has another producer id.
     #[error("the producer id does not belong to the transactional id")]
@@ -68,7 +68,7 @@ pub(crate) enum Refusal {
     #[error("a newer producer uses the transactional id")]
     Fenced,
     /// The transaction's state does not allow the operation.
-    #[error("this cannot be done in the transaction's state")]
+    #[error("the state of the transaction does not allow this operation")]
     InvalidState,
     /// The decision needs a new producer id. The caller repeats the event with one.
     #[error("a new producer id is needed")]

@@ -192,7 +192,8 @@ pub(super) fn set_aside(logs: &Logs, partition: &TopicPartition) -> Result<(), S
     tracing::warn!(
         %partition,
         renamed_to = to,
-        "the metadata knows no such partition on this broker; its directory is kept aside"
+        "the metadata does not assign this partition to this broker; its directory was renamed and \
+         kept"
     );
     Ok(())
 }

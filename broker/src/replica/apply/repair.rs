@@ -39,7 +39,7 @@ impl Applier {
         });
         if let Some(Err(error)) = marked.await {
             let error = ErrorChain(&error);
-            tracing::warn!(%error, "cannot note the recovery: the next start repeats it");
+            tracing::warn!(%error, "cannot mark the recovery as done: the next start repeats it");
         }
     }
 

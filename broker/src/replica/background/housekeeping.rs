@@ -128,7 +128,7 @@ async fn give_back_preallocated(replicas: &Replicas, partition: Arc<Partition>) 
         tracing::warn!(
             partition = %partition.identity(),
             error = %ErrorChain(&error),
-            "cannot give back preallocated space"
+            "cannot release preallocated space"
         );
     }
 }

@@ -169,7 +169,8 @@ impl Partition {
             tracing::warn!(
                 %partition,
                 offset = damaged_from,
-                "records are damaged: another replica takes over, and they are copied from there"
+                "records are damaged: another replica takes over, and this broker copies the \
+                 records from it"
             );
         }
         self.services.resign(partition);

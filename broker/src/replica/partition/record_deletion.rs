@@ -28,7 +28,7 @@ pub(crate) enum DeleteRecordsError {
     #[error("offset {offset} is not between 0 and the high watermark {high_watermark}")]
     OffsetOutOfRange { offset: i64, high_watermark: i64 },
     /// The topic's `cleanup.policy` is only `compact`, so it must keep the last value of every key.
-    #[error("the topic is only compacted")]
+    #[error("the cleanup.policy of the topic is compact, without delete")]
     OnlyCompacted,
     /// The partition was deleted or closed meanwhile.
     #[error("the partition is closed")]

@@ -218,7 +218,7 @@ impl DiskSpace {
             Ok(space) => state.free_bytes = space.free_bytes,
             Err(error) => {
                 // Do not refuse on a guess. If there is no space, the write will fail.
-                tracing::debug!(%error, "the file system does not say how full it is");
+                tracing::debug!(%error, "the file system does not report its free space");
                 state.credit_bytes = LOOK_BYTES_MAX;
                 return;
             }

@@ -98,7 +98,7 @@ async fn carry_all(
         let partitions = count - resigning.len();
         tracing::warn!(
             partitions,
-            "replicas on this broker cannot take records, and leave their in-sync sets"
+            "replicas on this broker cannot store records, so they leave their in-sync sets"
         );
     }
     if !resigning.is_empty() {

@@ -17,7 +17,7 @@ use self::{
 use super::reason;
 use crate::{Outcome, connection::ConnectionOptions, output, usage};
 
-/// Lists, adds and removes access rules.
+/// Lists, adds and removes ACLs.
 #[derive(Debug, clap::Parser)]
 #[command(name = "kafka-acls")]
 #[expect(
@@ -27,16 +27,16 @@ use crate::{Outcome, connection::ConnectionOptions, output, usage};
 pub(crate) struct Options {
     #[command(flatten)]
     connection: ConnectionOptions,
-    /// Add rules.
+    /// Add ACLs.
     #[arg(long)]
     add: bool,
-    /// Remove rules.
+    /// Remove ACLs.
     #[arg(long)]
     remove: bool,
-    /// List rules: all, or those of the resources that are named.
+    /// List all ACLs, or only the ACLs of the given resources.
     #[arg(long)]
     list: bool,
-    /// A topic; * for all. May be repeated, as most options may.
+    /// A topic; * for all. This option and most others may be repeated.
     #[arg(long, value_name = "NAME")]
     topic: Vec<String>,
     /// A consumer group; * for all.
@@ -51,40 +51,40 @@ pub(crate) struct Options {
     /// A delegation token; * for all.
     #[arg(long, value_name = "ID")]
     delegation_token: Vec<String>,
-    /// A user, as the one about whom tokens are made.
+    /// A user as a resource: the owner of delegation tokens.
     #[arg(long, value_name = "PRINCIPAL")]
     user_principal: Vec<String>,
-    /// What the names are: literal, or prefixed for the beginning of names. To list and remove also
-    /// any, and match for every rule that counts for the name.
+    /// How resource names match: literal or prefixed. --list and --remove also accept any (both
+    /// types) and match (every ACL that applies to the name).
     #[arg(long, value_name = "TYPE", default_value = "literal", value_parser = rules::pattern_type)]
     resource_pattern_type: i8,
-    /// What is allowed or denied: Read, Write, Create, Delete, Alter, Describe, ClusterAction,
+    /// The operation to allow or deny: Read, Write, Create, Delete, Alter, Describe, ClusterAction,
     /// DescribeConfigs, AlterConfigs, IdempotentWrite, CreateTokens, DescribeTokens, TwoPhaseCommit
     /// or All.
     #[arg(long, value_name = "OPERATION", value_parser = rules::operation)]
     operation: Vec<i8>,
-    /// Who is allowed, such as User:alice; User:* for everybody.
+    /// The principal to allow, such as User:alice; User:* for everybody.
     #[arg(long, value_name = "PRINCIPAL", value_parser = rules::principal)]
     allow_principal: Vec<String>,
-    /// Who is denied. This wins over everything that is allowed.
+    /// The principal to deny. A deny ACL overrides every allow ACL.
     #[arg(long, value_name = "PRINCIPAL", value_parser = rules::principal)]
     deny_principal: Vec<String>,
-    /// From where those who are allowed may come: an address, a range such as 10.0.0.0/8, or *.
+    /// The host to allow: an address, a range such as 10.0.0.0/8, or *.
     #[arg(long, value_name = "HOST")]
     allow_host: Vec<String>,
-    /// From where those who are denied come.
+    /// The host to deny.
     #[arg(long, value_name = "HOST")]
     deny_host: Vec<String>,
-    /// With --list: only the rules about that principal.
+    /// With --list: only the ACLs of this principal.
     #[arg(long, value_name = "PRINCIPAL", value_parser = rules::principal)]
     principal: Vec<String>,
-    /// What a producer needs: to write, describe and create the topic.
+    /// The ACLs for a producer: Write, Describe and Create on the topic.
     #[arg(long)]
     producer: bool,
-    /// What a consumer needs: to read and describe the topic, and to read the group.
+    /// The ACLs for a consumer: Read and Describe on the topic, and Read on the group.
     #[arg(long)]
     consumer: bool,
-    /// With --producer: to write idempotently, which older brokers ask for apart.
+    /// With --producer: also IdempotentWrite. Older brokers need it for idempotent producers.
     #[arg(long)]
     idempotent: bool,
     /// Do not ask before removing.

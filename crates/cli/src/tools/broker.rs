@@ -38,19 +38,19 @@ enum Command {
         /// The node id of a broker; without one, all are listed.
         id: Option<i32>,
     },
-    /// Give a broker no new replicas.
+    /// Stop placing new replicas on a broker.
     Cordon {
         #[command(flatten)]
         place: Place,
-        /// Its node id.
+        /// The node id of the broker.
         id: i32,
     },
-    /// Let other brokers lead the partitions of a broker, before you work on its machine. The
+    /// Move the leadership of all partitions off a broker, before you work on its machine. The
     /// broker gets no new replicas.
     Drain {
         #[command(flatten)]
         place: Place,
-        /// Its node id.
+        /// The node id of the broker.
         id: i32,
         /// Drain the broker even if it has the only replica of a partition.
         #[arg(long)]
@@ -60,14 +60,14 @@ enum Command {
     Remove {
         #[command(flatten)]
         place: Place,
-        /// Its node id.
+        /// The node id of the broker.
         id: i32,
     },
     /// End a cordon or a drain, or cancel a removal.
     Undrain {
         #[command(flatten)]
         place: Place,
-        /// Its node id.
+        /// The node id of the broker.
         id: i32,
     },
 }
@@ -263,9 +263,9 @@ async fn check_replicas(ports: &mut AdminPorts, id: i32) -> Result<(), Problem> 
         more => format!(" and {more} more"),
     };
     Err(Problem::Refused(format!(
-        "Broker {id} has the only replica of partition {first}{more}, so nobody else can lead there. \
-         Give it another replica (kafka-reassign-partitions.sh), or leave it where it is: --force. \
-         Nothing was changed."
+        "Broker {id} has the only replica of partition {first}{more}, so no other broker can lead \
+         it. Add a replica (kafka-reassign-partitions.sh), or use --force to drain the broker \
+         anyway. Nothing was changed."
     )))
 }
 
@@ -289,7 +289,7 @@ async fn change(place: &Place, id: i32, verb: Verb) -> Result<Outcome, Problem> 
             }
             Next::Stuck => {
                 output::error(&format!(
-                    "{}\nThe cluster goes on once that has changed.",
+                    "{}\nThe cluster continues when this problem is solved.",
                     broker.message
                 ));
                 return Ok(Outcome::Failed);
@@ -300,8 +300,8 @@ async fn change(place: &Place, id: i32, verb: Verb) -> Result<Outcome, Problem> 
             () = sleep(PAUSE) => {}
             outcome = signals.next() => {
                 output::error(&format!(
-                    "The cluster goes on without this program. How far it is: odradek broker status \
-                     {id}. To call it off: odradek broker undrain {id}."
+                    "The operation continues in the cluster. To see the progress: odradek broker \
+                     status {id}. To cancel it: odradek broker undrain {id}."
                 ));
                 return Ok(outcome);
             }

@@ -149,7 +149,7 @@ fn lines(versions: &BrokerVersions) -> Vec<String> {
             Some(served) => {
                 let usable = match versions.usable(api) {
                     Some(version) => format!("usable: {version}"),
-                    None => "unusable: not spoken by this client".to_owned(),
+                    None => "unusable: not supported by this client".to_owned(),
                 };
                 format!("\t{name}({api}): {} [{usable}]", range(*served))
             }
@@ -190,11 +190,11 @@ mod tests {
         for expected in [
             "\tApiVersions(18): 0 to 4 [usable: 4]",
             "\tOffsetDelete(47): 0 [usable: 0]",
-            "\tCreateDelegationToken(38): 0 to 1 [unusable: not spoken by this client]",
+            "\tCreateDelegationToken(38): 0 to 1 [unusable: not supported by this client]",
         ] {
             assert!(lines.iter().any(|line| line == expected), "{expected}");
         }
-        let unknown = "\tUNKNOWN(999): 2 to 3 [unusable: not spoken by this client]";
+        let unknown = "\tUNKNOWN(999): 2 to 3 [unusable: not supported by this client]";
         assert_eq!(lines.last().unwrap(), unknown);
         assert!(APIS.is_sorted());
     }

@@ -12,7 +12,7 @@ use crate::{
 /// The width of the RACK column if no broker has a rack.
 const RACK_WIDTH: usize = 10;
 
-/// Prints the cluster's id or where its brokers listen, or forgets a broker.
+/// Prints the cluster's id or the endpoints of its brokers, or unregisters a broker.
 #[derive(Debug, clap::Parser)]
 #[command(name = "kafka-cluster")]
 pub(crate) struct Options {
@@ -29,23 +29,23 @@ enum Command {
         #[command(flatten)]
         connection: ConnectionOptions,
     },
-    /// Print where the brokers listen.
+    /// Print the endpoints of the brokers.
     #[command(mut_arg("bootstrap_server", |server| server.short('b')))]
     #[command(mut_arg("command_config", |file| file.alias("config")))]
     ListEndpoints {
         #[command(flatten)]
         connection: ConnectionOptions,
-        /// Also the brokers that are registered, but not serving.
+        /// Include fenced brokers: they are registered, but do not serve clients.
         #[arg(long)]
         include_fenced_brokers: bool,
     },
-    /// Forget a broker that is gone for good.
+    /// Unregister a broker that will never return.
     #[command(mut_arg("bootstrap_server", |server| server.short('b')))]
     #[command(mut_arg("command_config", |file| file.alias("config")))]
     Unregister {
         #[command(flatten)]
         connection: ConnectionOptions,
-        /// Its node id.
+        /// The node id of the broker.
         #[arg(long, short = 'i', value_name = "ID")]
         id: i32,
     },

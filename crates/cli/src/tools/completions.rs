@@ -7,10 +7,10 @@ use clap_complete::Shell;
 use super::Tool;
 use crate::{Outcome, output, usage};
 
-/// Prints completions of odradek and of Kafka's scripts, for a shell to read.
+/// Prints shell completions for odradek and for Kafka's scripts.
 ///
-/// bash: `source <(odradek completions bash)` in ~/.bashrc; zsh: the same with zsh, behind
-/// compinit; fish: `odradek completions fish > ~/.config/fish/completions/odradek.fish`.
+/// bash: `source <(odradek completions bash)` in ~/.bashrc; zsh: the same with zsh, after compinit;
+/// fish: `odradek completions fish > ~/.config/fish/completions/odradek.fish`.
 #[derive(Debug, clap::Parser)]
 #[command(name = "odradek completions", bin_name = "odradek completions")]
 pub(crate) struct Options {

@@ -28,30 +28,30 @@ use crate::{
 pub(crate) struct Options {
     #[command(flatten)]
     connection: ConnectionOptions,
-    /// Print what is configured.
+    /// Print the configuration.
     #[arg(long)]
     describe: bool,
-    /// Change it.
+    /// Change the configuration.
     #[arg(long)]
     alter: bool,
-    /// With --describe: every key, and not only what was set while the cluster runs.
+    /// With --describe: all keys, not only the dynamic configuration.
     #[arg(long)]
     all: bool,
     #[command(flatten)]
     entities: Entities,
-    /// With --alter: what to set, as key=value, several separated by commas; a value with commas
-    /// stands in brackets: k1=v1,k2=[v1,v2].
+    /// With --alter: the keys to set, as key=value, separated by commas. Put a value with commas in
+    /// brackets: k1=v1,k2=[v1,v2].
     #[arg(long, value_name = "KEY=VALUE,...")]
     add_config: Option<String>,
-    /// With --alter: a file of what to set, one key=value a line.
+    /// With --alter: a file with the keys to set, one key=value per line.
     #[arg(long, value_name = "FILE", value_parser = properties_file::read)]
     add_config_file: Option<PropertiesFile>,
-    /// With --alter: the keys that get back their defaults, separated by commas.
+    /// With --alter: the keys to reset to their defaults, separated by commas.
     #[arg(long, value_name = "KEY,...")]
     delete_config: Option<String>,
 }
 
-/// Whose configuration it is.
+/// The entities to describe or change.
 #[derive(Debug, Default, clap::Args)]
 #[expect(
     clippy::struct_excessive_bools,
@@ -70,13 +70,13 @@ struct Entities {
     /// A broker, by its id.
     #[arg(long, value_name = "ID")]
     broker: Option<String>,
-    /// What holds for every broker that has no value of its own.
+    /// The defaults for all brokers.
     #[arg(long)]
     broker_defaults: bool,
     /// The loggers of a broker, by its id.
     #[arg(long, value_name = "ID")]
     broker_logger: Option<String>,
-    /// A subscription to metrics of clients, by its name.
+    /// A client metrics subscription, by its name.
     #[arg(long, value_name = "NAME")]
     client_metrics: Option<String>,
     /// A group, by its id.
@@ -85,19 +85,19 @@ struct Entities {
     /// A user, by its name.
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
-    /// Every user that has no quota of its own.
+    /// The default quotas for users.
     #[arg(long)]
     user_defaults: bool,
     /// A client, by its client.id.
     #[arg(long, value_name = "ID")]
     client: Option<String>,
-    /// Every client.id that has no quota of its own.
+    /// The default quotas for client ids.
     #[arg(long)]
     client_defaults: bool,
     /// An IP address.
     #[arg(long, value_name = "ADDRESS")]
     ip: Option<String>,
-    /// Every address that has no quota of its own.
+    /// The default quotas for IP addresses.
     #[arg(long)]
     ip_defaults: bool,
 }

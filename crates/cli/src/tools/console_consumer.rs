@@ -46,35 +46,35 @@ pub(crate) struct Options {
     /// The topic.
     #[arg(long)]
     topic: Option<String>,
-    /// A regular expression: all topics whose whole names match, new ones too.
+    /// Read all topics whose whole name matches this regular expression, including new topics.
     #[arg(long, value_name = "REGEX", alias = "whitelist")]
     include: Option<String>,
-    /// The group to read in and to commit for; without it nothing is committed.
+    /// The consumer group. Without a group, no offsets are committed.
     #[arg(long)]
     group: Option<String>,
-    /// Only this partition, without a group.
+    /// Read only this partition, without a group.
     #[arg(long, requires = "topic", conflicts_with_all = ["include", "group"])]
     partition: Option<i32>,
-    /// Where to begin: an offset, earliest or latest. Needs --partition.
+    /// The start offset: a number, earliest or latest. Needs --partition.
     #[arg(long, requires = "partition", conflicts_with = "from_beginning")]
     #[arg(allow_hyphen_values = true, value_parser = start)]
     offset: Option<Start>,
-    /// Begin at the first record, not after the last, where nothing was committed.
+    /// If a partition has no committed offset, start at its first record instead of its end.
     #[arg(long)]
     from_beginning: bool,
-    /// End after so many records.
+    /// Exit after this number of records.
     #[arg(long, value_name = "COUNT", allow_negative_numbers = true)]
     max_messages: Option<i64>,
-    /// End when no record came for so long.
+    /// Exit if no record arrives within this time.
     #[arg(long, value_name = "MS", allow_negative_numbers = true)]
     timeout_ms: Option<i64>,
-    /// Pass over a record that cannot be shown instead of ending there.
+    /// Skip a record that cannot be printed, instead of exiting.
     #[arg(long)]
     skip_message_on_error: bool,
-    /// read_committed leaves out what was aborted; read_uncommitted if absent.
+    /// read_committed skips the records of aborted transactions. The default is read_uncommitted.
     #[arg(long, value_name = "LEVEL")]
     isolation_level: Option<String>,
-    /// A key of the consumer's configuration, as key=value; may be repeated.
+    /// A consumer property, as key=value; may be repeated.
     #[arg(long, value_name = "KEY=VALUE", value_parser = key_value)]
     command_property: Vec<(String, String)>,
     /// The old name of --command-property.
@@ -87,12 +87,12 @@ pub(crate) struct Options {
 /// How records are shown.
 #[derive(Debug, clap::Args)]
 struct Form {
-    /// The form of the lines: that of Kafka's DefaultMessageFormatter, or its
-    /// NoOpMessageFormatter, which shows nothing.
+    /// The formatter: Kafka's DefaultMessageFormatter, or NoOpMessageFormatter, which prints
+    /// nothing.
     #[arg(long, value_name = "CLASS", default_value = DEFAULT_FORMATTERS[0])]
     #[arg(value_parser = Formatter::find, hide_default_value = true)]
     formatter: Formatter,
-    /// A property of the form: print.timestamp, print.partition, print.offset, print.epoch,
+    /// A formatter property: print.timestamp, print.partition, print.offset, print.epoch,
     /// print.headers, print.key, print.value =true|false; key.separator, line.separator,
     /// headers.separator, null.literal =TEXT; key.deserializer, value.deserializer,
     /// headers.deserializer =CLASS; may be repeated.
@@ -101,14 +101,14 @@ struct Form {
     /// The old name of --formatter-property.
     #[arg(long, hide = true, value_parser = key_value, conflicts_with = "formatter_property")]
     property: Vec<(String, String)>,
-    /// A file of such properties; --formatter-property goes before it.
+    /// A file of formatter properties; --formatter-property overrides it.
     #[arg(long, value_name = "FILE", value_parser = properties_file::read)]
     formatter_config: Option<PropertiesFile>,
-    /// What keys are: StringDeserializer, LongDeserializer and so on, of
+    /// The deserializer for keys: StringDeserializer, LongDeserializer and so on, from
     /// org.apache.kafka.common.serialization.
     #[arg(long, value_name = "CLASS", value_parser = Deserializer::find)]
     key_deserializer: Option<Deserializer>,
-    /// The same for values.
+    /// The deserializer for values; see --key-deserializer.
     #[arg(long, value_name = "CLASS", value_parser = Deserializer::find)]
     value_deserializer: Option<Deserializer>,
 }

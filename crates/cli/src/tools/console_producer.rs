@@ -65,62 +65,64 @@ pub(crate) struct Options {
     /// The old name of --reader-property.
     #[arg(long, hide = true, value_parser = key_value, conflicts_with = "reader_property")]
     property: Vec<(String, String)>,
-    /// A file of such properties; --reader-property goes before it.
+    /// A file of line reader properties; --reader-property overrides it.
     #[arg(long, value_name = "FILE", value_parser = properties_file::read)]
     reader_config: Option<PropertiesFile>,
-    /// How lines are read; there is only one way.
+    /// The line reader class. Only LineMessageReader is supported.
     #[arg(long, value_parser = line_reader, hide = true)]
     line_reader: Option<String>,
-    /// A key of the producer's configuration, as key=value; may be repeated.
+    /// A producer property, as key=value; may be repeated.
     #[arg(long, value_name = "KEY=VALUE", value_parser = key_value)]
     command_property: Vec<(String, String)>,
     /// The old name of --command-property.
     #[arg(long, hide = true, value_parser = key_value, conflicts_with = "command_property")]
     producer_property: Vec<(String, String)>,
-    /// Wait for each record before the next, and end at the first that fails.
+    /// Wait for the acknowledgement of each record before sending the next. Exit at the first
+    /// failure.
     #[arg(long)]
     sync: bool,
     #[command(flatten)]
     tuning: Tuning,
 }
 
-/// Options that stand for keys of the producer's configuration, and go before them.
+/// Options that set producer properties. They override the properties.
 #[derive(Debug, clap::Args)]
 struct Tuning {
     /// How records are compressed: none, gzip, snappy, lz4 or zstd; gzip if no codec is named.
     #[arg(long, value_name = "CODEC", num_args = 0..=1, default_missing_value = "gzip")]
     compression_codec: Option<String>,
-    /// Who has to have a record: 0 nobody, 1 the leader, -1 or all every replica in sync.
+    /// The acknowledgements to wait for (acks): 0 for none, 1 for the leader, -1 or all for all
+    /// in-sync replicas.
     #[arg(long, value_name = "ACKS", allow_hyphen_values = true)]
     request_required_acks: Option<String>,
-    /// Bytes of a batch (batch.size).
+    /// The size of a batch (batch.size).
     #[arg(long, value_name = "BYTES")]
     batch_size: Option<u32>,
-    /// The old name of --batch-size, which it goes before.
+    /// The old name of --batch-size. It overrides --batch-size.
     #[arg(long, hide = true)]
     max_partition_memory_bytes: Option<u32>,
-    /// Bytes of all records that wait (buffer.memory).
+    /// The memory for records that wait to be sent (buffer.memory).
     #[arg(long, value_name = "BYTES")]
     max_memory_bytes: Option<u32>,
-    /// How long a record waits for others of its batch (linger.ms).
+    /// How long a record waits for more records to fill its batch (linger.ms).
     #[arg(long, value_name = "MS")]
     timeout: Option<u64>,
-    /// How long a line waits for a broker or for memory (max.block.ms); 15000 if absent.
+    /// How long a line waits for a broker or for memory (max.block.ms). The default is 15000.
     #[arg(long, value_name = "MS")]
     max_block_ms: Option<u64>,
     /// How long a broker may take to answer (request.timeout.ms).
     #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..))]
     request_timeout_ms: Option<u64>,
-    /// How often a batch is sent again (retries).
+    /// The maximum number of retries for a batch (retries).
     #[arg(long, value_name = "COUNT")]
     message_send_max_retries: Option<u32>,
     /// The pause before a batch is sent again (retry.backoff.ms).
     #[arg(long, value_name = "MS")]
     retry_backoff_ms: Option<u64>,
-    /// After how long what is known of the topic is asked for again (metadata.max.age.ms).
+    /// How often the topic's metadata is refreshed (metadata.max.age.ms).
     #[arg(long, value_name = "MS")]
     metadata_expiry_ms: Option<u64>,
-    /// Taken and not used: the system sizes the buffers of its sockets.
+    /// Ignored: the operating system sets the size of socket buffers.
     #[arg(long, hide = true)]
     socket_buffer_size: Option<u32>,
 }
@@ -184,7 +186,7 @@ pub(crate) async fn run(options: Options) -> Outcome {
         _ = signals.next() => false,
     };
     if !in_time {
-        output::error("ERROR Ended before every record was acknowledged");
+        output::error("ERROR Exited before every record was acknowledged");
     }
     signal
 }
@@ -295,7 +297,7 @@ fn without_end(mut line: Vec<u8>) -> Bytes {
 fn line_reader(name: &str) -> Result<String, String> {
     (name == LINE_READER)
         .then(|| name.to_owned())
-        .ok_or_else(|| format!("no Java class can be loaded; there is only {LINE_READER}"))
+        .ok_or_else(|| format!("this tool cannot load Java classes; use {LINE_READER}"))
 }
 
 fn warn_of_old_names(options: &Options) {

@@ -51,7 +51,7 @@ pub(crate) struct Options {
     /// The topic.
     #[arg(long)]
     topic: Option<String>,
-    /// A regular expression: all topics whose whole names match.
+    /// Read all topics whose whole name matches this regular expression.
     #[arg(long, value_name = "REGEX")]
     include: Option<String>,
     /// How many records to read.
@@ -60,39 +60,39 @@ pub(crate) struct Options {
     /// The old name of --num-records.
     #[arg(long, hide = true)]
     messages: Option<u64>,
-    /// The group to read in; one with a random number if absent.
+    /// The consumer group. The default is a name with a random number.
     #[arg(long)]
     group: Option<String>,
-    /// Begin after the last record, not at the first, where nothing was committed.
+    /// If a partition has no committed offset, start at its end instead of its first record.
     #[arg(long)]
     from_latest: bool,
-    /// Bytes of a partition in one answer (max.partition.fetch.bytes).
+    /// The maximum bytes per partition in one fetch response (max.partition.fetch.bytes).
     #[arg(long, value_name = "BYTES")]
     fetch_size: Option<u32>,
-    /// End when no record came for so long.
+    /// Exit if no record arrives within this time.
     #[arg(long, value_name = "MS", default_value_t = 10_000)]
     timeout: u64,
-    /// How often to tell how it goes, with --show-detailed-stats.
+    /// With --show-detailed-stats: how often to print statistics.
     #[arg(long, value_name = "MS", default_value_t = 5_000)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..))]
     reporting_interval: u64,
-    /// Tell of each interval instead of the whole.
+    /// Print statistics for each interval instead of one summary.
     #[arg(long)]
     show_detailed_stats: bool,
-    /// Leave out the names of the columns.
+    /// Do not print the column names.
     #[arg(long)]
     hide_header: bool,
-    /// How times are written, in letters of Java's SimpleDateFormat; they are in UTC.
+    /// The format of times, as a pattern of Java's SimpleDateFormat. Times are in UTC.
     #[arg(long, value_name = "FORM", default_value = "yyyy-MM-dd HH:mm:ss:SSS")]
     #[arg(value_parser = DateFormat::parse)]
     date_format: DateFormat,
-    /// A key of the consumer's configuration, as key=value; may be repeated.
+    /// A consumer property, as key=value; may be repeated.
     #[arg(long, value_name = "KEY=VALUE", value_parser = key_value)]
     command_property: Vec<(String, String)>,
-    /// Taken for the sake of scripts: this client keeps no metrics.
+    /// Accepted so that existing scripts work. This client has no metrics.
     #[arg(long, hide = true)]
     print_metrics: bool,
-    /// Taken and not used: the system sizes the buffers of its sockets.
+    /// Ignored: the operating system sets the size of socket buffers.
     #[arg(long, hide = true)]
     socket_buffer_size: Option<u32>,
 }

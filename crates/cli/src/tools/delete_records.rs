@@ -23,7 +23,7 @@ const VERSION: i64 = 1;
 pub(crate) struct Options {
     #[command(flatten)]
     connection: ConnectionOptions,
-    /// A file with the first offset to stay of each partition; -1 deletes everything:
+    /// A JSON file with the first offset to keep in each partition; -1 deletes all records:
     /// {"partitions": [{"topic": "t", "partition": 0, "offset": 5}], "version": 1}
     #[arg(long, value_name = "FILE")]
     offset_json_file: String,

@@ -43,19 +43,19 @@ pub(crate) struct Options {
     /// Print the keys and values of records too; implies --deep-iteration.
     #[arg(long)]
     print_data_log: bool,
-    /// Go into batches: print each record.
+    /// Print each record, not only the batches.
     #[arg(long)]
     deep_iteration: bool,
     /// Print only keys and values of records, and not their offsets, times and sizes.
     #[arg(long)]
     skip_record_metadata: bool,
-    /// Print keys and values as those of __consumer_offsets; implies --deep-iteration.
+    /// Decode keys and values as records of __consumer_offsets; implies --deep-iteration.
     #[arg(long)]
     offsets_decoder: bool,
-    /// Print keys as StringDecoder, IntegerDecoder, LongDecoder or DoubleDecoder.
+    /// Decode keys with StringDecoder, IntegerDecoder, LongDecoder or DoubleDecoder.
     #[arg(long, default_value = "StringDecoder")]
     key_decoder_class: Primitive,
-    /// Print values as StringDecoder, IntegerDecoder, LongDecoder or DoubleDecoder.
+    /// Decode values with StringDecoder, IntegerDecoder, LongDecoder or DoubleDecoder.
     #[arg(long, default_value = "StringDecoder")]
     value_decoder_class: Primitive,
     /// Only check indexes the way a broker does when it opens them.
@@ -64,7 +64,7 @@ pub(crate) struct Options {
     /// Compare indexes with their segment, and do not print their entries.
     #[arg(long)]
     verify_index_only: bool,
-    /// The largest batch to look for where an index points, in bytes.
+    /// The maximum size of a batch that an index entry points to, in bytes.
     #[arg(long, default_value_t = 5 * 1024 * 1024)]
     max_message_size: u32,
     /// How much of a segment to read, in bytes.
@@ -77,7 +77,7 @@ pub(crate) struct Options {
 enum DumpError {
     #[error("read {}: {source}", path.display())]
     Unreadable { path: PathBuf, source: io::Error },
-    #[error("{}: the name of a segment's file begins with its base offset", .0.display())]
+    #[error("{}: the name of a segment file must begin with its base offset", .0.display())]
     NoBaseOffset(PathBuf),
     #[error("{}: the batch at position {position} is damaged: {reason}", path.display())]
     Batch {
@@ -94,10 +94,10 @@ enum DumpError {
         ordinal: usize,
         reason: String,
     },
-    #[error("{}: not everything could be printed: {batches} of its batches are damaged",
+    #[error("{}: the output is incomplete: {batches} of its batches are damaged",
         path.display())]
     Incomplete { path: PathBuf, batches: usize },
-    #[error("{}: found {bytes} bytes, which is no multiple of {entry}", path.display())]
+    #[error("{}: found {bytes} bytes, which is not a multiple of {entry}", path.display())]
     TornIndex {
         path: PathBuf,
         bytes: usize,

@@ -47,16 +47,16 @@ pub(crate) struct Options {
 enum Command {
     /// Print every feature with the levels supported and the level in use.
     Describe,
-    /// Give features higher levels.
+    /// Upgrade features to higher levels.
     Upgrade {
         #[command(flatten)]
         levels: Levels,
     },
-    /// Give features lower levels.
+    /// Downgrade features to lower levels.
     Downgrade {
         #[command(flatten)]
         levels: Levels,
-        /// Even if metadata is lost by that.
+        /// Allow the change even if it loses metadata.
         #[arg(long)]
         r#unsafe: bool,
     },
@@ -65,10 +65,10 @@ enum Command {
         /// A feature; may be repeated.
         #[arg(long, value_name = "NAME")]
         feature: Vec<String>,
-        /// Even if metadata is lost by that.
+        /// Allow the change even if it loses metadata.
         #[arg(long)]
         r#unsafe: bool,
-        /// Only check whether it is possible.
+        /// Only check whether the change is possible.
         #[arg(long)]
         dry_run: bool,
     },
@@ -82,7 +82,7 @@ struct Levels {
     /// A feature with its new level; may be repeated.
     #[arg(long, value_name = "NAME=LEVEL")]
     feature: Vec<String>,
-    /// Only check whether it is possible.
+    /// Only check whether the change is possible.
     #[arg(long)]
     dry_run: bool,
 }

@@ -18,21 +18,21 @@ use crate::{Outcome, connection::ConnectionOptions, output};
 pub(crate) struct Options {
     #[command(flatten)]
     connection: ConnectionOptions,
-    /// Topics by their names or a regular expression; all if absent.
+    /// Topic names or a regular expression. The default is all topics.
     #[arg(long)]
     topic: Option<String>,
-    /// The partitions, separated by commas; all if absent.
+    /// The partitions, separated by commas. The default is all partitions.
     #[arg(long, allow_hyphen_values = true)]
     partitions: Option<String>,
-    /// Topics with their partitions, instead of the two: orders:0, orders:1-3 (without 3), .*:-2
-    /// or :5- of every topic; separated by commas.
+    /// Topics with partitions, separated by commas, instead of --topic and --partitions. Examples:
+    /// orders:0, orders:1-3 (excludes 3), and for all topics .*:-2 or :5-.
     #[arg(long)]
     topic_partitions: Option<String>,
     /// -1 or latest, -2 or earliest, -3 or max-timestamp, -4 or earliest-local, -5 or
     /// latest-tiered, or a time in ms since the Unix epoch.
     #[arg(long, default_value = "latest", allow_hyphen_values = true)]
     time: String,
-    /// Leave out the cluster's own topics.
+    /// Exclude internal topics.
     #[arg(long)]
     exclude_internal_topics: bool,
 }

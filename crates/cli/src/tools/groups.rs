@@ -33,7 +33,7 @@ pub(crate) struct Options {
     /// List the groups.
     #[arg(long)]
     list: bool,
-    /// Only groups of consumers, of whatever type.
+    /// Only consumer groups, of any type.
     #[arg(long, group = "filter")]
     consumer: bool,
     /// Only share groups.
@@ -45,7 +45,7 @@ pub(crate) struct Options {
     /// Only groups of that type: classic, consumer, share or streams.
     #[arg(long, value_name = "TYPE", conflicts_with = "filter")]
     group_type: Option<GroupType>,
-    /// Only groups whose members share that protocol.
+    /// Only groups whose members use this protocol.
     #[arg(long, conflicts_with = "filter")]
     protocol: Option<String>,
 }

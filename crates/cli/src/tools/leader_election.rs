@@ -15,14 +15,15 @@ use crate::{
     output, usage,
 };
 
-/// Elects the leaders of partitions anew.
+/// Starts leader elections for partitions.
 #[derive(Debug, clap::Parser)]
 #[command(name = "kafka-leader-election")]
 pub(crate) struct Options {
     #[command(flatten)]
     connection: ConnectionOptions,
-    /// preferred: the first replica leads, if it is in sync. unclean: any living replica leads a
-    /// partition without leader, and records that it lacks are lost.
+    /// preferred: the first replica becomes the leader, if it is in sync. unclean: if a partition
+    /// has no leader, any live replica can become the leader. Records that this replica lacks are
+    /// lost.
     #[arg(long, value_enum, ignore_case = true, value_name = "TYPE")]
     election_type: Kind,
     /// The topic of the partition.

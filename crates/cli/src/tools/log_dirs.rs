@@ -7,13 +7,13 @@ use serde::Serialize;
 
 use crate::{Outcome, connection::ConnectionOptions, output};
 
-/// Prints what lies in the log directories of brokers, as JSON.
+/// Prints the replicas in the log directories of brokers, as JSON.
 #[derive(Debug, clap::Parser)]
 #[command(name = "kafka-log-dirs")]
 pub(crate) struct Options {
     #[command(flatten)]
     connection: ConnectionOptions,
-    /// Describe log directories: all that this tool does, and has to be said.
+    /// Describe the log directories. This option is required.
     #[arg(long, required = true)]
     describe: bool,
     /// Only these topics, separated by commas.
@@ -153,7 +153,7 @@ fn joined<'a>(brokers: impl IntoIterator<Item = &'a i32>) -> String {
 
 fn parse_brokers(text: &str) -> Result<Brokers, String> {
     let ids = text.split(',').map(str::trim).filter(|id| !id.is_empty());
-    let ids = ids.map(|id| id.parse().map_err(|_| format!("{id} is no broker id")));
+    let ids = ids.map(|id| id.parse().map_err(|_| format!("{id} is not a broker id")));
     ids.collect::<Result<_, _>>().map(Brokers)
 }
 
@@ -212,6 +212,6 @@ mod tests {
         let brokers = |text| parse_brokers(text).map(|Brokers(ids)| ids);
         assert_eq!(brokers(""), Ok(BTreeSet::new()));
         assert_eq!(brokers("2, 1,,2"), Ok([1, 2].into()));
-        assert_eq!(brokers("x"), Err("x is no broker id".to_owned()));
+        assert_eq!(brokers("x"), Err("x is not a broker id".to_owned()));
     }
 }

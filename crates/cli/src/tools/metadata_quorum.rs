@@ -34,7 +34,7 @@ pub(crate) struct Options {
 
 #[derive(Debug, clap::Subcommand)]
 enum Command {
-    /// Print who leads the quorum, or how far every member has come.
+    /// Print the status of the quorum, or the replication progress of each member.
     Describe {
         /// A summary: the leader, the epoch, the members.
         #[arg(long)]
@@ -42,25 +42,26 @@ enum Command {
         /// One row for each member.
         #[arg(long)]
         replication: bool,
-        /// With --replication: how long ago, instead of when.
+        /// With --replication: print times as "N ms ago" instead of timestamps.
         #[arg(long)]
         human_readable: bool,
     },
-    /// Add the controller whose server.properties --command-config names, on its own machine.
+    /// Add a controller to the quorum. Run this on the controller's machine, and pass its
+    /// server.properties with --command-config.
     AddController {
-        /// Only say what would be done.
+        /// Print the change without making it.
         #[arg(long)]
         dry_run: bool,
     },
     /// Remove a controller from the quorum.
     RemoveController {
-        /// Its node id.
+        /// The node id of the controller.
         #[arg(long, short = 'i', value_name = "ID", allow_hyphen_values = true)]
         controller_id: i32,
-        /// The id of its log directory, as `describe --replication` tells.
+        /// The id of its log directory, as printed by `describe --replication`.
         #[arg(long, short = 'd', value_name = "ID", allow_hyphen_values = true)]
         controller_directory_id: String,
-        /// Only say what would be done.
+        /// Print the change without making it.
         #[arg(long)]
         dry_run: bool,
     },

@@ -44,8 +44,8 @@ const TURN: u64 = 64;
 #[command(group(clap::ArgGroup::new("payload").required(true)
     .args(["record_size", "payload_file", "payload_monotonic"])))]
 pub(crate) struct Options {
-    /// Brokers to ask first: host:port, several separated by commas. May also be
-    /// bootstrap.servers of the configuration.
+    /// The brokers to connect to first, as host:port, separated by commas. You can set the property
+    /// bootstrap.servers instead.
     #[arg(long, value_name = "HOST:PORT")]
     bootstrap_server: Option<String>,
     /// The topic.
@@ -54,46 +54,46 @@ pub(crate) struct Options {
     /// How many records to send.
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..))]
     num_records: u64,
-    /// Records per second, about; -1 for as many as go.
+    /// The approximate number of records per second; -1 for no limit.
     #[arg(long, value_name = "COUNT", allow_negative_numbers = true, value_parser = throughput)]
     throughput: Throughput,
-    /// Bytes of each record: random letters.
+    /// The size of each record. Records consist of random letters.
     #[arg(long, value_name = "BYTES", value_parser = clap::value_parser!(u32).range(1..))]
     record_size: Option<u32>,
-    /// A file whose parts are the records, chosen at random.
+    /// A file of payloads. Each record is one of them, chosen at random.
     #[arg(long, value_name = "FILE")]
     payload_file: Option<String>,
-    /// What is between these parts.
+    /// The delimiter between the payloads in --payload-file.
     #[arg(long, value_name = "TEXT", default_value = "\\n")]
     payload_delimiter: String,
-    /// Records are the numbers from 0 on.
+    /// Send the numbers 0, 1, 2 and so on as payloads.
     #[arg(long)]
     payload_monotonic: bool,
-    /// Keys of the producer's configuration, as key=value.
+    /// Producer properties, as key=value.
     #[arg(long, value_name = "KEY=VALUE", num_args = 1.., value_parser = key_value)]
     command_property: Vec<(String, String)>,
     /// The old name of --command-property.
     #[arg(long, hide = true, num_args = 1.., value_parser = key_value)]
     #[arg(conflicts_with = "command_property")]
     producer_props: Vec<(String, String)>,
-    /// A file of the producer's configuration; --command-property goes before it.
+    /// A configuration file for the producer; --command-property overrides it.
     #[arg(long, value_name = "FILE", alias = "producer.config")]
     #[arg(value_parser = properties_file::read)]
     command_config: Option<PropertiesFile>,
-    /// Also tell of the records without so many at the beginning.
+    /// The number of warmup records at the start. A second summary excludes them.
     #[arg(long, value_name = "COUNT", default_value_t = 0)]
     warmup_records: u64,
-    /// How often to tell how it goes.
+    /// How often to print statistics.
     #[arg(long, value_name = "MS", default_value_t = 5_000)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..))]
     reporting_interval: u64,
-    /// Taken for the sake of scripts: this client keeps no metrics.
+    /// Accepted so that existing scripts work. This client has no metrics.
     #[arg(long, hide = true)]
     print_metrics: bool,
-    /// Refused: this tool does not measure transactions.
+    /// Not supported: this tool does not measure transactions.
     #[arg(long, hide = true)]
     transactional_id: Option<String>,
-    /// Refused: this tool does not measure transactions.
+    /// Not supported: this tool does not measure transactions.
     #[arg(long, hide = true)]
     transaction_duration_ms: Option<u64>,
 }
@@ -106,7 +106,7 @@ fn throughput(text: &str) -> Result<Throughput, String> {
     match text.parse::<f64>() {
         Ok(rate) if rate < 0.0 => Ok(Throughput(None)),
         Ok(rate) if 0.0 < rate => Ok(Throughput(Some(rate))),
-        _ => Err("a number above 0, or -1".to_owned()),
+        _ => Err("expected a number above 0, or -1".to_owned()),
     }
 }
 

@@ -41,19 +41,20 @@ use plan::{ANY_DIRECTORY, Plan, PlanError, Planned};
 pub(crate) struct Options {
     #[command(flatten)]
     connection: ConnectionOptions,
-    /// Propose a plan for the topics of a file, on the brokers of a list. Nothing moves.
+    /// Propose a plan that moves the topics of --topics-to-move-json-file to the brokers of
+    /// --broker-list. Nothing moves.
     #[arg(long)]
     generate: bool,
-    /// Begin to move partitions as a plan says.
+    /// Start the reassignments of a plan.
     #[arg(long)]
     execute: bool,
-    /// Tell how far a plan has come, and remove throttles once everything has.
+    /// Print the progress of a plan. If the plan is complete, remove the throttles.
     #[arg(long)]
     verify: bool,
-    /// Call off the moves of a plan that are under way.
+    /// Cancel the active reassignments of a plan.
     #[arg(long)]
     cancel: bool,
-    /// List all moves under way.
+    /// List all active reassignments.
     #[arg(long)]
     list: bool,
     /// The plan: {"partitions": [{"topic": "t", "partition": 0, "replicas": [1, 2]}], "version": 1}
@@ -62,25 +63,25 @@ pub(crate) struct Options {
     /// The topics to propose a plan for: {"topics": [{"topic": "t"}], "version": 1}
     #[arg(long, value_name = "FILE")]
     topics_to_move_json_file: Option<String>,
-    /// The brokers to propose, by id, separated by commas.
+    /// The target brokers, by id, separated by commas.
     #[arg(long, value_name = "IDS", value_delimiter = ',')]
     broker_list: Vec<i32>,
-    /// Propose without looking at the brokers' racks.
+    /// Ignore the brokers' racks when proposing a plan.
     #[arg(long)]
     disable_rack_aware: bool,
-    /// Copy no faster than this between brokers, in bytes per second.
+    /// The maximum replication rate between brokers, in bytes per second.
     #[arg(long, value_name = "BYTES")]
     throttle: Option<u64>,
-    /// Leave throttles as they are.
+    /// Do not change or remove throttles.
     #[arg(long)]
     preserve_throttles: bool,
-    /// Begin although other moves are under way.
+    /// Start even if other reassignments are active.
     #[arg(long)]
     additional: bool,
     /// Refuse a plan that gives a partition more or fewer replicas.
     #[arg(long)]
     disallow_replication_factor_change: bool,
-    /// How long to wait for moves between log directories; there are none.
+    /// Ignored: the timeout for moves between log directories, which this tool does not support.
     #[arg(long, hide = true)]
     timeout: Option<i64>,
 }
@@ -115,8 +116,8 @@ enum Failure {
     #[error("Unable to find partition: {0}")]
     NoPartition(String),
     #[error(
-        "Replica {broker} of {partition} shall live in {wanted}: replicas cannot be moved to a \
-         directory with this tool yet, write \"any\" instead"
+        "The plan puts replica {broker} of {partition} in {wanted}, but this tool cannot move \
+         replicas to a directory yet. Write \"any\" instead"
     )]
     Directory {
         partition: String,

@@ -30,27 +30,29 @@ use observation::{Observation, observe};
 
 /// Spreads partitions evenly over the brokers, or changes how many replicas topics have.
 ///
-/// Tells what would move, how much would be copied and how long that would take. Nothing moves
-/// without --execute.
+/// Prints the plan: the partitions to move, the amount of data to copy, and the estimated time.
+/// Nothing moves without --execute.
 #[derive(Debug, clap::Parser)]
 #[command(name = "odradek rebalance", bin_name = "odradek rebalance")]
 pub(crate) struct Options {
     #[command(flatten)]
     connection: ConnectionOptions,
-    /// Carry the plan out and wait for its end. After an interruption the same command goes on.
+    /// Run the plan and wait until it is complete. After an interruption, run the same command to
+    /// continue.
     #[arg(long)]
     execute: bool,
-    /// Call off every move under way in the cluster, and remove its throttles.
+    /// Cancel all active reassignments in the cluster, and remove their throttles.
     #[arg(long, conflicts_with_all = ["execute", "topic", "throttle"])]
     cancel: bool,
-    /// Move only these topics: a name, a list of names, or a regular expression over whole names.
+    /// Move only these topics: a name, a list of names, or a regular expression that matches the
+    /// whole name.
     #[arg(long)]
     topic: Option<String>,
-    /// Give each partition of --topic so many replicas, and move nothing else.
+    /// Set the replication factor of the topics in --topic, and move nothing else.
     #[arg(long, value_name = "REPLICAS", requires = "topic")]
     #[arg(value_parser = clap::value_parser!(u16).range(1..))]
     replication_factor: Option<u16>,
-    /// Copy no faster than this to or from each broker, in bytes per second.
+    /// The maximum replication rate to or from each broker, in bytes per second.
     #[arg(long, value_name = "BYTES", value_parser = clap::value_parser!(u64).range(1..))]
     throttle: Option<u64>,
     /// How many partitions each broker copies at a time.
@@ -66,7 +68,7 @@ enum Failure {
     Client(#[from] Error),
     #[error(transparent)]
     Topics(#[from] InvalidPattern),
-    #[error("no topic is called {0}")]
+    #[error("no topic matches {0}")]
     NoTopic(String),
     #[error(transparent)]
     NoRoom(#[from] NoRoom),
@@ -141,7 +143,7 @@ async fn rebalance(admin: &Admin, options: &Options) -> Result<Outcome, Failure>
         return Ok(Outcome::Done);
     }
     if !options.execute {
-        output::line("Nothing has begun: --execute carries this out.");
+        output::line("Nothing was changed. Add --execute to run this plan.");
         return Ok(Outcome::Done);
     }
     carry_out(admin, options, &under_way, &moves).await
@@ -152,7 +154,7 @@ fn tell(observed: &Observation, moves: &[Move<'_>], under_way: &[Move<'_>], thro
         ""
     } else {
         let count = under_way.len();
-        output::line(&format!("{count} partition(s) are on their way already."));
+        output::line(&format!("{count} partition(s) are already moving."));
         " else"
     };
     if moves.is_empty() {
@@ -202,7 +204,7 @@ async fn carry_out(
         ));
         return Ok(Outcome::Failed);
     }
-    output::line("Everything is where it shall be.");
+    output::line("All partitions are in place.");
     Ok(outcome)
 }
 
@@ -210,7 +212,7 @@ async fn carry_out(
 async fn cancel(admin: &Admin) -> Result<Outcome, Failure> {
     let under_way = admin.list_reassignments(None).await?;
     if under_way.is_empty() {
-        output::line("Nothing moves.");
+        output::line("No partitions are moving.");
         return Ok(Outcome::Done);
     }
     let topics = under_way.keys().map(|at| at.topic.to_string()).collect();
@@ -218,9 +220,9 @@ async fn cancel(admin: &Admin) -> Result<Outcome, Failure> {
     let mut outcome = Outcome::Done;
     for (at, result) in admin.alter_reassignments(&cancelled.collect()).await {
         match result {
-            Ok(()) => output::line(&format!("{at} stays where it was")),
+            Ok(()) => output::line(&format!("{at}: the move was cancelled")),
             Err(error) => {
-                output::error(&format!("{at} moves on: {}", reason(&error)));
+                output::error(&format!("{at}: cannot cancel the move: {}", reason(&error)));
                 outcome = Outcome::Failed;
             }
         }

@@ -40,7 +40,8 @@ pub(super) async fn set(
 ) -> Result<(), Error> {
     if bytes_per_second < LOWEST_USEFUL_RATE {
         output::error(&format!(
-            "{bytes_per_second} B/s is very little: a broker then copies one batch in ten seconds"
+            "{bytes_per_second} B/s is a very low throttle: a broker then copies one batch in ten \
+             seconds"
         ));
     }
     change(admin, topic_throttles(wanted, current)).await?;

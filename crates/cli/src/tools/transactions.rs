@@ -31,20 +31,20 @@ pub(crate) struct Options {
 enum Command {
     /// Print the transactional ids that the cluster knows.
     List {
-        /// Only those whose transaction has been open for longer, in ms.
+        /// Only ids whose transaction has been open for longer than this, in ms.
         #[arg(long, value_name = "MS")]
         duration_filter: Option<i64>,
         /// Only the ids that match this regular expression as a whole.
         #[arg(long, value_name = "PATTERN")]
         transactional_id_pattern: Option<String>,
     },
-    /// Print what is known of a transactional id.
+    /// Print the state of a transactional id.
     Describe {
         /// The transactional id.
         #[arg(long, value_name = "ID")]
         transactional_id: String,
     },
-    /// Print the producers that a partition remembers.
+    /// Print the state of the producers of a partition.
     DescribeProducers {
         #[command(flatten)]
         partition: Partition,
@@ -53,32 +53,32 @@ enum Command {
     Abort {
         #[command(flatten)]
         partition: Partition,
-        /// Where the transaction begins in the partition.
+        /// The first offset of the transaction in the partition.
         #[arg(long, value_name = "OFFSET", required_unless_present = "producer_id")]
         start_offset: Option<i64>,
-        /// In place of the offset: the producer.
+        /// The producer id, instead of --start-offset.
         #[arg(long, value_name = "ID", conflicts_with = "start_offset")]
         #[arg(requires_all = ["producer_epoch", "coordinator_epoch"])]
         producer_id: Option<i64>,
         /// The producer's epoch.
         #[arg(long, value_name = "EPOCH")]
         producer_epoch: Option<i16>,
-        /// The epoch of the coordinator that ended its last transaction.
+        /// The epoch of the coordinator that ended the producer's last transaction.
         #[arg(long, value_name = "EPOCH", allow_negative_numbers = true)]
         coordinator_epoch: Option<i32>,
     },
-    /// Print the transactions that partitions have open and no coordinator will end.
+    /// Print hanging transactions: they are open in a partition, and no coordinator will end them.
     FindHanging {
-        /// Look at the partitions with a replica on this broker.
+        /// Check the partitions with a replica on this broker.
         #[arg(long, value_name = "ID", required_unless_present = "topic")]
         broker_id: Option<i32>,
-        /// Look at this topic.
+        /// Check this topic.
         #[arg(long, value_name = "NAME")]
         topic: Option<String>,
-        /// Look at this partition of the topic.
+        /// Check this partition of the topic.
         #[arg(long, value_name = "NUMBER", requires = "topic")]
         partition: Option<i32>,
-        /// Leave out transactions that wrote something within so many minutes.
+        /// Skip transactions that wrote a record within this number of minutes.
         #[arg(long, value_name = "MINUTES", default_value_t = 15)]
         max_transaction_timeout: i64,
     },

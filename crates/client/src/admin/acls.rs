@@ -85,7 +85,7 @@ impl Default for AclResource {
 impl Admin {
     /// The rules that match a filter.
     pub async fn describe_acls(&self, filter: &AclFilter) -> Result<Vec<AclBinding>, Error> {
-        const WHAT: &str = "describe access rules";
+        const WHAT: &str = "describe ACLs";
         let request = DescribeAclsRequest {
             resource_type_filter: filter.resource_type,
             resource_name_filter: filter.name.clone(),
@@ -125,7 +125,7 @@ impl Admin {
     /// Adds rules. Returns the error of the first refused rule; the other rules may have been
     /// added.
     pub async fn create_acls(&self, rules: &[AclBinding]) -> Result<(), Error> {
-        const WHAT: &str = "add access rules";
+        const WHAT: &str = "add ACLs";
         let creations = rules.iter().map(|rule| AclCreation {
             resource_type: rule.resource.resource_type,
             resource_name: rule.resource.name.clone(),
@@ -152,7 +152,7 @@ impl Admin {
 
     /// Removes the rules that match the filters, and returns them.
     pub async fn delete_acls(&self, filters: &[AclFilter]) -> Result<Vec<AclBinding>, Error> {
-        const WHAT: &str = "remove access rules";
+        const WHAT: &str = "remove ACLs";
         let wanted = filters.iter().map(|filter| DeleteAclsFilter {
             resource_type_filter: filter.resource_type,
             resource_name_filter: filter.name.clone(),

@@ -149,7 +149,7 @@ impl Admin {
     }
 
     async fn ask_for_versions(&self, target: Target<'_>) -> Result<BrokerVersions, Error> {
-        const WHAT: &str = "ask what a broker serves";
+        const WHAT: &str = "get a broker's API versions";
         let request = |_: &Connection| {
             Ok(ApiVersionsRequest {
                 client_software_name: SOFTWARE_NAME.to_owned(),

@@ -198,7 +198,7 @@ impl Admin {
         &self,
         kinds: &[ConfigKind],
     ) -> Result<BTreeSet<ConfigResource>, Error> {
-        const WHAT: &str = "list what is configured";
+        const WHAT: &str = "list config resources";
         let request = |connection: &Connection| {
             let version = connection.version_of::<ListConfigResourcesRequest>()?;
             if version < LIST_KINDS_VERSION && kinds != [ConfigKind::ClientMetrics] {

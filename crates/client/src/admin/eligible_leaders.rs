@@ -63,7 +63,7 @@ impl Admin {
             };
             if request.cursor.as_ref() == Some(&next) {
                 return Err(Error::Incomplete(format!(
-                    "partitions behind {}",
+                    "partitions after {}",
                     next.topic_name
                 )));
             }

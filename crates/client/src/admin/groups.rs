@@ -220,7 +220,7 @@ fn list_request(filter: &GroupFilter, connection: &Connection) -> Result<ListGro
     if (version < STATES_VERSION && !filter.states.is_empty())
         || !(takes_types || filter.types.is_empty())
     {
-        let message = "this broker is too old to choose among groups".to_owned();
+        let message = "this broker is too old to filter groups by state or type".to_owned();
         Error::check("list groups", ErrorCode::UnsupportedVersion, Some(message))?;
     }
     let states = filter.states.iter().map(ToString::to_string);

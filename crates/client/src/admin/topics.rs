@@ -282,7 +282,7 @@ fn check_no_defaults(request: &CreateTopicsRequest) -> Result<(), Error> {
     let Some(topic) = request.topics.iter().find(has_default) else {
         return Ok(());
     };
-    let message = "this broker is too old to choose partitions and replicas itself: give both";
+    let message = "this broker is too old for defaults: set partitions and replication factor";
     Error::check(
         &topic.name,
         ErrorCode::UnsupportedVersion,

@@ -176,7 +176,7 @@ impl Cluster {
             tracing::warn!(
                 broker = id,
                 %address,
-                "another broker answers: looking for the cluster anew"
+                "a different broker answers at this address; discovering the cluster again"
             );
             self.image.rcu(|image| ClusterImage {
                 cluster_id: None,

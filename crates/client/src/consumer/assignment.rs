@@ -5,7 +5,8 @@
 //! **Invariants:**
 //! - A partition is fetched only if none of its records wait for a poll. So memory is limited to
 //!   one response for each broker and partition.
-//! - Records of a fetch from before a seek, a pause or a new assignment are never returned.
+//! - Records of a fetch from before a seek or a new assignment are never returned.
+//! - Records fetched before a pause are kept, and are returned after the partition is resumed.
 
 use std::collections::BTreeMap;
 

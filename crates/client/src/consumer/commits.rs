@@ -47,7 +47,7 @@ impl AutoCommit {
                 return false;
             }
             Some(Ok(())) => self.committed = offsets,
-            Some(Err(error)) => tracing::warn!(%error, "positions were not committed"),
+            Some(Err(error)) => tracing::warn!(%error, "offsets were not committed"),
         }
         true
     }

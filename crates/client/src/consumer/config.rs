@@ -193,7 +193,7 @@ impl ConsumerConfig {
             given.add_problem(problem.to_owned());
         }
         if self.group_id.is_none() && self.auto_commit && asks_for_commits {
-            let problem = "enable.auto.commit=true needs a group.id, whose positions they are";
+            let problem = "enable.auto.commit=true needs a group.id";
             given.add_problem(problem.to_owned());
         }
     }
@@ -214,7 +214,7 @@ fn name(text: &str) -> Result<Option<String>, String> {
 fn group_protocol(text: &str) -> Result<(), String> {
     match text.to_ascii_lowercase().as_str() {
         "classic" => Ok(()),
-        _ => Err("classic: this client does not speak the newer one yet".to_owned()),
+        _ => Err("classic: this client does not support the consumer protocol yet".to_owned()),
     }
 }
 

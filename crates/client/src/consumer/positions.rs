@@ -208,7 +208,7 @@ impl Positions {
                 .iter()
                 .map(|(place, _, it)| (place.clone(), it.position));
             let question = Question {
-                what: "compare with a new leader's log",
+                what: "validate offsets with a new leader",
                 wanted: &wanted.collect(),
                 ask: validation::question,
                 read: validation::answers,
@@ -332,7 +332,7 @@ impl Positions {
                 let (topic, partition) = (Arc::clone(&place.topic), place.partition);
                 tracing::warn!(
                     %topic, partition, offset = position.offset, ?diverged_at,
-                    "the log has lost records that were read"
+                    "the log was truncated: it has lost records that were already read"
                 );
                 if self.reset_to().is_none() {
                     assigned.error = Some(Error::Truncated {

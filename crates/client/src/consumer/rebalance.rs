@@ -169,7 +169,7 @@ impl Consumer {
         if let Err(error) = outcome {
             tracing::warn!(
                 %error,
-                "positions were not committed before a rebalance: some records will be read again"
+                "offsets were not committed before a rebalance: some records will be read again"
             );
         }
         self.last_commit = None;

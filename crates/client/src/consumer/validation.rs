@@ -80,7 +80,7 @@ pub(crate) fn answers(
         let name = Arc::<str>::from(topic.topic);
         partitions.map(move |end| {
             let at = TopicPartition::new(Arc::clone(&name), end.partition);
-            let what = format!("the end of an epoch of {at}");
+            let what = format!("the end offset of a leader epoch of {at}");
             let checked = Error::check(what, end.error_code, None);
             let end_of_epoch = EpochEnd {
                 leader_epoch: LeaderEpoch::from_wire(end.leader_epoch),

@@ -334,7 +334,7 @@ impl Sender {
                 match identity {
                     Ok(identity) => self.identity = Some(identity),
                     Err(error) => {
-                        tracing::warn!(%error, "no producer id");
+                        tracing::warn!(%error, "could not get a producer id");
                         self.identify_not_before = now + self.config.client.retry_backoff_max;
                         if error.is_final() {
                             self.give_up_waiting(now, &error);
@@ -438,7 +438,7 @@ impl Sender {
         };
         tracing::debug!(
             place = %item.place,
-            "a batch is too large: sent in two"
+            "a batch is too large and is split in two"
         );
         lane.split(item.parcel, halves);
     }

@@ -183,7 +183,7 @@ fn check(pattern: &ResourcePattern, rule: &AccessRule) -> Result<(), Refusal> {
         ));
     }
     if rule.host.is_empty() {
-        return invalid("Host should not be empty: write * for all of them".to_owned());
+        return invalid("Host should not be empty: write * for all hosts".to_owned());
     }
     // A DENY with a mistyped range would deny nothing, and nobody would notice.
     if rule.host.contains('/') && address_range(&rule.host).is_none() {
@@ -191,7 +191,7 @@ fn check(pattern: &ResourcePattern, rule: &AccessRule) -> Result<(), Refusal> {
     }
     let texts = [&pattern.name, &rule.principal, &rule.host];
     if texts.iter().any(|text| TEXT_BYTES_MAX < text.len()) {
-        return invalid("A name in the rule is too long".to_owned());
+        return invalid("A name in the ACL is too long".to_owned());
     }
     Ok(())
 }

@@ -112,7 +112,8 @@ fn check_exists(image: &MetadataImage, resource: &ConfigResource) -> Result<(), 
     let name = &*resource.name;
     match resource.kind {
         ResourceKind::Topic if name.is_empty() => Err(invalid(
-            "There are no defaults of all topics; those of all brokers take their place.",
+            "The topic name is empty. To change the defaults for all topics, set the defaults for \
+             all brokers.",
         )),
         ResourceKind::Topic => {
             topic_name::check(name).map_err(|error| {
@@ -200,7 +201,7 @@ fn list_of<'a>(
     schema: &'a dyn ConfigSchema,
 ) -> Result<Vec<&'a str>, Refusal> {
     if !schema.is_list(resource.kind, key) {
-        let message = format!("Nothing can be appended to {key} or subtracted: it is no list.");
+        let message = format!("Cannot append to or subtract from {key}: it is not a list.");
         return Err(Refusal::new(ErrorCode::InvalidConfig, message));
     }
     let list = match before.get(key) {
@@ -224,7 +225,7 @@ pub(super) fn check_value(
 ) -> Result<String, Refusal> {
     if VALUE_BYTES_MAX < value.len() {
         let message = format!(
-            "The value of {key} has {} bytes; at most {VALUE_BYTES_MAX} are possible.",
+            "The value of {key} has {} bytes; the limit is {VALUE_BYTES_MAX}.",
             value.len()
         );
         return Err(Refusal::new(ErrorCode::InvalidConfig, message));

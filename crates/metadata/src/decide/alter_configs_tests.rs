@@ -136,7 +136,7 @@ fn lists_are_added_to_and_subtracted_from() {
     check_refused(
         a(&[("retention.ms", append("1"))]),
         ErrorCode::InvalidConfig,
-        "no list",
+        "not a list",
     );
     check_refused(
         a(&[("cleanup.policy", append("shred"))]),

@@ -81,7 +81,7 @@ pub(super) fn registered(
         return Ok(known);
     }
     let message = format!(
-        "Broker {broker} speaks for its registration {broker_epoch}, but the valid one is {}.",
+        "Broker {broker} sent broker epoch {broker_epoch}, but its current epoch is {}.",
         known.broker_epoch
     );
     Err(Refusal::new(ErrorCode::StaleBrokerEpoch, message))

@@ -72,7 +72,8 @@ fn grow(
         // With another number of partitions the coordinator would look for a group in the wrong
         // partition.
         let message = format!(
-            "The topic {} cannot grow: its number of partitions decides where each group is stored.",
+            "The topic {} cannot get more partitions: its number of partitions decides where each \
+             group is stored.",
             topic.name
         );
         return Err(Refusal::new(ErrorCode::InvalidPartitions, message));
@@ -251,7 +252,11 @@ mod tests {
     #[test]
     fn a_topic_whose_partitions_are_found_by_their_number_does_not_grow() {
         let code = ErrorCode::InvalidPartitions;
-        check_refused(growth("__consumer_offsets", 3), code, "cannot grow");
+        check_refused(
+            growth("__consumer_offsets", 3),
+            code,
+            "cannot get more partitions",
+        );
     }
 
     #[test]

@@ -132,8 +132,8 @@ fn refuse(message: String) -> Result<(), Refusal> {
 fn check_others_lead(image: &MetadataImage, broker: BrokerId) -> Result<(), Refusal> {
     if image.brokers.len() == 1 {
         return refuse(format!(
-            "Broker {broker} is the only one, so nobody could lead in its place: add a broker \
-             first."
+            "Broker {broker} is the only broker, so no other broker can lead its partitions: add a \
+             broker first."
         ));
     }
     let mut others = image.brokers.keys().filter(|id| **id != broker);
@@ -141,8 +141,8 @@ fn check_others_lead(image: &MetadataImage, broker: BrokerId) -> Result<(), Refu
         return Ok(());
     }
     refuse(format!(
-        "All brokers but {broker} are drained, so nobody would be left to lead: undrain another \
-         one first."
+        "All brokers except {broker} are drained, so no broker could lead partitions: undrain \
+         another broker first."
     ))
 }
 
@@ -156,16 +156,16 @@ fn check_vote(image: &MetadataImage, broker: BrokerId, voters: &[BrokerId]) -> R
     let rest: Vec<_> = voters.iter().filter(remains).collect();
     if rest.is_empty() {
         return refuse(format!(
-            "Broker {broker} has the last vote on the metadata: make another node a controller \
-             first (kafka-metadata-quorum.sh add-controller)."
+            "Broker {broker} is the last voter of the metadata quorum: make another node a \
+             controller first (kafka-metadata-quorum.sh add-controller)."
         ));
     }
     let away: Vec<_> = rest.iter().filter(|id| !image.is_active(***id)).collect();
     if rest.len() - away.len() <= rest.len() / 2 {
         let away: Vec<_> = away.iter().map(ToString::to_string).collect();
         return refuse(format!(
-            "Without broker {broker} most voters on the metadata would be away: start broker {} \
-             first.",
+            "Without broker {broker}, the metadata quorum would have no majority of running \
+             voters: start broker {} first.",
             away.join(", ")
         ));
     }
@@ -195,8 +195,8 @@ fn check_replicas(image: &MetadataImage, broker: BrokerId) -> Result<(), Refusal
             let free = takers.iter().filter(|id| !replicas.contains(id)).count();
             if free < to_replace {
                 return refuse(format!(
-                    "No other broker can take over the replica of partition {name}, which has {}: \
-                     add a broker, or give the partition fewer replicas \
+                    "No other broker can take over the replica of partition {name}, which has {} \
+                     replica(s): add a broker, or give the partition fewer replicas \
                      (kafka-reassign-partitions.sh).",
                     replicas.len()
                 ));

@@ -51,11 +51,11 @@ fn each_duty_includes_what_the_lesser_ones_have_lost() {
 
 #[test]
 fn somebody_is_left_to_lead() {
-    refused(&mut Cluster::new(1, &[&[1]]), 1, DRAINED, "the only one");
+    refused(&mut Cluster::new(1, &[&[1]]), 1, DRAINED, "the only broker");
     let mut cluster = Cluster::new(3, &[&[1, 2, 3]]);
     set(&mut cluster, 1, DRAINED, Some("true")).unwrap();
     set(&mut cluster, 2, DRAINED, Some("true")).unwrap();
-    refused(&mut cluster, 3, DRAINED, "All brokers but 3 are drained");
+    refused(&mut cluster, 3, DRAINED, "All brokers except 3 are drained");
     // It is drained already.
     set(&mut cluster, 2, CORDONED, Some("*")).unwrap();
 }
@@ -96,7 +96,7 @@ fn most_voters_stay_and_are_there() {
     // The inactive voter may leave.
     set(&mut cluster, 3, LEAVING, Some("true")).unwrap();
     set(&mut cluster, 1, LEAVING, Some("true")).unwrap();
-    refused(&mut cluster, 2, LEAVING, "the last vote");
+    refused(&mut cluster, 2, LEAVING, "the last voter");
 }
 
 #[test]

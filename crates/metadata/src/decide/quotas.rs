@@ -142,7 +142,9 @@ fn check_conditions(conditions: &[ComponentData]) -> Result<(), Refusal> {
         }
     }
     if types.contains(IP) && 1 < types.len() {
-        return Err(invalid("A filter with an ip cannot have other parts."));
+        return Err(invalid(
+            "A filter with an ip cannot have other entity types.",
+        ));
     }
     Ok(())
 }

@@ -69,7 +69,7 @@ fn reassign(
     })?;
     if image.metadata_version() < MOVES {
         let message =
-            format!("Partitions can move only from metadata.version {MOVES} on: upgrade it first.");
+            format!("Reassignment needs metadata.version {MOVES} or later: upgrade it first.");
         return Err(Refusal::new(ErrorCode::UnsupportedVersion, message));
     }
     let moving = present.moving.as_deref();
@@ -145,13 +145,14 @@ fn check_target(
     }
     if let Some(away) = new.find(|id| !image.is_active(**id)) {
         return refuse(format!(
-            "Broker {away} does not serve at the moment and cannot get a new replica."
+            "Broker {away} is not active and cannot get a new replica."
         ));
     }
     let least = rules.min_insync_replicas.min(from.len());
     if to.len() < least {
         return refuse(format!(
-            "{} replica(s) are fewer than min.insync.replicas={} asks for: lower that first.",
+            "The partition would have {} replica(s), fewer than min.insync.replicas={}: lower \
+             min.insync.replicas first.",
             to.len(),
             rules.min_insync_replicas
         ));

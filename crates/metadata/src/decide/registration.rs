@@ -159,7 +159,8 @@ fn found_cluster(
         }
         Some(found) if found != cluster_id => {
             let message = format!(
-                "The log directory belongs to cluster {cluster_id}, the metadata to cluster {found}."
+                "The log directory belongs to cluster {cluster_id}, but the metadata belongs to \
+                 cluster {found}."
             );
             Err(Refusal::new(ErrorCode::InconsistentClusterId, message))
         }
@@ -169,8 +170,8 @@ fn found_cluster(
                 if !known.contains(&level) {
                     let (id, lowest, highest) = (broker.broker_id, known.start(), known.end());
                     let message = format!(
-                        "The cluster is at level {level} of {name}, broker {id} knows {lowest} to \
-                         {highest}."
+                        "The cluster is at level {level} of {name}, but broker {id} supports only \
+                         levels {lowest} to {highest}."
                     );
                     return Err(Refusal::new(ErrorCode::UnsupportedVersion, message));
                 }

@@ -43,7 +43,7 @@ fn remove(image: &MetadataImage, broker: BrokerId) -> Result<Vec<Record>, Refusa
     };
     if image.metadata_version() < UNREGISTRATION {
         let message = format!(
-            "Brokers can be unregistered only from metadata.version {UNREGISTRATION} on: upgrade it \
+            "Unregistering a broker needs metadata.version {UNREGISTRATION} or later: upgrade it \
              first."
         );
         return refuse(ErrorCode::UnsupportedVersion, message);
@@ -57,8 +57,8 @@ fn remove(image: &MetadataImage, broker: BrokerId) -> Result<Vec<Record>, Refusa
     });
     if let Some((topic, index)) = counting_on_it {
         let message = format!(
-            "Partition {topic}-{index} has a replica on broker {broker}: let others take over its \
-             replicas first (odradek broker remove {broker})."
+            "Partition {topic}-{index} has a replica on broker {broker}: move its replicas to \
+             other brokers first (odradek broker remove {broker})."
         );
         return refuse(ErrorCode::InvalidRequest, message);
     }

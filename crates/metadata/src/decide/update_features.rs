@@ -55,22 +55,26 @@ fn update_feature(
         direction,
     } = update;
     let refuse = |why: String| {
-        let message = format!("{feature} cannot have the level {level}: {why}.");
+        let message = format!("{feature} cannot be set to level {level}: {why}.");
         Err(Refusal::new(ErrorCode::InvalidUpdateVersion, message))
     };
     let mut known = KNOWN.into_iter();
     let Some((_, levels)) = known.find(|(name, _)| name == feature) else {
-        return refuse("no such feature is known here".to_owned());
+        return refuse("the controller does not know this feature".to_owned());
     };
     let (lowest, highest) = (levels.start(), levels.end());
     if !levels.contains(level) {
-        return refuse(format!("the controller knows {lowest} to {highest}"));
+        return refuse(format!(
+            "the controller supports only levels {lowest} to {highest}"
+        ));
     }
     for broker in image.brokers.values() {
         let known = broker.supported(feature).filter(|it| !it.contains(level));
         if let Some(known) = known {
             let (id, lowest, highest) = (broker.id, known.start(), known.end());
-            return refuse(format!("broker {id} knows {lowest} to {highest}"));
+            return refuse(format!(
+                "broker {id} supports only levels {lowest} to {highest}"
+            ));
         }
     }
     let present = image.level_of(feature);
@@ -81,8 +85,8 @@ fn update_feature(
     match direction {
         _ if *level == present => Ok(None),
         Direction::Upgrade if present < *level => Ok(Some(changed.into())),
-        Direction::Upgrade => refuse(format!("it has {present}, and this would be a downgrade")),
-        _ if present < *level => refuse(format!("it has {present}, and this would be an upgrade")),
+        Direction::Upgrade => refuse(format!("that is a downgrade from level {present}")),
+        _ if present < *level => refuse(format!("that is an upgrade from level {present}")),
         _ if feature != METADATA_VERSION => Ok(Some(changed.into())),
         _ => refuse(format!(
             "the metadata may have records of the level {present}, which would be lost"
@@ -125,7 +129,11 @@ mod tests {
         cluster.register(old);
         let refused = update_features(&cluster.image, &wanted).unwrap_err();
         assert_eq!(refused.code, ErrorCode::InvalidUpdateVersion);
-        assert!(refused.message.contains("broker 2 knows 24 to 24"));
+        assert!(
+            refused
+                .message
+                .contains("broker 2 supports only levels 24 to 24")
+        );
 
         cluster.restart(2);
         let records = update_features(&cluster.image, &wanted).unwrap();

@@ -27,7 +27,9 @@ pub enum ApplyError {
     #[error("topic {0} is unknown")]
     UnknownTopic(Uuid),
     /// A record skips a partition number. Partitions must be added in order.
-    #[error("topic {topic_id} has {partitions} partitions, a record is for number {partition}")]
+    #[error(
+        "topic {topic_id} has {partitions} partitions, but a record is for partition {partition}"
+    )]
     PartitionOutOfOrder {
         /// The topic.
         topic_id: Uuid,

@@ -46,7 +46,7 @@ pub enum EntityName {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EntityError {
     /// The types of the parts do not fit together, or one is unknown.
-    #[error("an entity is a user, a client-id, both of them, or an ip")]
+    #[error("an entity must be a user, a client-id, both of them, or an ip")]
     Types,
     /// A name is empty.
     #[error("the name of an entity must not be empty")]

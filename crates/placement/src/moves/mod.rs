@@ -96,9 +96,7 @@ impl Move<'_> {
 
 /// There are too few brokers for a partition's target number of replicas.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
-#[error(
-    "{topic}-{index} shall have {wanted} replica(s), but only {brokers} broker(s) may hold them"
-)]
+#[error("{topic}-{index} needs {wanted} replica(s), but only {brokers} broker(s) may hold them")]
 pub struct NoRoom {
     /// The topic's name.
     pub topic: String,

@@ -133,7 +133,7 @@ fn a_partition_without_enough_brokers_is_named() {
     let partitions = topic("t", &[&[1], &[1, 2, 3]]);
     let two = &hosts(&[None; 2]);
     let refused = plan(two, &partitions, Goal::Complete).unwrap_err();
-    let message = "t-1 shall have 3 replica(s), but only 2 broker(s) may hold them";
+    let message = "t-1 needs 3 replica(s), but only 2 broker(s) may hold them";
     assert_eq!(refused.to_string(), message);
     assert!(plan(&[], &partitions, Goal::Even).is_err());
 }

@@ -23,7 +23,7 @@ pub enum MalformedRecord {
     #[error("a varint does not fit its type")]
     VarintTooLong,
     /// The record's length is negative, or does not match the length of its fields.
-    #[error("its length {length} is not that of its fields")]
+    #[error("its length {length} does not match its fields")]
     Length {
         /// The length found.
         length: i32,

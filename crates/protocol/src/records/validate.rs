@@ -38,7 +38,7 @@ pub enum RecordError {
     #[error("a producer may not write control records")]
     ControlBatch,
     /// Producers leave the base offset to the leader.
-    #[error("base offset is {base_offset} where a producer has to send 0")]
+    #[error("base offset is {base_offset}, but a producer must send 0")]
     BaseOffset {
         /// The base offset found.
         base_offset: i64,

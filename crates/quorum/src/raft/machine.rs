@@ -245,7 +245,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
         data: Bytes,
     ) -> io::Result<()> {
         let Some(meta) = meta_from_raft(meta) else {
-            return Err(io::Error::other("a snapshot of nothing"));
+            return Err(io::Error::other("the snapshot contains no log entry"));
         };
         let newest = self.snapshots.newest().map(|newest| newest.meta.last);
         if newest < Some(meta.last) {

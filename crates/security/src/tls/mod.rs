@@ -69,8 +69,8 @@ pub enum TlsError {
     NoKeystore,
     /// No truststore is configured.
     #[error(
-        "clients are asked for certificates, and nothing says which are good: set \
-             ssl.truststore.location"
+        "client authentication is on, but there is no truststore to verify client certificates: \
+         set ssl.truststore.location"
     )]
     NoTruststore,
     /// The store has no certificate that can be trusted.
@@ -101,7 +101,7 @@ impl TlsSettings {
             _ => {
                 problems.push(KeyProblem {
                     key: "ssl.keystore.key",
-                    what: "a key and its certificates belong together".to_owned(),
+                    what: "the key and its certificate chain must be set together".to_owned(),
                     remedy: "set ssl.keystore.certificate.chain as well, or neither".to_owned(),
                 });
                 None
@@ -166,8 +166,7 @@ fn versions(
             _ => problems.push(KeyProblem {
                 key: "ssl.enabled.protocols",
                 what: format!("\"{name}\" is not supported"),
-                remedy: "use TLSv1.3, TLSv1.2 or both: the versions before them are broken"
-                    .to_owned(),
+                remedy: "use TLSv1.3, TLSv1.2 or both: older versions are insecure".to_owned(),
             }),
         }
     }

@@ -72,7 +72,7 @@ pub enum StoreError {
         reason: String,
     },
     /// The text begins like PEM but is not valid PEM.
-    #[error("{path} is no valid PEM: {reason}")]
+    #[error("{path} is not valid PEM: {reason}")]
     Pem {
         /// The file.
         path: String,

@@ -74,8 +74,8 @@ pub enum CleanError {
     },
     /// The keys of a single batch do not fit into the offset map.
     #[error(
-        "the batch at offset {offset} has {records} records, more than log.cleaner.dedupe.buffer.size \
-         has room for"
+        "the batch at offset {offset} has {records} records, too many for \
+         log.cleaner.dedupe.buffer.size"
     )]
     BatchTooLarge {
         /// Base offset of the batch.

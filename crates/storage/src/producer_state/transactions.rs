@@ -53,14 +53,20 @@ pub struct Confirmation {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
 pub enum TransactionError {
     /// The batch would begin a transaction that the coordinator has not confirmed.
-    #[error("producer {producer_id} has no transaction here that its coordinator has confirmed")]
+    #[error(
+        "producer {producer_id} has no transaction in this partition that its coordinator has \
+         confirmed"
+    )]
     Unconfirmed {
         /// The producer.
         producer_id: i64,
     },
     /// A marker was written after the leader asked the coordinator. The confirmed transaction may
     /// have ended, so the leader must ask again.
-    #[error("a transaction of producer {producer_id} ended while its coordinator was asked")]
+    #[error(
+        "a transaction of producer {producer_id} ended while the leader was verifying it with the \
+         coordinator"
+    )]
     OutdatedConfirmation {
         /// The producer.
         producer_id: i64,
@@ -73,7 +79,10 @@ pub enum TransactionError {
     },
     /// The producer epoch in the marker is older than the newest one seen, or equal to it although
     /// the marker must raise it.
-    #[error("the marker for producer {producer_id} has epoch {epoch}, but {current} was seen")]
+    #[error(
+        "the marker for producer {producer_id} has epoch {epoch}, but the current epoch is \
+         {current}"
+    )]
     InvalidProducerEpoch {
         /// The producer.
         producer_id: i64,
@@ -83,7 +92,7 @@ pub enum TransactionError {
         current: i16,
     },
     /// A newer coordinator has written a marker for this producer.
-    #[error("the marker is from coordinator epoch {epoch}, but {current} was seen")]
+    #[error("the marker is from coordinator epoch {epoch}, but the current epoch is {current}")]
     CoordinatorFenced {
         /// The epoch of the coordinator that sent the marker.
         epoch: i32,

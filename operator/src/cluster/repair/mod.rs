@@ -114,7 +114,7 @@ impl<B: Brokers> Repair<'_, B> {
             }
             Remedy::Wait(due) => {
                 let message =
-                    format!("the volume of {name} is missing, and counts as lost at {due:.0}");
+                    format!("the volume of {name} is missing, and will count as lost at {due:.0}");
                 return held("VolumeMissing", message, true);
             }
             Remedy::Remount => {
@@ -144,7 +144,7 @@ impl<B: Brokers> Repair<'_, B> {
     /// Why the cluster cannot do without the data of this broker.
     async fn objection(&self, replicas: usize) -> Option<String> {
         if replicas < 3 && self.id == 0 {
-            return Some("no other broker votes on the metadata".to_owned());
+            return Some("no other broker is a voter of the metadata quorum".to_owned());
         }
         let orders = Orders::new(self.context, self.cluster, self.observed);
         if !orders.all_serve_beside(self.id, replicas) {

@@ -103,7 +103,9 @@ impl Client for Committer {
                 let told = partition.map_or(-1, |partition| partition.committed_offset);
                 if !(self.acknowledged..=self.sent).contains(&told.max(0)) {
                     let (from, to) = (self.acknowledged, self.sent);
-                    return Err(format!("the group is at {told}, and not at {from} to {to}"));
+                    return Err(format!(
+                        "the committed offset is {told}, but must be between {from} and {to}"
+                    ));
                 }
             }
         }

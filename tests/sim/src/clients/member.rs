@@ -237,7 +237,8 @@ impl Member {
             let mut open = known.open.iter();
             if told != known.acknowledged && !open.any(|commit| commit.position == told) {
                 return Err(format!(
-                    "{} is at {told} in partition {partition}, and not as in {known:?}",
+                    "{} has the committed offset {told} in partition {partition}, which does not \
+                     match {known:?}",
                     self.group
                 ));
             }

@@ -48,7 +48,7 @@ impl Checks {
             };
             if let Some(failure) = broker.disk_failure().filter(|_| !host.disk().has_stopped()) {
                 return Err(format!(
-                    "the disk of {start} is well, and it says: {failure}"
+                    "the disk of {start} is healthy, but the broker reports: {failure}"
                 ));
             }
             let partitions = broker.partitions();
@@ -99,7 +99,9 @@ impl Checks {
             for (index, partition) in topic.partitions.iter().enumerate() {
                 if partition.leader.is_none() || partition.isr.len() < partition.replicas.len() {
                     let name = &topic.name;
-                    return Some(format!("{name}-{index} is not whole: {partition:?}"));
+                    return Some(format!(
+                        "{name}-{index} has no leader or is under-replicated: {partition:?}"
+                    ));
                 }
             }
         }

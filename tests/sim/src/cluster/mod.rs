@@ -241,7 +241,9 @@ impl Cluster {
                     let missing = missing.unwrap_or_else(|| {
                         format!("no new record can be written to {:?}", self.world.unwritten)
                     });
-                    return Err(format!("healed for {HEALING_MS_MAX} ms, and {missing}"));
+                    return Err(format!(
+                        "{HEALING_MS_MAX} ms after the last fault, {missing}"
+                    ));
                 }
                 if missing.is_none() && !is_whole {
                     self.trace.note(now_ms, || "whole".to_owned());
@@ -258,7 +260,8 @@ impl Cluster {
                 self.world.ledger.check_end()?;
                 let (unread, unproven) = (&self.world.unread, &self.world.unproven);
                 return Err(format!(
-                    "the trouble is over, and these cannot be read: {unread:?}, {unproven:?}"
+                    "the faults have ended, but these partitions and groups cannot be read: \
+                     {unread:?}, {unproven:?}"
                 ));
             }
             Stage::Reading { .. } => {}

@@ -28,7 +28,7 @@ pub(crate) fn check_start(
                 if log.records.is_empty() {
                     continue;
                 }
-                return Err(format!("{name}-{partition} is not there after a start"));
+                return Err(format!("{name}-{partition} is missing after a start"));
             };
             let is_promised = !power_failed || topic.is_flushed;
             let lost = log.records.range(found.log_end..).next();

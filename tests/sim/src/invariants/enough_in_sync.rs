@@ -21,7 +21,8 @@ pub(crate) fn check(before: &MetadataImage, now: &MetadataImage) -> Result<(), S
             if (has_moved || is_configured) && is.isr.len() < enough {
                 let (name, at) = (&topic.name, now.applied_index);
                 return Err(format!(
-                    "an operator has left {name}-{index} with {is:?} of {was:?}, as of entry {at}"
+                    "an operator action left {name}-{index} with too few in-sync replicas at entry \
+                     {at}: {is:?}, before: {was:?}"
                 ));
             }
         }

@@ -7,7 +7,9 @@
 /// since the process started.
 pub(crate) fn check(errors: &[String], had_bad_disk: bool) -> Result<(), String> {
     match errors.first() {
-        Some(line) if !had_bad_disk => Err(format!("logs an ERROR, and its disk is well: {line}")),
+        Some(line) if !had_bad_disk => {
+            Err(format!("logs an ERROR, but its disk is healthy: {line}"))
+        }
         _ => Ok(()),
     }
 }

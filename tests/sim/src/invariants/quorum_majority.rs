@@ -52,7 +52,8 @@ impl QuorumMajority {
             if self.reaches_most(at, old, now_ms) && !self.reaches_most(at, new, now_ms) {
                 let id = at + 1;
                 return Err(format!(
-                    "broker {id} changes the voters from {old:?} to {new:?}, of which most are away"
+                    "broker {id} changes the voters from {old:?} to {new:?}, of which most are \
+                     unreachable"
                 ));
             }
         }

@@ -109,7 +109,7 @@ impl Ledger {
             let last = self.transactions[..count].iter().rposition(counts);
             if told != last.map_or(-1, |number| number as i64) {
                 return Err(format!(
-                    "group {group} told offset {told} after the commit of {last:?}"
+                    "group {group} returned offset {told} after the commit of {last:?}"
                 ));
             }
         }

@@ -77,7 +77,7 @@ impl Reader {
             self.read_one()?;
             let count = self.shown.len();
             let goes_on = self.last.elapsed() < SILENCE_MAX;
-            ensure!(goes_on, "{count} of {length} records are shown");
+            ensure!(goes_on, "only {count} of {length} records were read");
         }
         self.shown.sort_by_key(|(_, place)| *place);
         Ok(self.shown)
@@ -101,7 +101,7 @@ impl Reader {
             Ok(None) => return Ok(()),
             Ok(Some(record)) => self.shown.push(record),
             Err(RecvTimeoutError::Timeout) => {
-                eprintln!("librdkafka's consumer is deadlocked; another one goes on");
+                eprintln!("librdkafka's consumer is deadlocked; a new consumer continues");
                 self.inbox = start(&self.broker, &self.topic, &self.shown)?;
             }
             Err(RecvTimeoutError::Disconnected) => bail!("the consumer's thread has ended"),

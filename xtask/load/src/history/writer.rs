@@ -146,7 +146,11 @@ pub(super) fn write(
         bail!("a record was refused: {failure}");
     }
     let count = outcomes.acknowledged.len() as u64;
-    ensure!(count == sent, "{} records have no outcome", sent - count);
+    ensure!(
+        count == sent,
+        "{} records have no delivery report",
+        sent - count
+    );
     Ok(Written {
         writer,
         sent,

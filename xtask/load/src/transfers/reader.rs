@@ -73,7 +73,7 @@ pub(super) fn read(broker: &str, topic: &str, next: &mut Ends) -> anyhow::Result
                 let key = message.key().context("a record has no key")?;
                 let value = message.payload().context("a record has no value")?;
                 let read = entry(std::str::from_utf8(value)?);
-                let read = read.context("a record has a strange value")?;
+                let read = read.context("a record has an invalid value")?;
                 entries.push((String::from_utf8(key.to_vec())?, read));
                 next.insert(message.partition(), message.offset() + 1);
             }

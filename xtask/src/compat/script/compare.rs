@@ -141,9 +141,9 @@ impl Comparison {
     pub(crate) fn markdown(&self) -> anyhow::Result<String> {
         let reasons = reasons()?;
         let mut text = format!(
-            "{} commands, each with Apache Kafka's tools and with ours, on both brokers. Compared \
-             are standard output, the exit code and the first line of standard error. All are the \
-             same but these:\n\n",
+            "{} commands, each with Apache Kafka's tools and with ours, on both brokers. The test \
+             compares standard output, the exit code and the first line of standard error. Only \
+             these commands differ:\n\n",
             self.commands
         );
         for (name, commands) in &self.known {
@@ -193,7 +193,10 @@ pub(super) fn check_reasons(scenarios: &[Scenario]) -> anyhow::Result<()> {
         .collect();
     let known: BTreeSet<_> = reasons.keys().collect();
     let odd: Vec<_> = used.symmetric_difference(&known).collect();
-    ensure!(odd.is_empty(), "given or explained, but not both: {odd:?}");
+    ensure!(
+        odd.is_empty(),
+        "these reasons are in a script or in reasons.toml, but not in both: {odd:?}"
+    );
     Ok(())
 }
 

@@ -131,7 +131,7 @@ fn add(scenarios: &mut Vec<Scenario>, line: &str) -> anyhow::Result<()> {
     let (mark, rest) = line.split_once(' ').unwrap_or((line, ""));
     if mark == "==" {
         let known = scenarios.iter().any(|scenario| scenario.name == rest);
-        ensure!(!known, "there is a scenario of that name");
+        ensure!(!known, "a scenario with this name exists already");
         scenarios.push(Scenario {
             name: rest.to_owned(),
             steps: Vec::new(),
@@ -142,7 +142,7 @@ fn add(scenarios: &mut Vec<Scenario>, line: &str) -> anyhow::Result<()> {
         return Ok(());
     }
     let steps = scenarios.last_mut().map(|scenario| &mut scenario.steps);
-    let steps = steps.context("it belongs to no scenario: `== NAME` begins one")?;
+    let steps = steps.context("the line belongs to no scenario: `== NAME` begins one")?;
     if let Some(action) = action(mark, rest)? {
         steps.push(Step {
             text: rest.to_owned(),
@@ -154,7 +154,7 @@ fn add(scenarios: &mut Vec<Scenario>, line: &str) -> anyhow::Result<()> {
         });
         return Ok(());
     }
-    let step = steps.last_mut().context("it belongs to no command")?;
+    let step = steps.last_mut().context("the line belongs to no command")?;
     match mark {
         "<" => {
             let input = step.input.get_or_insert_default();

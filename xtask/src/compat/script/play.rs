@@ -73,7 +73,7 @@ impl Stage<'_> {
         }
         ensure!(
             background.is_empty(),
-            "{}: something still runs",
+            "{}: a command is still running",
             scenario.name
         );
         Ok(said)
@@ -95,7 +95,7 @@ impl Stage<'_> {
             Action::Stop(name, signal) => {
                 let started = background
                     .remove(name)
-                    .context("nothing runs under that name")?;
+                    .context("no running command has this name")?;
                 let signal = match signal {
                     Signal::Interrupt => UnixSignal::INT,
                     Signal::Terminate => UnixSignal::TERM,

@@ -8,26 +8,28 @@ pub(super) const KEYS: &[Key] = &[
         "log.dirs",
         Kind::List,
         None,
-        "The data folder. Exactly one is supported. Unset: `log.dir`, and without that \
-         `$XDG_DATA_HOME/odradek`, or `~/.local/share/odradek` where that variable is unset: the \
-         same folder from wherever the broker is started, and one that survives a restart of the \
-         machine. Kafka: `/tmp/kafka-logs`, which does not.",
+        "The data folder. Exactly one is supported. If unset, `log.dir` is used. If that is unset \
+         too, the folder is `$XDG_DATA_HOME/odradek`, or `~/.local/share/odradek` without that \
+         variable. This default does not depend on the working directory, and survives a reboot. \
+         Kafka's default is `/tmp/kafka-logs`, which does not survive a reboot.",
     ),
     key(
         "log.dir",
         Kind::List,
         None,
-        "The older name of `log.dirs`, used when that is unset.",
+        "The older name of `log.dirs`. It is used if `log.dirs` is unset.",
     ),
     key(
         "storage.min.free.bytes",
         Kind::Long(0, i64::MAX),
         None,
-        "Odradek's own: the reserve in bytes on the disk of the data folder. Below it, produces \
-         are refused with the retriable error `NOT_ENOUGH_REPLICAS`, while fetches, deletes, \
-         retention and metadata go on; internal topics, and so the commits of groups, go on down \
-         to a quarter of it. An eighth above it, produces are accepted again. `0`: no reserve. \
-         Unset: 268435456, but no more than a tenth of the disk.",
+        "Odradek only: the reserve of free bytes on the disk of the data folder. With less free \
+         space, the broker refuses produce requests with the retriable error \
+         `NOT_ENOUGH_REPLICAS`. Fetches, deletes, retention and metadata changes continue. Writes \
+         to internal topics, such as offset commits, continue until only a quarter of the reserve \
+         is free. Produce requests are accepted again when the free space is an eighth above the \
+         reserve. `0` means no reserve. If unset, the reserve is 268435456, but at most a tenth of \
+         the disk.",
     ),
     key(
         "log.segment.bytes",
@@ -41,7 +43,7 @@ pub(super) const KEYS: &[Key] = &[
         "log.roll.ms",
         Kind::Long(1, i64::MAX),
         None,
-        "The age in milliseconds at which a partition starts a new segment file. Wins over \
+        "The age in milliseconds at which a partition starts a new segment file. Overrides \
          `log.roll.hours`. Topic key: `segment.ms`.",
     )
     .while_running(),
@@ -49,131 +51,135 @@ pub(super) const KEYS: &[Key] = &[
         "log.roll.hours",
         POSITIVE,
         Some("168"),
-        "The same in hours, used when `log.roll.ms` is unset.",
+        "Like `log.roll.ms`, but in hours. It is used if `log.roll.ms` is unset.",
     ),
     key(
         "log.roll.jitter.ms",
         DURATION_MS,
         None,
-        "At most this many milliseconds are taken off that age at random, so that partitions do \
-         not all roll at once. Wins over the hours. Topic key: `segment.jitter.ms`.",
+        "A random time of up to this many milliseconds is subtracted from `log.roll.ms`, so that \
+         partitions do not all start a new segment at once. Overrides `log.roll.jitter.hours`. \
+         Topic key: `segment.jitter.ms`.",
     )
     .while_running(),
     key(
         "log.roll.jitter.hours",
         COUNT,
         Some("0"),
-        "The same in hours, used when `log.roll.jitter.ms` is unset.",
+        "Like `log.roll.jitter.ms`, but in hours. It is used if `log.roll.jitter.ms` is unset.",
     ),
     key(
         "log.retention.ms",
         Kind::Long(-1, i64::MAX),
         None,
-        "How long records are kept at least, in milliseconds; `-1`: for ever. Wins over the \
-         minutes and hours. Topic key: `retention.ms`.",
+        "The minimum time that records are kept, in milliseconds. `-1` means forever. Overrides \
+         `log.retention.minutes` and `log.retention.hours`. Topic key: `retention.ms`.",
     )
     .while_running(),
     key(
         "log.retention.minutes",
         Kind::Int(-1, i32::MAX),
         None,
-        "The same in minutes; wins over the hours.",
+        "Like `log.retention.ms`, but in minutes. Overrides `log.retention.hours`.",
     ),
     key(
         "log.retention.hours",
         Kind::Int(-1, i32::MAX),
         Some("168"),
-        "The same in hours, used when neither of the others is set.",
+        "Like `log.retention.ms`, but in hours. It is used if `log.retention.ms` and \
+         `log.retention.minutes` are unset.",
     ),
     key(
         "log.retention.bytes",
         LONG,
         Some("-1"),
-        "The bytes each partition keeps at least before its oldest segments are deleted; `-1`: \
-         no bound. Topic key: `retention.bytes`.",
+        "The retention size of each partition in bytes. The oldest segments are deleted as long as \
+         at least this many bytes remain. `-1` means no limit. Topic key: `retention.bytes`.",
     )
     .while_running(),
     key(
         "log.retention.check.interval.ms",
         PERIOD_MS,
         Some("300000"),
-        "How often segments past their retention are looked for, in milliseconds.",
+        "How often the broker looks for segments that are past their retention, in milliseconds.",
     ),
     key(
         "log.segment.delete.delay.ms",
         DURATION_MS,
         Some("60000"),
-        "How long a deleted segment's files stay on disk for reads that began earlier, in \
-         milliseconds. Topic key: `file.delete.delay.ms`.",
+        "How long the files of a deleted segment stay on disk, in milliseconds, so that running \
+         reads can finish. Topic key: `file.delete.delay.ms`.",
     )
     .while_running(),
     key(
         "log.cleanup.policy",
         Kind::ChoiceList(&["compact", "delete"]),
         Some("delete"),
-        "What is done with old records: `delete` removes segments past their retention, `compact` \
-         keeps the last record of each key; both can be written. Topic key: `cleanup.policy`.",
+        "The cleanup policy for old records. `delete` removes segments that are past their \
+         retention. `compact` keeps the last record of each key. You can set both. Topic key: \
+         `cleanup.policy`.",
     )
     .while_running(),
     key(
         "log.cleaner.enable",
         Kind::Boolean,
         Some("true"),
-        "Whether logs are compacted at all. Without compaction the topic of committed offsets \
-         grows without bound.",
+        "Whether compaction is enabled. Without compaction, `__consumer_offsets` grows without \
+         limit.",
     ),
     key(
         "log.cleaner.threads",
         COUNT,
         Some("1"),
-        "Threads that compact logs, each one log at a time; `0`: none is compacted.",
+        "The number of threads that compact logs. Each thread compacts one log at a time. `0` \
+         disables compaction.",
     ),
     key(
         "log.cleaner.backoff.ms",
         DURATION_MS,
         Some("15000"),
-        "How often logs that have to be compacted are looked for while there are none, in \
-         milliseconds. After a failure a log waits as long, then twice as long, and so on up to \
-         64 times.",
+        "How often an idle cleaner looks for logs to compact, in milliseconds. If the compaction \
+         of a log fails, the next attempt waits this long. The wait doubles after each failure, up \
+         to 64 times this value.",
     )
     .while_running(),
     key(
         "log.cleaner.dedupe.buffer.size",
         Kind::Long(1024 * 1024, i64::MAX),
         Some("134217728"),
-        "Memory for the keys of the logs being compacted, in bytes, over all threads; 24 bytes \
-         per key. No more is taken than the keys need. A log with more keys than fit is compacted \
-         in several passes.",
+        "The memory for record keys during compaction, in bytes, for all threads together. Each \
+         key needs 24 bytes, and the broker allocates only as much as the keys need. If the keys \
+         of a log do not fit, it is compacted in several passes.",
     )
     .while_running(),
     key(
         "log.cleaner.io.buffer.load.factor",
         Kind::Double(0.0, 1.0),
         Some("0.9"),
-        "How full the memory for keys gets, at least 0.1 and at most 0.95. More keys fit if it is \
-         higher, and are found slower.",
+        "How full the memory of `log.cleaner.dedupe.buffer.size` may get: at least 0.1 and at most \
+         0.95. With a higher value more keys fit, but lookups are slower.",
     )
     .while_running(),
     key(
         "log.cleaner.io.max.bytes.per.second",
         Kind::Double(1.0, f64::MAX),
         Some("1.7976931348623157E308"),
-        "How many bytes compaction reads and writes per second at most, over all threads.",
+        "The maximum bytes per second that compaction reads and writes, for all threads together.",
     )
     .while_running(),
     key(
         "log.cleaner.min.cleanable.ratio",
         Kind::Double(0.0, 1.0),
         Some("0.5"),
-        "A log is compacted when a larger part of it than this was not compacted yet. Topic key: \
-         `min.cleanable.dirty.ratio`.",
+        "A log is compacted when its uncompacted part is larger than this fraction of the log. \
+         Topic key: `min.cleanable.dirty.ratio`.",
     )
     .while_running(),
     key(
         "log.cleaner.min.compaction.lag.ms",
         DURATION_MS,
         Some("0"),
-        "How long a record stays at least before it is compacted, in milliseconds. Topic key: \
+        "The minimum time before a record is compacted, in milliseconds. Topic key: \
          `min.compaction.lag.ms`.",
     )
     .while_running(),
@@ -181,18 +187,18 @@ pub(super) const KEYS: &[Key] = &[
         "log.cleaner.max.compaction.lag.ms",
         PERIOD_MS,
         Some("9223372036854775807"),
-        "How long a record waits at most before it is compacted, in milliseconds, whatever the \
-         ratio; also the longest time between rolls of a compacted topic's segments. Topic key: \
-         `max.compaction.lag.ms`.",
+        "The maximum time before a record is compacted, in milliseconds, even if \
+         `log.cleaner.min.cleanable.ratio` is not reached. It is also the maximum time before a \
+         compacted topic starts a new segment. Topic key: `max.compaction.lag.ms`.",
     )
     .while_running(),
     key(
         "log.cleaner.delete.retention.ms",
         DURATION_MS,
         Some("86400000"),
-        "How long a tombstone stays once compaction has come across it, in milliseconds: so much \
-         time has a consumer to read to the end of what it began. Topic key: \
-         `delete.retention.ms`.",
+        "How long a tombstone is kept after compaction first reaches it, in milliseconds. A \
+         consumer must read to the end of the log within this time, or it may miss the tombstone. \
+         Topic key: `delete.retention.ms`.",
     )
     .while_running(),
     key(
@@ -215,15 +221,15 @@ pub(super) const KEYS: &[Key] = &[
         "log.message.timestamp.type",
         Kind::Choice(&["CreateTime", "LogAppendTime"]),
         Some("CreateTime"),
-        "Whether records keep the time of the producer or get the time of their append. Topic \
-         key: `message.timestamp.type`.",
+        "Whether records keep the producer's timestamp, or get the time at which the broker \
+         appends them. Topic key: `message.timestamp.type`.",
     )
     .while_running(),
     key(
         "log.message.timestamp.before.max.ms",
         DURATION_MS,
         Some("9223372036854775807"),
-        "How many milliseconds older than the broker's clock a producer's timestamp may be. \
+        "A producer's timestamp may be at most this many milliseconds behind the broker's clock. \
          Topic key: `message.timestamp.before.max.ms`.",
     )
     .while_running(),
@@ -231,25 +237,25 @@ pub(super) const KEYS: &[Key] = &[
         "log.message.timestamp.after.max.ms",
         DURATION_MS,
         Some("3600000"),
-        "How many milliseconds ahead of the broker's clock a producer's timestamp may be. Topic \
-         key: `message.timestamp.after.max.ms`.",
+        "A producer's timestamp may be at most this many milliseconds ahead of the broker's clock. \
+         Topic key: `message.timestamp.after.max.ms`.",
     )
     .while_running(),
     key(
         "log.flush.interval.messages",
         Kind::Long(1, i64::MAX),
         Some("9223372036854775807"),
-        "Records of a partition after which the disk is flushed before they are acknowledged; \
-         `1` flushes every append. Appends that wait together share one flush. Topic key: \
-         `flush.messages`.",
+        "After this many records, the broker flushes a partition to disk before it acknowledges \
+         them. `1` flushes every append. Appends that wait at the same time share one flush. Topic \
+         key: `flush.messages`.",
     )
     .while_running(),
     key(
         "log.flush.interval.ms",
         Kind::Long(0, i64::MAX),
         None,
-        "The longest time in milliseconds that a record stays unflushed. Unset: \
-         `log.flush.scheduler.interval.ms`. Topic key: `flush.ms`.",
+        "The longest time in milliseconds that a record stays unflushed. If unset, \
+         `log.flush.scheduler.interval.ms` is used. Topic key: `flush.ms`.",
     )
     .while_running(),
     key(
@@ -262,15 +268,16 @@ pub(super) const KEYS: &[Key] = &[
         "log.recovery.flush.interval.ms",
         PERIOD_MS,
         Some("30000"),
-        "Odradek's own: under load, every partition is flushed in the background at least this \
-         often, in milliseconds. A restart after a crash scans only what came later.",
+        "Odradek only: under load, every partition is flushed in the background at least this \
+         often, in milliseconds. A restart after a crash scans only the records written after the \
+         last flush.",
     ),
     key(
         "log.recovery.flush.bytes",
         Kind::Long(1, i64::MAX),
         Some("1073741824"),
-        "Odradek's own: unflushed bytes over all partitions that start that flush earlier. When \
-         there are twice as many, appends wait for the flush.",
+        "Odradek only: the background flush starts early when all partitions together have this \
+         many unflushed bytes. At twice this number, appends wait for the flush.",
     ),
     key(
         "log.flush.start.offset.checkpoint.interval.ms",
@@ -288,7 +295,8 @@ pub(super) const KEYS: &[Key] = &[
         "num.recovery.threads.per.data.dir",
         POSITIVE,
         Some("2"),
-        "Threads that open and recover partitions at the start.",
+        "How many logs the broker opens and recovers at a time when it starts. It also limits how \
+         many logs are created, deleted or reconfigured at a time.",
     )
     .while_running(),
 ];

@@ -14,14 +14,14 @@ pub(super) const KEYS: &[Key] = &[
         "quota.window.size.seconds",
         POSITIVE,
         Some("1"),
-        "The length of one window. Also the longest wait because of `request_percentage` or \
-         `connection_creation_rate`.",
+        "The length of one quota window. It is also the longest delay that `request_percentage` or \
+         `connection_creation_rate` can cause.",
     ),
     key(
         "controller.quota.window.num",
         POSITIVE,
         Some("11"),
-        "As `quota.window.num`, for `controller_mutation_rate`.",
+        "Like `quota.window.num`, but for `controller_mutation_rate`.",
     ),
     key(
         "controller.quota.window.size.seconds",

@@ -10,23 +10,23 @@ pub(super) const KEYS: &[Key] = &[
         "ssl.keystore.location",
         Kind::Text,
         None,
-        "The file with the broker's certificate chain and private key: PEM or PKCS#12, whatever \
-         its name. It may also be a folder with `tls.crt` and `tls.key`, such as a mounted \
-         Kubernetes Secret. Changed files are read again, and new connections get the new \
-         certificate.",
+        "The file with the broker's certificate chain and private key, in PEM or PKCS#12 format. \
+         The file name does not matter. It may also be a folder with `tls.crt` and `tls.key`, such \
+         as a mounted Kubernetes Secret. Changed files are read again, and new connections get the \
+         new certificate.",
     ),
     key(
         "ssl.keystore.password",
         Kind::Password,
         None,
-        "The password of that file, if it is PKCS#12.",
+        "The password of the keystore file, if it is PKCS#12.",
     ),
     key(
         "ssl.keystore.type",
         Kind::Text,
         Some("JKS"),
-        "Without meaning: the content of a file says what it is. Files that are really JKS are \
-         refused, with the command that converts them.",
+        "Ignored: the broker detects the format from the content of the file. A JKS file is \
+         refused, and the error shows the command that converts it.",
     ),
     key(
         "ssl.key.password",
@@ -38,7 +38,7 @@ pub(super) const KEYS: &[Key] = &[
         "ssl.keystore.key",
         Kind::Password,
         None,
-        "The private key itself, as PEM, in place of a file.",
+        "The private key as PEM text, instead of a keystore file.",
     ),
     key(
         "ssl.keystore.certificate.chain",
@@ -50,85 +50,85 @@ pub(super) const KEYS: &[Key] = &[
         "ssl.client.auth",
         Kind::Choice(&["required", "requested", "none"]),
         Some("none"),
-        "Whether clients need a certificate. Without one, `requested` lets them in as \
-         `User:ANONYMOUS`. For listeners with SASL only `listener.name.NAME.ssl.client.auth` \
-         counts.",
+        "Whether clients need a certificate. With `requested`, a client without a certificate is \
+         accepted as `User:ANONYMOUS`. Listeners with SASL use only \
+         `listener.name.NAME.ssl.client.auth`.",
     ),
     key(
         "ssl.truststore.location",
         Kind::Text,
         None,
-        "The file with the certificates of those who may vouch for clients: PEM or PKCS#12. It is \
-         read again when it changes.",
+        "The file with the trusted CA certificates for client certificates, in PEM or PKCS#12 \
+         format. It is read again when it changes.",
     ),
     key(
         "ssl.truststore.password",
         Kind::Password,
         None,
-        "The password of that file, if it is PKCS#12.",
+        "The password of the truststore file, if it is PKCS#12.",
     ),
     key(
         "ssl.truststore.type",
         Kind::Text,
         Some("JKS"),
-        "Without meaning, like `ssl.keystore.type`.",
+        "Ignored, like `ssl.keystore.type`.",
     ),
     key(
         "ssl.truststore.certificates",
         Kind::Password,
         None,
-        "These certificates themselves, as PEM, in place of a file.",
+        "The trusted CA certificates as PEM text, instead of a truststore file.",
     ),
     key(
         "ssl.principal.mapping.rules",
         Kind::Text,
         Some("DEFAULT"),
-        "How the subject of a client's certificate becomes the name of a user: \
+        "The rules that map the subject of a client certificate to a user name: \
          `RULE:pattern/replacement/[LU]` or `DEFAULT`, separated by commas. The first rule that \
-         matches the whole subject counts; if none does, the client is refused.",
+         matches the whole subject is used. If no rule matches, the client is refused.",
     ),
     key(
         "ssl.enabled.protocols",
         Kind::List,
         Some("TLSv1.2,TLSv1.3"),
-        "The versions of TLS that are spoken. There are no others.",
+        "The enabled TLS versions. Only `TLSv1.2` and `TLSv1.3` are supported.",
     ),
     key(
         "ssl.cipher.suites",
         Kind::List,
         Some(""),
-        "The cipher suites that may be used, by their standard names; empty for all that are \
-         supported, which are strong ones only.",
+        "The enabled cipher suites, by their standard names. Empty means all supported suites. \
+         Only strong suites are supported.",
     ),
     key(
         "ssl.endpoint.identification.algorithm",
         Kind::Text,
         Some("https"),
-        "Whether a broker checks that the certificate of another one is for the host that it has \
-         dialled. Empty: it does not.",
+        "Whether a broker that connects to another broker checks the host name in that broker's \
+         certificate. An empty value disables the check.",
     ),
     key(
         "sasl.enabled.mechanisms",
         Kind::List,
         Some("GSSAPI"),
-        "How clients can log in on listeners with SASL: `PLAIN`, `SCRAM-SHA-256`, `SCRAM-SHA-512`, \
-         `OAUTHBEARER`. The default is Kafka's and has to be changed: Kerberos is not supported. \
-         The users of PLAIN are in `listener.name.NAME.plain.sasl.jaas.config`, those of SCRAM \
-         in the \
-         metadata.",
+        "The mechanisms that clients can use on listeners with SASL: `PLAIN`, `SCRAM-SHA-256`, \
+         `SCRAM-SHA-512`, `OAUTHBEARER`. You must change the default, which is Kafka's: Kerberos \
+         is not supported. PLAIN users are in `listener.name.NAME.plain.sasl.jaas.config`. SCRAM \
+         users are in the metadata.",
     ),
     key(
         "sasl.mechanism.inter.broker.protocol",
         Kind::Text,
         Some("GSSAPI"),
-        "How brokers log in to each other, if their listener wants that. Name and password stand in \
-         `listener.name.NAME.MECHANISM.sasl.jaas.config`, the mechanism in small letters.",
+        "The mechanism with which brokers log in to each other, if the inter-broker listener uses \
+         SASL. The user name and password are in `listener.name.NAME.MECHANISM.sasl.jaas.config`, \
+         with MECHANISM in lowercase.",
     ),
     key(
         "sasl.mechanism.controller.protocol",
         Kind::Text,
         Some("GSSAPI"),
-        "The same for the listener of the controllers.",
+        "Like `sasl.mechanism.inter.broker.protocol`, but for the controller listener.",
     ),
     key(
         "sasl.oauthbearer.jwks.endpoint.url",
@@ -141,8 +141,9 @@ pub(super) const KEYS: &[Key] = &[
         "sasl.oauthbearer.jwks.endpoint.refresh.ms",
         PERIOD_MS,
         Some("3600000"),
-        "How often these keys are fetched, in milliseconds. A token with an unknown key causes \
-         an earlier fetch, at most one in 2 seconds. A file is read every 2 seconds.",
+        "How often the broker fetches the public keys for tokens, in milliseconds. A token with an \
+         unknown key causes an earlier fetch, at most once in 2 seconds. A `file:` URL is read \
+         every 2 seconds.",
     ),
     key(
         "sasl.oauthbearer.expected.issuer",
@@ -160,7 +161,7 @@ pub(super) const KEYS: &[Key] = &[
         "sasl.oauthbearer.sub.claim.name",
         Kind::Text,
         Some("sub"),
-        "The claim of a token that has the name of the user.",
+        "The token claim that contains the user name.",
     ),
     key(
         "sasl.oauthbearer.clock.skew.seconds",
@@ -172,49 +173,49 @@ pub(super) const KEYS: &[Key] = &[
         "sasl.oauthbearer.token.endpoint.url",
         Kind::Text,
         None,
-        "Where this broker gets its own token, if brokers log in to each other by OAUTHBEARER.",
+        "The URL from which this broker gets its own token, if brokers log in to each other with \
+         OAUTHBEARER.",
     ),
     key(
         "sasl.oauthbearer.client.credentials.client.id",
         Kind::Text,
         None,
-        "The client id of this broker at that token endpoint.",
+        "The client id of this broker at `sasl.oauthbearer.token.endpoint.url`.",
     ),
     key(
         "sasl.oauthbearer.client.credentials.client.secret",
         Kind::Password,
         None,
-        "The client secret of this broker at that token endpoint.",
+        "The client secret of this broker at `sasl.oauthbearer.token.endpoint.url`.",
     ),
     key(
         "sasl.oauthbearer.scope",
         Kind::Text,
         None,
-        "The scope that this broker asks for at that token endpoint.",
+        "The scope that this broker asks for at `sasl.oauthbearer.token.endpoint.url`.",
     ),
     key(
         "controller.listener.plaintext",
         Kind::Choice(&["refuse", "accept", "use"]),
         Some("refuse"),
-        "Moves a running cluster to a controller listener with TLS, or back. With `accept` the \
-         listener also serves connections without TLS. With `use` it does so too, and this node \
-         connects to the controllers without TLS. docs/security.md has the steps. Kafka has no \
-         such key.",
+        "Odradek only: moves the controller listener of a running cluster to TLS, or back. With \
+         `accept` or `use`, the listener also serves connections without TLS. With `use`, this \
+         node also connects to the controllers without TLS. docs/security.md has the steps.",
     ),
     key(
         "connections.max.reauth.ms",
         DURATION_MS,
         Some("0"),
-        "How long a login is good for, in milliseconds. Clients are told, and log in again on the \
-         same connection (KIP-368); the connection of one that does not is closed. `0` stands for \
-         ever.",
+        "How long a login is valid, in milliseconds. The broker reports this time to clients, and \
+         they log in again on the same connection (KIP-368). If a client does not, the broker \
+         closes its connection. `0` means forever.",
     ),
     key(
         "connection.failed.authentication.delay.ms",
         COUNT,
         Some("100"),
-        "How long a client that could not log in waits for the answer, in milliseconds. It slows down \
-         those who try passwords.",
+        "How long the broker delays the response to a failed login, in milliseconds. This slows \
+         down password guessing.",
     ),
     key(
         "sasl.server.max.receive.size",
@@ -229,23 +230,23 @@ pub(super) const KEYS: &[Key] = &[
             "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         ]),
         Some(""),
-        "Who decides what clients may do. Empty: everybody may do everything. \
-         `org.apache.kafka.metadata.authorizer.StandardAuthorizer`: the access rules in the \
-         metadata, which `kafka-acls.sh` changes, are obeyed as Kafka obeys them. Classes of your \
-         own cannot run here.",
+        "The authorizer. If empty, every client may do everything. With \
+         `org.apache.kafka.metadata.authorizer.StandardAuthorizer`, the broker enforces the ACLs \
+         in the metadata as Kafka does. Change the ACLs with `kafka-acls.sh`. Custom Java classes \
+         cannot run here.",
     ),
     key(
         "super.users",
         Kind::Text,
         None,
-        "Principals that may do everything, whatever the rules say: `User:NAME`, separated by \
-         semicolons. The brokers of a cluster need to be among them, or need the right to \
-         ClusterAction; without TLS they are `User:ANONYMOUS`.",
+        "The principals that may do everything, regardless of ACLs: `User:NAME`, separated by \
+         semicolons. The brokers of a cluster must be super users, or have the ClusterAction \
+         permission. Without TLS, brokers are `User:ANONYMOUS`.",
     ),
     key(
         "allow.everyone.if.no.acl.found",
         Kind::Boolean,
         Some("false"),
-        "Whether everybody may do everything with a resource about which there is no rule at all.",
+        "Whether every client may do everything with a resource that has no ACL.",
     ),
 ];

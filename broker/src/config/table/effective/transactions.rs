@@ -8,8 +8,8 @@ pub(super) const KEYS: &[Key] = &[
         "transaction.max.timeout.ms",
         POSITIVE,
         Some("900000"),
-        "The longest `transaction.timeout.ms` that a producer may ask for. A transaction that is \
-         open for longer than its producer asked for is aborted.",
+        "The longest `transaction.timeout.ms` that a producer may ask for. The broker aborts a \
+         transaction that is open for longer than its producer's timeout.",
     ),
     key(
         "transaction.abort.timed.out.transaction.cleanup.interval.ms",
@@ -22,7 +22,7 @@ pub(super) const KEYS: &[Key] = &[
         POSITIVE,
         Some("604800000"),
         "How long the broker remembers a transactional id without transactions, in milliseconds. \
-         Its producer has to begin anew then.",
+         After that, its producer must initialize again.",
     ),
     key(
         "transaction.remove.expired.transaction.cleanup.interval.ms",
@@ -34,34 +34,35 @@ pub(super) const KEYS: &[Key] = &[
         "transaction.state.log.num.partitions",
         POSITIVE,
         Some("50"),
-        "Partitions of `__transaction_state`, which is created when the first transactional \
-         producer appears. Where a transactional id is kept depends on it, so it has no effect \
-         once the topic exists.",
+        "The number of partitions of `__transaction_state`. The topic is created when the first \
+         transactional producer appears. The number decides which partition stores a transactional \
+         id, so the key has no effect once the topic exists.",
     ),
     key(
         "transaction.state.log.replication.factor",
         Kind::Short(1, i16::MAX),
         Some("3"),
-        "Replicas of `__transaction_state`. A cluster with fewer brokers at that moment gives it \
-         one on each, and one on each new broker until there are enough.",
+        "The replication factor of `__transaction_state`. If the cluster has fewer brokers when \
+         the topic is created, each broker gets one replica. Each new broker then gets one too, \
+         until there are enough.",
     ),
     key(
         "transaction.state.log.min.isr",
         POSITIVE,
         Some("2"),
-        "`min.insync.replicas` of `__transaction_state`, when it is created.",
+        "The `min.insync.replicas` that `__transaction_state` is created with.",
     ),
     key(
         "transaction.state.log.segment.bytes",
         SEGMENT_BYTES,
         Some("104857600"),
-        "Segment size of `__transaction_state`. Small segments are compacted sooner, and so \
-         replayed faster.",
+        "The segment size of `__transaction_state`. Small segments are compacted sooner, so the \
+         topic loads faster.",
     ),
     key(
         "transaction.state.log.load.buffer.size",
         POSITIVE,
         Some("5242880"),
-        "Bytes read at once while transactions are loaded.",
+        "How many bytes the broker reads at a time when it loads transactions.",
     ),
 ];

@@ -103,8 +103,8 @@ fn check(options: &Options) -> Result<(), String> {
     let allows = !options.allow_principal.is_empty() || !options.allow_host.is_empty();
     if options.list && (inferred || denies || allows) {
         return Err(
-            "Option \"[list]\" can't be used with options that describe rules; --principal \
-                    lists those about somebody"
+            "Option \"[list]\" can't be used with options that describe an ACL; use --principal to \
+             list the ACLs of a principal"
                 .to_owned(),
         );
     }

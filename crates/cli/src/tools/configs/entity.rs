@@ -69,10 +69,10 @@ pub(super) enum UsageError {
     NoLimit { key: String, value: String },
     #[error("Invalid config(s): {0}")]
     NotSet(String),
-    #[error("{0} is not SCRAM-SHA-256 or SCRAM-SHA-512; quotas need a command of their own")]
+    #[error("{0} is not SCRAM-SHA-256 or SCRAM-SHA-512; change quotas in a separate command")]
     NoCredential(String),
     #[error(
-        "{0} needs a password: write {0}=[iterations=8192,password=SECRET], iterations if wanted"
+        "{0} needs a password: write {0}=[iterations=8192,password=SECRET]; iterations is optional"
     )]
     MalformedCredential(&'static str),
     #[error(

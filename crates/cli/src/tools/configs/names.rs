@@ -19,7 +19,7 @@ impl Args for Names {
         let default = option(DEFAULT)
             .num_args(0)
             .default_missing_value("")
-            .help("Every broker, user, client or address that has no value of its own");
+            .help("The defaults for all brokers, users, clients or IP addresses");
         command.arg(name).arg(default)
     }
 

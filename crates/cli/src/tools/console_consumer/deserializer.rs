@@ -61,7 +61,7 @@ impl Deserializer {
         known.map(|(_, it)| *it).ok_or_else(|| {
             let names: Vec<_> = Self::ALL.iter().map(|(name, _)| *name).collect();
             format!(
-                "no Java class can be loaded; there are {PACKAGE}… {}",
+                "this tool cannot load Java classes; use one of {PACKAGE}… {}",
                 names.join(", ")
             )
         })

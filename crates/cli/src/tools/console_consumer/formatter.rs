@@ -101,7 +101,7 @@ impl Formatter {
             let [default, _] = DEFAULT_FORMATTERS;
             let [silent, _] = SILENT_FORMATTERS;
             return Err(format!(
-                "no Java class can be loaded; there are {default} and {silent}"
+                "this tool cannot load Java classes; use {default} or {silent}"
             ));
         }
         Ok(Self {

@@ -17,7 +17,7 @@ pub(super) enum FileError {
     Line(usize),
     #[error("line {0}: expected group,topic,partition,offset, as there are several groups")]
     NoGroup(usize),
-    #[error("line {0}: this partition has an offset already")]
+    #[error("line {0}: an earlier line already has an offset for this partition")]
     Twice(usize),
 }
 

@@ -42,10 +42,10 @@ pub(crate) struct Options {
     /// List all groups.
     #[arg(long)]
     list: bool,
-    /// Describe groups: their offsets, unless --members or --state asks for something else.
+    /// Describe groups. Prints their offsets, unless --members or --state is given.
     #[arg(long)]
     describe: bool,
-    /// Move the offsets of groups that have no members.
+    /// Reset the offsets of groups that have no members.
     #[arg(long)]
     reset_offsets: bool,
     /// Delete groups that have no members, with their offsets.
@@ -54,7 +54,7 @@ pub(crate) struct Options {
     /// Delete a group's offsets of topics that it does not read now.
     #[arg(long)]
     delete_offsets: bool,
-    /// Say whether that regular expression can be subscribed to.
+    /// Check whether this regular expression is valid for a subscription.
     #[arg(long, value_name = "REGEX")]
     validate_regex: Option<String>,
     /// A group; may be repeated.
@@ -66,60 +66,61 @@ pub(crate) struct Options {
     /// A topic, or some of its partitions as TOPIC:0,1; may be repeated.
     #[arg(long, value_name = "TOPIC[:PARTITIONS]")]
     topic: Vec<String>,
-    /// With --reset-offsets: everything that the group has committed.
+    /// With --reset-offsets: all partitions with a committed offset.
     #[arg(long)]
     all_topics: bool,
-    /// With --describe: committed offsets and lags, as without it.
+    /// With --describe: committed offsets and lag. This is the default.
     #[arg(long)]
     offsets: bool,
     /// With --describe: the members.
     #[arg(long)]
     members: bool,
-    /// With --describe: the group's state. With --list: the states as well, or only groups in one
-    /// of these states, separated by commas.
+    /// With --describe: the group's state. With --list: also print the states. With a value, list
+    /// only groups in these states, separated by commas.
     #[arg(long, value_name = "STATES", num_args = 0..=1, default_missing_value = "")]
     state: Option<String>,
-    /// With --list: the types as well, or only groups of one of these types.
+    /// With --list: also print the types. With a value, list only groups of these types.
     #[arg(long, value_name = "TYPES", num_args = 0..=1, default_missing_value = "")]
     r#type: Option<String>,
     /// With --describe: more columns.
     #[arg(long)]
     verbose: bool,
-    /// To where the partitions begin.
+    /// Reset to the earliest offset.
     #[arg(long)]
     to_earliest: bool,
-    /// To where the partitions end.
+    /// Reset to the latest offset.
     #[arg(long)]
     to_latest: bool,
-    /// To what is committed, or to the end where nothing is: for --export.
+    /// Reset to the committed offset, or to the latest offset if there is none. Useful with
+    /// --export.
     #[arg(long)]
     to_current: bool,
-    /// To that offset, as far as the partition has it.
+    /// Reset to this offset. If it is out of range, use the earliest or the latest offset.
     #[arg(long, allow_negative_numbers = true)]
     to_offset: Option<i64>,
-    /// By so many records from what is committed, back if negative.
+    /// Add this number to the committed offset. A negative number moves it back.
     #[arg(long, allow_negative_numbers = true)]
     shift_by: Option<i64>,
-    /// To the first record of that time or later: YYYY-MM-DDTHH:mm:SS.sss, and Z or +hh:mm.
+    /// Reset to the first record at or after this time: YYYY-MM-DDTHH:mm:SS.sss, and Z or +hh:mm.
     #[arg(long, value_parser = parse_datetime)]
     to_datetime: Option<i64>,
-    /// To the first record that is at most so old: PnDTnHnMnS.
+    /// Reset to the first record that is not older than this duration: PnDTnHnMnS.
     #[arg(long, value_parser = parse_duration)]
     by_duration: Option<Duration>,
-    /// To the offsets in a file as --export writes it.
+    /// Reset to the offsets in this file, in the format of --export.
     #[arg(long, value_name = "FILE")]
     from_file: Option<PathBuf>,
-    /// Show what would be done, and do nothing.
+    /// Print the new offsets without changing anything.
     #[arg(long)]
     dry_run: bool,
-    /// Do it.
+    /// Reset the offsets.
     #[arg(long)]
     execute: bool,
-    /// Print lines of topic,partition,offset instead of a table, with the group in front where
-    /// there are several.
+    /// Print lines of topic,partition,offset instead of a table. With several groups, each line
+    /// starts with the group.
     #[arg(long)]
     export: bool,
-    /// How long to try, in ms.
+    /// The timeout, in ms.
     #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u32).range(1..))]
     pub(super) timeout: Option<u32>,
 }

@@ -56,7 +56,7 @@ impl DateFormat {
                 'm' => Unit::Minute,
                 's' => Unit::Second,
                 'S' => Unit::Millisecond,
-                other => return Err(format!("the letter {other} is none of yMdHmsS")),
+                other => return Err(format!("the letter {other} is not one of yMdHmsS")),
             };
             let mut digits = 1;
             while rest.next_if_eq(&first).is_some() {

@@ -27,9 +27,9 @@ pub(super) enum Primitive {
 /// A key or a value cannot be decoded.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum NotDecoded {
-    #[error("{found} bytes are too few for a number of {expected}")]
+    #[error("the number needs {expected} bytes, but has only {found}")]
     TooShort { expected: usize, found: usize },
-    #[error("a record without key is none of __consumer_offsets")]
+    #[error("the record has no key, so it is not a record of __consumer_offsets")]
     NoKey,
     #[error("its key cannot be read: {0}")]
     Key(odradek_protocol::primitives::DecodeError),
@@ -46,7 +46,7 @@ impl FromStr for Primitive {
             "IntegerDecoder" => Ok(Self::Int),
             "LongDecoder" => Ok(Self::Long),
             "DoubleDecoder" => Ok(Self::Double),
-            _ => Err("known are StringDecoder, IntegerDecoder, LongDecoder, DoubleDecoder".into()),
+            _ => Err("use StringDecoder, IntegerDecoder, LongDecoder or DoubleDecoder".into()),
         }
     }
 }

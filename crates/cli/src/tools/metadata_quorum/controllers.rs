@@ -26,7 +26,7 @@ struct Controller {
 pub(super) async fn add(connection: &ClientOptions, dry_run: bool) -> Result<(), String> {
     let file = connection
         .command_file()
-        .ok_or("Name the server.properties of the new controller with --command-config.")?;
+        .ok_or("Pass the server.properties of the new controller with --command-config.")?;
     let controller = read(file)?;
     if !dry_run {
         let config = ClientConfig::from_broker_properties(connection.properties(TOOL));
@@ -67,7 +67,7 @@ pub(super) fn parse(node_id: i32, directory_id: &str) -> Result<(i32, Uuid), Str
     }
     parse_uuid(directory_id)
         .map(|directory_id| (node_id, directory_id))
-        .ok_or_else(|| format!("--controller-directory-id is no id: {directory_id}"))
+        .ok_or_else(|| format!("--controller-directory-id is not a valid id: {directory_id}"))
 }
 
 /// Removes the controller with that node id and directory.
@@ -103,8 +103,8 @@ async fn warn_if_even(admin: &Admin, more: isize) {
     let voters = quorum.voters.len().saturating_add_signed(more);
     if voters != 0 && voters.is_multiple_of(2) {
         output::error(&format!(
-            "Warning: the quorum will have {voters} controllers. An even number survives no more \
-             failures than {}.",
+            "Warning: the quorum will have {voters} controllers. This even number tolerates no \
+             more failures than {} would.",
             voters - 1
         ));
     }
@@ -113,7 +113,7 @@ async fn warn_if_even(admin: &Admin, more: isize) {
 fn read(file: &PropertiesFile) -> Result<Controller, String> {
     let node_id = file.get("node.id").and_then(|id| id.parse().ok());
     Ok(Controller {
-        node_id: node_id.ok_or("The file of --command-config has no node.id.")?,
+        node_id: node_id.ok_or("The --command-config file has no node.id.")?,
         directory_id: directory_id(file)?,
         listeners: listeners(file)?,
     })
@@ -125,7 +125,7 @@ fn directory_id(file: &PropertiesFile) -> Result<Uuid, String> {
         .into_iter()
         .find_map(|key| file.get(key))
         .and_then(|folders| folders.split(',').next())
-        .ok_or("The file of --command-config has no log.dirs.")?;
+        .ok_or("The --command-config file has no log.dirs.")?;
     let path = Path::new(folder.trim()).join("meta.properties");
     let shown = path.display().to_string();
     let identity = properties_file::read(&shown).map_err(|problem| {
@@ -155,13 +155,14 @@ fn listeners(file: &PropertiesFile) -> Result<Vec<(String, Address)>, String> {
         }
         let address = address.parse().map_err(|error| {
             format!(
-                "Others cannot dial the listener {listener}: {error}. Set advertised.listeners."
+                "Other nodes cannot connect to the listener {listener}: {error}. Set \
+                 advertised.listeners."
             )
         })?;
         found.push((name.to_owned(), address));
     }
     if found.is_empty() {
-        return Err("The file of --command-config has no listener for controllers.".to_owned());
+        return Err("The --command-config file has no listener for controllers.".to_owned());
     }
     Ok(found)
 }

@@ -125,7 +125,7 @@ impl<'a> Execution<'a> {
         let wanted = wanted.collect();
         for (at, outcome) in self.admin.alter_reassignments(&wanted).await {
             if let Err(error) = outcome {
-                output::error(&format!("{at} stays where it is: {}", reason(&error)));
+                output::error(&format!("{at} was not moved: {}", reason(&error)));
                 self.refused += 1;
             } else if let Some(begun) = moves.remove(&at) {
                 self.moving.insert(at, begun);
@@ -172,19 +172,19 @@ impl<'a> Execution<'a> {
         };
         let partition = format!("{}-{}", it.topic, it.index);
         let why = if silent.is_empty() {
-            "Perhaps its leader is away, or a throttle is very low".to_owned()
+            "Perhaps its leader is offline, or a throttle is very low".to_owned()
         } else {
             format!("Broker {} does not answer", joined(silent))
         };
         let seconds = STALL_LIMIT.as_secs();
-        format!("{partition} waits, and nothing was copied for {seconds} s. {why}.")
+        format!("{partition} is stalled: nothing was copied for {seconds} s. {why}.")
     }
 
     /// Explains what happens to the moves when a signal ends this program.
     fn leave(&self) {
         output::error(&format!(
-            "{} partition(s) move on without this program, and {} have not begun. The same command \
-             goes on from there; --cancel calls off what moves.",
+            "{} partition(s) keep moving in the cluster, and {} have not started. Run the same \
+             command to continue, or use --cancel to cancel the active moves.",
             self.moving.len(),
             self.left.len()
         ));

@@ -110,7 +110,7 @@ pub(super) fn summary(moves: &[Move<'_>], throttle: Option<u64>) -> String {
     let most = received.values().max().copied().unwrap_or(0);
     let rate = throttle.unwrap_or(USUAL_RATE).max(1);
     format!(
-        "{partitions}, and {} are copied: about {} at {} per second and broker",
+        "{partitions}, and {} are copied: about {} at {} per second per broker",
         size(copied),
         time(Duration::from_secs(most / rate)),
         size(rate)
@@ -166,7 +166,7 @@ mod tests {
             moved(2, &[1], &[3], 60_000_000),
         ];
         let expected = "3 partitions change, and 123.0 MB are copied: about 2 min at 1.0 MB per \
-                        second and broker";
+                        second per broker";
         assert_eq!(summary(&moves, Some(1_000_000)), expected);
         let swapped = [moved(0, &[1, 2], &[2, 1], 7)];
         let expected = "1 partition changes, and nothing has to be copied";

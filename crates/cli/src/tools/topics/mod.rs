@@ -25,7 +25,7 @@ use crate::{
     usage,
 };
 
-/// Creates, lists, describes, grows and deletes topics.
+/// Creates, lists, describes and deletes topics, and adds partitions.
 #[expect(
     clippy::struct_excessive_bools,
     reason = "each is a flag of the command line"
@@ -38,30 +38,30 @@ pub(crate) struct Options {
     /// Create a topic.
     #[arg(long, requires = "topic")]
     create: bool,
-    /// List the names of topics, all of them unless --topic says which.
+    /// List the names of all topics, or only of the topics in --topic.
     #[arg(long)]
     list: bool,
-    /// Describe topics, all of them unless --topic says which.
+    /// Describe all topics, or only the topics in --topic.
     #[arg(long)]
     describe: bool,
     /// Add partitions to topics.
     #[arg(long, requires = "topic", requires = "partitions")]
     alter: bool,
-    /// Delete topics with everything in them.
+    /// Delete topics and all their records.
     #[arg(long, requires = "topic")]
     delete: bool,
-    /// The topic. Except with --create, a list of names or a regular expression over whole names;
-    /// a backslash before a dot makes it one.
+    /// The topic. Except with --create, it may be a list of names, or a regular expression that
+    /// matches the whole name. Write \. for a literal dot.
     #[arg(long)]
     topic: Option<String>,
     /// With --describe: the topic with this id.
     #[arg(long)]
     topic_id: Option<String>,
-    /// How many partitions it is to have.
+    /// The number of partitions.
     #[arg(long, allow_negative_numbers = true)]
     #[arg(conflicts_with_all = ["list", "describe", "delete"])]
     partitions: Option<i32>,
-    /// How many replicas each partition is to have.
+    /// The number of replicas of each partition.
     #[arg(long, allow_negative_numbers = true)]
     #[arg(conflicts_with_all = ["list", "describe", "delete", "alter"])]
     replication_factor: Option<i32>,
@@ -71,7 +71,7 @@ pub(crate) struct Options {
     /// A key of the new topic's configuration, as key=value; may be repeated.
     #[arg(long, conflicts_with_all = ["list", "describe", "delete", "alter"])]
     config: Vec<String>,
-    /// Says that it has no effect, as in Kafka since version 4.0.
+    /// Has no effect and only prints a warning, as in Kafka since version 4.0.
     #[arg(long, hide = true)]
     delete_config: Vec<String>,
     /// With --create: do nothing if the topic exists.
@@ -80,10 +80,10 @@ pub(crate) struct Options {
     /// With --describe, --alter, --delete: do nothing if the topic does not exist.
     #[arg(long, conflicts_with_all = ["list", "create"])]
     if_exists: bool,
-    /// Leave out the cluster's own topics.
+    /// Exclude internal topics.
     #[arg(long, conflicts_with_all = ["create", "delete", "alter"])]
     exclude_internal: bool,
-    /// With --describe: only partitions of which not every replica is in sync.
+    /// With --describe: only partitions with a replica that is not in sync.
     #[arg(long, conflicts_with_all = ["list", "create", "delete", "alter"])]
     under_replicated_partitions: bool,
     /// With --describe: only partitions without a leader.
@@ -95,12 +95,12 @@ pub(crate) struct Options {
     /// With --describe: only partitions with as many replicas in sync as min.insync.replicas.
     #[arg(long, conflicts_with_all = ["list", "create", "delete", "alter"])]
     at_min_isr_partitions: bool,
-    /// With --describe: only topics with a configuration of their own.
+    /// With --describe: only topics with configuration overrides.
     #[arg(long, conflicts_with_all = ["list", "create", "delete", "alter"])]
     #[arg(conflicts_with_all = ["under_replicated_partitions", "unavailable_partitions"])]
     #[arg(conflicts_with_all = ["under_min_isr_partitions", "at_min_isr_partitions"])]
     topics_with_overrides: bool,
-    /// With --describe: how many partitions a broker is asked about at once.
+    /// With --describe: the maximum number of partitions in one response.
     #[arg(long, value_name = "PARTITIONS", default_value_t = 2000)]
     partition_size_limit_per_response: i32,
 }

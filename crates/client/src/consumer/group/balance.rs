@@ -80,7 +80,7 @@ pub(crate) fn demand(
     let each = members.iter().map(|member| {
         let subscription = Subscription::decode(&member.metadata).unwrap_or_else(|error| {
             let member = &member.member_id;
-            tracing::warn!(%member, %error, "what it subscribes to cannot be read");
+            tracing::warn!(%member, %error, "the subscription of a member cannot be read");
             Subscription::default()
         });
         let instance_id = member.group_instance_id.clone();

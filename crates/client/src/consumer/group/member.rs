@@ -225,7 +225,7 @@ impl Member {
                 match refreshed {
                     Ok(image) => self.look_at(&image, now),
                     Err(error) => {
-                        tracing::debug!(%error, "could not look at the topics");
+                        tracing::debug!(%error, "could not refresh the topic metadata");
                         let pause = self.office.config.client.retry_backoff_max;
                         self.refresh_at = Some(now + pause);
                     }

@@ -356,7 +356,7 @@ impl Membership {
                 return None;
             }
         }
-        tracing::debug!(group = %self.terms.group_id, %error, "could not join");
+        tracing::debug!(group = %self.terms.group_id, %error, "could not join the group");
         if self.identity.generation == NO_GENERATION && !self.owned.is_empty() {
             self.prepare(true);
             return None;
@@ -398,7 +398,7 @@ impl Membership {
 
     /// Handles the loss of the membership: the group has removed this member.
     fn lose(&mut self) {
-        tracing::info!(group = %self.terms.group_id, "the group has gone on without this member");
+        tracing::info!(group = %self.terms.group_id, "the group has removed this member");
         self.leads = false;
         self.prepare(true);
     }

@@ -134,7 +134,7 @@ impl Office {
         let mut ours = self.config.assignors.iter();
         let assignor: Option<&Assignor> = ours.find(|assignor| assignor.name() == protocol);
         let unknown = || Error::Refused {
-            what: format!("share out partitions by {protocol}"),
+            what: format!("assign partitions with {protocol}"),
             code: ErrorCode::InconsistentGroupProtocol,
             message: None,
         };

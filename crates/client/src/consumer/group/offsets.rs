@@ -94,7 +94,7 @@ pub(crate) async fn fetch(
     let timeout = cluster.config().api_timeout;
     let attempt = || fetch_once(coordinator, partitions, require_stable);
     cluster
-        .retrying("read the group's positions", timeout, attempt)
+        .retrying("read the group's offsets", timeout, attempt)
         .await
 }
 
@@ -138,13 +138,13 @@ fn read(
         Some(group) => (group.error_code, group.topics),
         None => (answer.error_code, answer.topics),
     };
-    coordinator.check("read the group's positions", code)?;
+    coordinator.check("read the group's offsets", code)?;
     let mut offsets = BTreeMap::new();
     for topic in topics {
         let name = Arc::<str>::from(topic.name);
         for partition in topic.partitions {
             let at = TopicPartition::new(Arc::clone(&name), partition.partition_index);
-            let what = format!("the position of {at}");
+            let what = format!("the offset of {at}");
             coordinator.check(what, partition.error_code)?;
             if partition.committed_offset < 0 {
                 continue;

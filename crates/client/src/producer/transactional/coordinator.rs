@@ -68,7 +68,7 @@ impl TransactionCoordinator {
         F: Future<Output = Result<T, Error>>,
     {
         let cluster = self.link.cluster();
-        let what = format!("{what} of {}", self.transactional_id());
+        let what = format!("{what} (transactional id {})", self.transactional_id());
         let timeout = cluster.config().api_timeout;
         cluster.retrying(&what, timeout, attempt).await
     }
@@ -79,7 +79,7 @@ impl TransactionCoordinator {
         &self,
         last: Option<Identity>,
     ) -> Result<(Identity, Protocol), Error> {
-        let what = "begin the producer";
+        let what = "initialize the producer";
         let attempt = async || {
             let mut protocol = Protocol::Older;
             let request = InitProducerIdRequest {
@@ -126,7 +126,8 @@ impl TransactionCoordinator {
             let code = result.ok_or_else(missing)?.partition_error_code;
             self.link.check(place.to_string(), code)
         };
-        self.retrying("name a partition", attempt).await
+        self.retrying("add a partition to the transaction", attempt)
+            .await
     }
 
     /// Adds a group to the transaction, so that the transaction can commit its offsets.
@@ -137,7 +138,7 @@ impl TransactionCoordinator {
             producer_epoch: me.epoch,
             group_id: group_id.to_owned(),
         };
-        let what = "name a group";
+        let what = "add a group to the transaction";
         let attempt = async || {
             let answer = self.link.call(|_| Ok(request.clone())).await?;
             self.link.check(what, answer.error_code)
@@ -190,7 +191,7 @@ impl TransactionCoordinator {
             }
             Ok(())
         };
-        self.retrying("commit positions", attempt).await
+        self.retrying("commit offsets", attempt).await
     }
 
     /// Commits or aborts. Returns the identity for the next transaction, if the coordinator sends
