@@ -141,7 +141,6 @@ pub const GROUPS: &[Group] = &[
             ("controller.quorum.retry.backoff.ms", INT, Some("20")),
             ("controller.socket.timeout.ms", INT, Some("30000")),
             ("initial.broker.registration.timeout.ms", INT, Some("60000")),
-            ("unclean.leader.election.enable", BOOLEAN, Some("false")),
         ],
     },
     Group {

@@ -204,7 +204,7 @@ const RESOURCES: &[Key] = &[
         "The memory limit for the requests of all connections, in bytes. At the limit, the broker \
          stops reading from sockets until some requests are answered. It still reads one request \
          at a time, so a request larger than the limit is served too. Requests and responses \
-         together use at most twice the limit, plus one request of `socket.request.max.bytes`. \
+         together use about twice the limit, plus one request of `socket.request.max.bytes`. \
          `-1` means no limit. Kafka's default is `-1`.",
     ),
     key(
@@ -340,6 +340,16 @@ const TOPICS: &[Key] = &[
         Some("1"),
         "The minimum number of in-sync replicas for a produce request with acks=all. With fewer, \
          the request is refused. Topic key: `min.insync.replicas`.",
+    )
+    .while_running(),
+    key(
+        "unclean.leader.election.enable",
+        Kind::Boolean,
+        Some("false"),
+        "Whether a replica that lacks committed records may become the leader when no other \
+         replica is available. These records are then lost. The active controller uses the value \
+         for all brokers, or else the one from its own file. Topic key: \
+         `unclean.leader.election.enable`.",
     )
     .while_running(),
     key(
