@@ -15,7 +15,7 @@ pub(crate) struct PeerIdentity {
     pub(crate) node_id: BrokerId,
     /// The `directory.id` of its first log directory.
     pub(crate) directory_id: Uuid,
-    /// Random, and different for each start of the process.
+    /// Random, and new for each start, unless the previous process never opened its logs.
     pub(crate) incarnation_id: Uuid,
 }
 

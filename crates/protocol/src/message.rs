@@ -52,7 +52,7 @@ pub trait Message: Wire + Default {
 ///
 /// ```text
 /// message! {
-///     /// What the request asks for.
+///     /// The purpose of the request.
 ///     pub struct ExampleRequest for Example, versions 2..=7, flexible 5.. {
 ///         /// A field of every version.
 ///         pub timeout_ms: i32;

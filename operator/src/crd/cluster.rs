@@ -182,13 +182,13 @@ pub struct KafkaClusterSpec {
     /// How brokers are restarted after a change.
     #[serde(default)]
     pub rollout: Rollout,
-    /// What happens after all brokers run a newer version.
+    /// The next step after all brokers run a newer version.
     #[serde(default)]
     pub upgrade: Upgrade,
     /// How replicas and leaders move between brokers.
     #[serde(default)]
     pub rebalance: Rebalance,
-    /// What happens when the volume of a broker is lost.
+    /// The reaction to a lost volume of a broker.
     #[serde(default)]
     pub repair: Repair,
     /// Whether the volumes are retained or deleted when the cluster is deleted. A later cluster

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// What happens after all brokers run a newer version.
+/// The next step after all brokers run a newer version.
 #[derive(JsonSchema, Deserialize, Serialize, Clone, Copy, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Upgrade {
@@ -49,7 +49,7 @@ impl Default for Rebalance {
     }
 }
 
-/// What happens when the volume of a broker is lost.
+/// The reaction to a lost volume of a broker.
 #[derive(JsonSchema, Deserialize, Serialize, Clone, Copy, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Repair {

@@ -6,6 +6,20 @@ const LINE_CHARS_MAX: usize = 100;
 /// The maximum number of lines before the tests.
 const FILE_LINES_MAX: usize = 600;
 
+/// Words that stand in place of a noun at the beginning of a sentence.
+const VAGUE_OPENINGS: &[&str] = &[
+    "What ", "Who ", "Whoever ", "Those ", "So many ", "So long ",
+];
+
+/// Whether the line is a comment in which a sentence begins with one of [`VAGUE_OPENINGS`].
+fn has_vague_opening(line: &str) -> bool {
+    let Some(comment) = line.trim_start().strip_prefix("//") else {
+        return false;
+    };
+    let mut sentences = comment.trim_start_matches(['/', '!', ' ']).split(". ");
+    sentences.any(|sentence| VAGUE_OPENINGS.iter().any(|word| sentence.starts_with(word)))
+}
+
 pub(super) fn check(file: &File, findings: &mut Findings) {
     if !file.text.starts_with("//! ") && !is_test_file(file) {
         findings.add(
@@ -15,6 +29,10 @@ pub(super) fn check(file: &File, findings: &mut Findings) {
         );
     }
     for (number, line) in file.text.lines().enumerate() {
+        if has_vague_opening(line) {
+            let remedy = "begin the sentence with its subject, see CONTRIBUTING.md";
+            findings.add(file, number, remedy);
+        }
         if line.chars().count() > LINE_CHARS_MAX && !is_table_row(line) {
             findings.add(
                 file,
@@ -53,6 +71,16 @@ fn is_table_row(line: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_comment_names_its_subject() {
+        assert!(has_vague_opening("    /// What is counted."));
+        assert!(has_vague_opening("// It ends. Whoever waits is told."));
+        assert!(!has_vague_opening(
+            "/// Whole batches, and what follows them."
+        ));
+        assert!(!has_vague_opening("let text = \"What is counted.\";"));
+    }
 
     fn check_text(path: &str, text: &str) -> Vec<String> {
         let file = File {

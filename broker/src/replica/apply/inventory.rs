@@ -26,7 +26,7 @@ use crate::replica::log_dirs::Logs;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Incarnation {
     pub(crate) node_id: BrokerId,
-    /// Random, and different for each start.
+    /// Random, and new for each start, unless the previous process never opened its logs.
     pub(crate) id: Uuid,
 }
 

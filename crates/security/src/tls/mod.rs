@@ -102,7 +102,7 @@ impl TlsSettings {
                 problems.push(KeyProblem {
                     key: "ssl.keystore.key",
                     what: "the key and its certificate chain must be set together".to_owned(),
-                    remedy: "set ssl.keystore.certificate.chain as well, or neither".to_owned(),
+                    remedy: "set it and ssl.keystore.certificate.chain, or neither".to_owned(),
                 });
                 None
             }
