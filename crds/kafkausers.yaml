@@ -41,7 +41,7 @@ spec:
             description: A user and its rights. The operator writes the credentials to a Secret of the same name.
             properties:
               acls:
-                description: What the user may do. The operator deletes all other ACLs of the principal.
+                description: The user's ACLs. The operator deletes all other ACLs of the principal.
                 items:
                   description: Allows or denies operations on a resource.
                   properties:
@@ -100,7 +100,7 @@ spec:
                   - resource
                   type: object
                   x-kubernetes-validations:
-                  - message: an ACL needs either name or prefix, and neither if its resource is cluster
+                  - message: an ACL needs either name or prefix; an ACL for the resource cluster must have neither
                     rule: 'self.resource == ''cluster'' ? !has(self.name) && !has(self.prefix) : has(self.name) != has(self.prefix)'
                 maxItems: 256
                 type: array
@@ -119,7 +119,7 @@ spec:
                 type: string
               quotas:
                 default: {}
-                description: How much of each broker the user may use.
+                description: The user's quotas on each broker.
                 properties:
                   consumerByteRate:
                     description: Bytes per second that the user may fetch.
@@ -156,34 +156,34 @@ spec:
                 default: []
                 description: '`Ready`, `Reconciling`, `Stalled` and `Protected`.'
                 items:
-                  description: One aspect of a resource.
+                  description: One condition of a resource.
                   properties:
                     lastTransitionTime:
-                      description: When the status last became another one, in RFC 3339.
+                      description: When the status last changed, in RFC 3339 format.
                       format: date-time
                       maxLength: 40
                       type: string
                     message:
-                      description: A sentence for people.
+                      description: An explanation for people.
                       maxLength: 4096
                       type: string
                     observedGeneration:
-                      description: The generation of the resource that this was said about.
+                      description: The generation of the resource that this condition describes.
                       format: int64
                       type: integer
                     reason:
-                      description: One word for programs.
+                      description: 'The reason for the status: one word, for programs.'
                       maxLength: 128
                       type: string
                     status:
-                      description: Whether it is so.
+                      description: Whether the condition is true.
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                       type: string
                     type:
-                      description: Which aspect.
+                      description: The type of the condition, such as `Ready`.
                       maxLength: 63
                       type: string
                   required:

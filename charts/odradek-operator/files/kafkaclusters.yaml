@@ -44,9 +44,9 @@ spec:
         properties:
           spec:
             description: |-
-              What a cluster is to be. Brokers take up `image`, `resources`, `pod`, `config` and
-              `topicDefaults` when they start: after a change the operator restarts them, one at a time, while
-              clients go on.
+              The desired state of a cluster. Brokers read `image`, `resources`, `pod`, `config` and
+              `topicDefaults` when they start. After a change, the operator restarts the brokers one at a
+              time, and clients continue to work.
             properties:
               authorization:
                 default:
@@ -79,8 +79,8 @@ spec:
                     type: string
                   renewAuthorityAt:
                     description: |-
-                      When this time has come, the operator replaces a certificate authority that is older.
-                      Clients that trust only the old authority continue to work.
+                      At this time, the operator replaces the certificate authority, if the authority was created
+                      before this time. Clients that trust only the old authority continue to work.
                     format: date-time
                     maxLength: 40
                     type: string
@@ -101,13 +101,13 @@ spec:
                   maxLength: 1024
                   x-kubernetes-int-or-string: true
                 description: |-
-                  Settings of the brokers, by Kafka's names. Values need quotes unless they are whole numbers:
+                  Broker configuration, with Kafka's keys. Values need quotes unless they are whole numbers:
                   `'true'`, `'0.5'`. A new value of a dynamic key, such as `log.retention.ms`, needs no
                   restart.
                 maxProperties: 128
                 type: object
                 x-kubernetes-validations:
-                - message: 'config must not set who a broker is, where it listens or where its data lies (node.id, process.roles, broker.rack, listeners, controller.quorum.*, admin.*, log.dirs and their relatives): the operator does'
+                - message: 'config must not set the identity, listeners or data folders of a broker (node.id, process.roles, broker.rack, listeners, controller.quorum.*, admin.*, log.dirs and related keys): the operator sets them'
                   rule: '![''node.id'', ''broker.id'', ''process.roles'', ''broker.rack'', ''listeners'', ''advertised.listeners'', ''listener.security.protocol.map'', ''inter.broker.listener.name'', ''security.inter.broker.protocol'', ''controller.listener.names'', ''controller.quorum.voters'', ''controller.quorum.bootstrap.servers'', ''admin.listener'', ''admin.token.file'', ''admin.bootstrap'', ''log.dirs'', ''log.dir''].exists(key, key in self)'
                 - message: 'config must not set authorizer.class.name, super.users, controller.listener.plaintext or admin.ssl.enable: use authorization and interBrokerTls'
                   rule: '![''authorizer.class.name'', ''super.users'', ''controller.listener.plaintext'', ''admin.ssl.enable''].exists(key, key in self)'
@@ -116,9 +116,9 @@ spec:
               deletionPolicy:
                 default: Retain
                 description: |-
-                  What becomes of the volumes when the cluster is deleted. A cluster of the same name that is
-                  created later takes over retained volumes with every record in them. A change holds at once,
-                  also while the cluster is paused.
+                  Whether the volumes are retained or deleted when the cluster is deleted. A later cluster
+                  with the same name reuses retained volumes, with all their records. A change takes effect at
+                  once, even while the cluster is paused.
                 enum:
                 - Retain
                 - Delete
@@ -132,9 +132,9 @@ spec:
                 type: string
               interBrokerTls:
                 description: |-
-                  Whether the brokers and the operator use mutual TLS among themselves. The default is true
-                  for a new cluster and for one with `listeners` or `authorization`; other clusters stay as
-                  they are. A change restarts each broker three times.
+                  Whether the brokers and the operator use mutual TLS with each other. The default is true for
+                  a new cluster and for one with `listeners` or `authorization`; other clusters stay as they
+                  are. A change restarts each broker three times.
                 type: boolean
               listeners:
                 description: |-
@@ -146,15 +146,15 @@ spec:
                     advertisedHost:
                       description: |-
                         The host name or IP address at which clients reach a broker. `{broker}` stands for the
-                        broker's id. For `nodePort` it may lead to any nodes. The default is the address of the
-                        broker's load balancer, or the host name of its pod.
+                        broker's id. For `nodePort`, the host may resolve to any node. The default is the address of
+                        the broker's load balancer, or the host name of its pod.
                       maxLength: 253
                       pattern: ^([-a-z0-9.]|\{broker\})+$
                       type: string
                     authentication:
                       default: none
                       description: |-
-                        How clients prove who they are: with the password (`scram`) or the certificate (`tls`) of a
+                        How clients authenticate: with the password (`scram`) or the certificate (`tls`) of a
                         KafkaUser. With `none` every client is `User:ANONYMOUS`.
                       enum:
                       - none
@@ -163,15 +163,15 @@ spec:
                       type: string
                     bootstrapHost:
                       description: |-
-                        The host that clients name in `bootstrap.servers`, if you have given the bootstrap Service a
+                        The host that clients use in `bootstrap.servers`, if you have given the bootstrap Service a
                         name. The operator adds it to the brokers' certificate.
                       maxLength: 253
                       pattern: ^[-a-z0-9.]+$
                       type: string
                     certificateSecret:
                       description: |-
-                        A Secret of the type `kubernetes.io/tls` with the certificate that the brokers show. Without
-                        it the operator issues the certificate. Brokers use a renewed Secret without a restart.
+                        A Secret of the type `kubernetes.io/tls` with the certificate that the brokers present. If
+                        unset, the operator issues the certificate. Brokers use a renewed Secret without a restart.
                       maxLength: 253
                       minLength: 1
                       type: string
@@ -233,7 +233,7 @@ spec:
                     rule: '!(self.name in [''admin'', ''controller'', ''metrics'', ''replication''])'
                   - message: 'port must not be 9091, 9093 or 9644: the operator uses these ports'
                     rule: '!(self.port in [9091, 9093, 9644])'
-                  - message: 'tls must be true for authentication: tls and for certificateSecret'
+                  - message: tls must be true if authentication is tls or certificateSecret is set
                     rule: self.tls || self.authentication != 'tls' && !has(self.certificateSecret)
                   - message: the type nodePort needs nodePort and advertisedHost
                     rule: self.type != 'nodePort' || has(self.nodePort) && has(self.advertisedHost)
@@ -257,24 +257,25 @@ spec:
               networkPolicy:
                 default: false
                 description: |-
-                  Lets only the brokers and the operator reach the ports that clients do not need. Other
-                  sources, such as Prometheus in another namespace, then need a NetworkPolicy of their own.
+                  Creates a NetworkPolicy: only the brokers and the operator can reach the ports that are not
+                  for clients. Other sources, such as Prometheus in another namespace, then need their own
+                  NetworkPolicy.
                 type: boolean
               paused:
                 default: false
                 description: |-
-                  Makes the operator leave this cluster, its topics and its users alone. It still applies
-                  `deletionPolicy` and renews the brokers' certificate. Brokers go on running.
+                  Pauses the reconciliation of this cluster, its topics and its users. The operator still
+                  applies `deletionPolicy` and renews the brokers' certificate. The brokers continue to run.
                 type: boolean
               pod:
                 description: Where the brokers' pods may run.
                 properties:
                   affinity:
-                    description: Rules about nodes and other pods, as in the specification of a pod.
+                    description: Node and pod affinity, as in the spec of a pod.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   imagePullSecrets:
-                    description: Names of the Secrets with which the image is pulled.
+                    description: Names of the Secrets for pulling the image.
                     items:
                       maxLength: 253
                       minLength: 1
@@ -290,26 +291,26 @@ spec:
                     maxProperties: 32
                     type: object
                   tolerations:
-                    description: Taints of nodes that do not keep the brokers away.
+                    description: Tolerations of the brokers' pods.
                     items:
-                      description: A taint that does not keep a pod away, as in the specification of a pod.
+                      description: A toleration, as in the spec of a pod.
                       properties:
                         effect:
-                          description: Effect of the taint; without it every effect is meant.
+                          description: Effect of the taint. If unset, all effects match.
                           maxLength: 32
                           pattern: ^(NoSchedule|PreferNoSchedule|NoExecute)$
                           type: string
                         key:
-                          description: Key of the taint; without it every taint is meant.
+                          description: Key of the taint. If unset, all taints match.
                           maxLength: 316
                           type: string
                         operator:
-                          description: How the value is compared; `Equal` where it is left out.
+                          description: How the value is compared. The default is `Equal`.
                           maxLength: 16
                           pattern: ^(Exists|Equal)$
                           type: string
                         tolerationSeconds:
-                          description: How long a pod stays on a node that gets a `NoExecute` taint; without it for ever.
+                          description: How long a pod stays on a node that gets a `NoExecute` taint. If unset, there is no limit.
                           format: int64
                           type: integer
                         value:
@@ -333,8 +334,8 @@ spec:
                   skewPercent:
                     default: 10
                     description: |-
-                      A roll goes on when other brokers lead at most this percentage of the partitions whose
-                      preferred leader is the restarted broker.
+                      The percentage of a restarted broker's partitions that other brokers may still lead when a
+                      rolling restart continues. Only partitions with this broker as preferred leader count.
                     format: int32
                     maximum: 100.0
                     minimum: 0.0
@@ -342,8 +343,9 @@ spec:
                   throttleMiBps:
                     default: 100
                     description: |-
-                      While brokers are added or removed: the MiB per second that each broker sends to, and
-                      receives for, replicas that are not in sync. It must be above the rate of the producers.
+                      The replication throttle while brokers are added or removed, in MiB per second. It limits
+                      how much each broker sends and receives for replicas that are not in sync. It must be above
+                      the rate of the producers.
                     format: int32
                     minimum: 1.0
                     type: integer
@@ -352,7 +354,7 @@ spec:
                 default:
                   afterSeconds: 300
                   replaceVolumes: true
-                description: What happens when the volume of a broker is lost.
+                description: The reaction to a lost volume of a broker.
                 properties:
                   afterSeconds:
                     default: 300
@@ -376,28 +378,28 @@ spec:
                 type: integer
               resources:
                 description: |-
-                  CPU and memory of each broker. Without it a broker asks for 250m and 256Mi, and may use
+                  CPU and memory of each broker. By default, a broker requests 250m and 256Mi, and may use
                   more.
                 properties:
                   limits:
                     additionalProperties:
                       maxLength: 1024
                       x-kubernetes-int-or-string: true
-                    description: 'What a broker may use. Fractions need quotes: `''0.5''`.'
+                    description: 'The maximum resources that a broker may use. Fractions need quotes: `''0.5''`.'
                     maxProperties: 16
                     type: object
                   requests:
                     additionalProperties:
                       maxLength: 1024
                       x-kubernetes-int-or-string: true
-                    description: 'What a node must have free. Fractions need quotes: `''0.5''`.'
+                    description: 'The resources that a node must reserve for a broker. Fractions need quotes: `''0.5''`.'
                     maxProperties: 16
                     type: object
                 type: object
               restartAt:
                 description: |-
-                  A time that you choose, such as the present one. Whenever it changes, the operator restarts
-                  all brokers, one at a time.
+                  Change this timestamp to restart all brokers, one at a time. Any time is valid, such as the
+                  current time.
                 format: date-time
                 maxLength: 40
                 type: string
@@ -409,15 +411,15 @@ spec:
                   paused:
                     default: false
                     description: |-
-                      Stops the operator before the next broker, until you set it to `false`. A broker that
-                      restarts already comes back.
+                      Pauses a rolling restart before the next broker, until you set it to `false`. A restart that
+                      has already begun is completed.
                     type: boolean
                 type: object
               storage:
                 description: The volume of each broker.
                 properties:
                   class:
-                    description: The StorageClass; without it the default one of Kubernetes.
+                    description: The StorageClass. If unset, Kubernetes uses its default StorageClass.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -435,12 +437,12 @@ spec:
                 - message: 'storage.class cannot be changed: a volume keeps its class. If there are no records yet, delete the KafkaCluster and apply it again'
                   rule: has(self.class) == has(oldSelf.class) && (!has(self.class) || self.class == oldSelf.class)
               topicDefaults:
-                description: What topics get that do not say otherwise.
+                description: Defaults for topics that do not set these values.
                 properties:
                   minInSyncReplicas:
                     description: |-
-                      Replicas that must have a record before it is acknowledged with `acks=all`. Without it one
-                      less than the replicas, but at least 1.
+                      Replicas that must have a record before it is acknowledged with `acks=all`. The default is
+                      the replication factor minus 1, but at least 1.
                     format: int32
                     maximum: 9.0
                     minimum: 1.0
@@ -453,7 +455,7 @@ spec:
                     minimum: 1.0
                     type: integer
                   replicationFactor:
-                    description: Replicas of each partition. Without it 3, or `replicas` where there are fewer brokers.
+                    description: Replicas of each partition. The default is 3, or `replicas` if there are fewer brokers.
                     format: int32
                     maximum: 9.0
                     minimum: 1.0
@@ -466,7 +468,7 @@ spec:
                 default:
                   finalize: true
                   finalizeAfterSeconds: 86400
-                description: What happens after all brokers run a newer version.
+                description: The next step after all brokers run a newer version.
                 properties:
                   finalize:
                     default: true
@@ -483,10 +485,10 @@ spec:
                 type: object
               zones:
                 description: |-
-                  Zones over which the brokers are spread in turn, as nodes name them in their label
-                  `topology.kubernetes.io/zone`. Without this list the operator reads the zones of the nodes
-                  that the pods may run on, if it may, when it creates the cluster. The result is in
-                  `status.zones`.
+                  The zones for the brokers: values of the node label `topology.kubernetes.io/zone`. Brokers
+                  are assigned to zones round-robin. By default, the operator uses the zones of the nodes that
+                  the pods may run on. It reads them when it creates the cluster, if it has permission to read
+                  nodes. The result is in `status.zones`.
                 items:
                   maxLength: 63
                   minLength: 1
@@ -499,21 +501,21 @@ spec:
             - storage
             type: object
             x-kubernetes-validations:
-            - message: 'topicDefaults.replicationFactor must not be above replicas: each replica needs a broker'
+            - message: 'topicDefaults.replicationFactor must not be above replicas: each replica needs its own broker'
               rule: '!has(self.topicDefaults) || !has(self.topicDefaults.replicationFactor) || self.topicDefaults.replicationFactor <= self.replicas'
             - message: 'interBrokerTls must not be false together with listeners or authorization: without TLS, brokers use the default listener and are anonymous'
               rule: '!has(self.interBrokerTls) || self.interBrokerTls || !has(self.listeners) && !self.authorization.enabled'
-            - message: 'zones cannot be changed: the brokers'' volumes are where they are. Make a new cluster'
+            - message: 'zones cannot be changed: the brokers'' volumes cannot move. Create a new cluster'
               rule: has(self.zones) == has(oldSelf.zones) && (!has(self.zones) || self.zones == oldSelf.zones)
           status:
-            description: What a cluster is.
+            description: The observed state of a cluster.
             properties:
               bootstrapServers:
                 description: The value of `bootstrap.servers` for the first listener.
                 maxLength: 512
                 type: string
               certificateExpiresAt:
-                description: When the certificate that the operator has issued to the brokers expires.
+                description: The expiry time of the brokers' certificate that the operator has issued.
                 format: date-time
                 maxLength: 40
                 type: string
@@ -525,34 +527,34 @@ spec:
                 default: []
                 description: '`Ready`, `Reconciling`, `Stalled` and others.'
                 items:
-                  description: One aspect of a resource.
+                  description: One condition of a resource.
                   properties:
                     lastTransitionTime:
-                      description: When the status last became another one, in RFC 3339.
+                      description: When the status last changed, in RFC 3339 format.
                       format: date-time
                       maxLength: 40
                       type: string
                     message:
-                      description: A sentence for people.
+                      description: An explanation for people.
                       maxLength: 4096
                       type: string
                     observedGeneration:
-                      description: The generation of the resource that this was said about.
+                      description: The generation of the resource that this condition describes.
                       format: int64
                       type: integer
                     reason:
-                      description: One word for programs.
+                      description: 'The reason for the status: one word, for programs.'
                       maxLength: 128
                       type: string
                     status:
-                      description: Whether it is so.
+                      description: Whether the condition is true.
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                       type: string
                     type:
-                      description: Which aspect.
+                      description: The type of the condition, such as `Ready`.
                       maxLength: 63
                       type: string
                   required:
@@ -579,11 +581,11 @@ spec:
                     maxLength: 253
                     type: string
                   reason:
-                    description: '`NodeNotReady`, or why the container ended, such as `OOMKilled` or `Error`.'
+                    description: '`NodeNotReady`, or why the container terminated, such as `OOMKilled` or `Error`.'
                     maxLength: 128
                     type: string
                   time:
-                    description: When Kubernetes noticed it.
+                    description: When Kubernetes noticed the failure.
                     format: date-time
                     maxLength: 40
                     type: string
@@ -612,7 +614,7 @@ spec:
                 maxItems: 8
                 type: array
               moves:
-                description: The progress of the partitions that move, while brokers are added or removed.
+                description: The progress of partition reassignments while brokers are added or removed.
                 properties:
                   bytesLeft:
                     description: The size of the partitions that are not done.
@@ -623,7 +625,7 @@ spec:
                     format: int64
                     type: integer
                   secondsLeft:
-                    description: An estimate, from the pace so far. Missing until the first partition is done.
+                    description: The estimated time left, from the speed so far. Missing until the first partition is done.
                     format: int64
                     type: integer
                   since:
@@ -642,21 +644,21 @@ spec:
                 - total
                 type: object
               observedGeneration:
-                description: The generation of the specification that this status speaks of.
+                description: The generation of the specification that this status describes.
                 format: int64
                 type: integer
               readyReplicas:
                 default: 0
-                description: Brokers that serve clients.
+                description: Number of brokers that serve clients.
                 format: int32
                 type: integer
               replicas:
                 default: 0
-                description: Pods of brokers that exist.
+                description: Number of existing broker pods.
                 format: int32
                 type: integer
               selector:
-                description: Selects the pods of the brokers.
+                description: The label selector for the brokers' pods.
                 maxLength: 256
                 type: string
               storageSize:
@@ -664,7 +666,7 @@ spec:
                 maxLength: 64
                 type: string
               zones:
-                description: Zones over which the brokers are spread in turn; empty where zones do not matter.
+                description: The zones to which brokers are assigned round-robin. Empty if the cluster uses no zones.
                 items:
                   maxLength: 63
                   type: string
@@ -676,7 +678,7 @@ spec:
         title: KafkaCluster
         type: object
         x-kubernetes-validations:
-        - message: 'metadata.name must be at most 40 lower case letters, digits and hyphens, begin with a letter and not end with a hyphen: the names of Services are made of it'
+        - message: 'metadata.name must be at most 40 lower case letters, digits and hyphens, begin with a letter and not end with a hyphen: it becomes part of the names of Services'
           rule: self.metadata.name.matches('^[a-z]([-a-z0-9]{0,38}[a-z0-9])?$')
         - message: 'spec.storage.size must not go below status.storageSize: a volume cannot shrink'
           rule: '!has(oldSelf.status) || !has(oldSelf.status.storageSize) || !quantity(self.spec.storage.size).isLessThan(quantity(oldSelf.status.storageSize)) || !quantity(self.spec.storage.size).isLessThan(quantity(oldSelf.spec.storage.size))'

@@ -49,7 +49,7 @@ spec:
         description: A topic of a KafkaCluster in the same namespace.
         properties:
           spec:
-            description: What a topic is to be.
+            description: The desired state of a topic.
             properties:
               cluster:
                 description: Name of the KafkaCluster.
@@ -61,8 +61,8 @@ spec:
                   maxLength: 1024
                   x-kubernetes-int-or-string: true
                 description: |-
-                  Settings of the topic, by Kafka's names. A setting that is not here has the brokers'
-                  default. Values need quotes unless they are whole numbers: `'true'`, `'0.5'`.
+                  Topic configuration, with Kafka's keys. A key that is not set here has the brokers' default.
+                  Values need quotes unless they are whole numbers: `'true'`, `'0.5'`.
                 maxProperties: 64
                 type: object
                 x-kubernetes-validations:
@@ -71,36 +71,38 @@ spec:
               deletionPolicy:
                 default: Delete
                 description: |-
-                  What becomes of the topic when the resource is deleted while its KafkaCluster exists. If the
-                  KafkaCluster is deleted first, or both together, the topic stays on the cluster's volumes.
+                  Whether the topic is retained or deleted when this resource is deleted. If the KafkaCluster
+                  is deleted first or at the same time, the topic stays on the cluster's volumes.
                 enum:
                 - Retain
                 - Delete
                 type: string
               minInSyncReplicas:
                 description: |-
-                  Replicas that must have a record before it is acknowledged with `acks=all`; without it what
-                  the cluster's `topicDefaults` say.
+                  Replicas that must have a record before it is acknowledged with `acks=all`. The default
+                  comes from the cluster's `topicDefaults`.
                 format: int32
                 maximum: 9.0
                 minimum: 1.0
                 type: integer
               partitions:
                 description: |-
-                  Number of partitions. Without it a new topic gets what the cluster's `topicDefaults` say,
-                  and an existing one keeps what it has. The number cannot go below `status.partitions`.
+                  Number of partitions. If unset, a new topic uses the cluster's `topicDefaults`, and an
+                  existing topic keeps its partitions. The number cannot go below `status.partitions`.
                 format: int32
                 maximum: 10000.0
                 minimum: 1.0
                 type: integer
               replicationFactor:
-                description: Replicas of each partition; without it as with `partitions`.
+                description: |-
+                  Replicas of each partition. If unset, a new topic uses the cluster's `topicDefaults`, and an
+                  existing topic keeps its replicas.
                 format: int32
                 maximum: 9.0
                 minimum: 1.0
                 type: integer
               topicName:
-                description: Name of the topic, where it is not that of the resource.
+                description: Name of the topic. The default is the name of the resource.
                 maxLength: 249
                 minLength: 1
                 pattern: ^[a-zA-Z0-9._-]+$
@@ -112,47 +114,47 @@ spec:
             - cluster
             type: object
             x-kubernetes-validations:
-            - message: 'cluster cannot be changed: records do not move between clusters. Make a new KafkaTopic'
+            - message: 'cluster cannot be changed: records do not move between clusters. Create a new KafkaTopic'
               rule: self.cluster == oldSelf.cluster
-            - message: 'topicName cannot be changed: Kafka cannot rename a topic. Make a new KafkaTopic'
+            - message: 'topicName cannot be changed: Kafka cannot rename a topic. Create a new KafkaTopic'
               rule: has(self.topicName) == has(oldSelf.topicName) && (!has(self.topicName) || self.topicName == oldSelf.topicName)
             - message: 'minInSyncReplicas must not be above replicationFactor: nobody could produce with acks=all'
               rule: '!has(self.minInSyncReplicas) || !has(self.replicationFactor) || self.minInSyncReplicas <= self.replicationFactor'
           status:
-            description: What a topic is.
+            description: The observed state of a topic.
             properties:
               conditions:
                 default: []
                 description: '`Ready`, `Reconciling` and `Stalled`.'
                 items:
-                  description: One aspect of a resource.
+                  description: One condition of a resource.
                   properties:
                     lastTransitionTime:
-                      description: When the status last became another one, in RFC 3339.
+                      description: When the status last changed, in RFC 3339 format.
                       format: date-time
                       maxLength: 40
                       type: string
                     message:
-                      description: A sentence for people.
+                      description: An explanation for people.
                       maxLength: 4096
                       type: string
                     observedGeneration:
-                      description: The generation of the resource that this was said about.
+                      description: The generation of the resource that this condition describes.
                       format: int64
                       type: integer
                     reason:
-                      description: One word for programs.
+                      description: 'The reason for the status: one word, for programs.'
                       maxLength: 128
                       type: string
                     status:
-                      description: Whether it is so.
+                      description: Whether the condition is true.
                       enum:
                       - 'True'
                       - 'False'
                       - Unknown
                       type: string
                     type:
-                      description: Which aspect.
+                      description: The type of the condition, such as `Ready`.
                       maxLength: 63
                       type: string
                   required:
@@ -171,19 +173,19 @@ spec:
                 additionalProperties:
                   format: int32
                   type: integer
-                description: How many partitions each broker leads, by its id.
+                description: How many partitions each broker leads, by broker id.
                 maxProperties: 99
                 type: object
               observedGeneration:
-                description: The generation of the specification that this status speaks of.
+                description: The generation of the specification that this status describes.
                 format: int64
                 type: integer
               offline:
-                description: Partitions that nobody leads.
+                description: Number of partitions without a leader.
                 format: int32
                 type: integer
               partitions:
-                description: Partitions that it has.
+                description: Number of partitions.
                 format: int32
                 type: integer
               replicationFactor:
@@ -191,11 +193,11 @@ spec:
                 format: int32
                 type: integer
               topicId:
-                description: The topic's id. The operator deletes no other topic for this resource.
+                description: The topic's id. For this resource, the operator deletes only the topic with this id.
                 maxLength: 36
                 type: string
               underReplicated:
-                description: Partitions that have fewer in-sync replicas than replicas.
+                description: Number of partitions with a replica that is not in sync.
                 format: int32
                 type: integer
             type: object

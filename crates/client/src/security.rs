@@ -153,7 +153,7 @@ mod tests {
                     ("sasl.mechanism", "PLAIN"),
                     ("sasl.jaas.config", JAAS),
                 ],
-                "not for PLAIN",
+                "does not support PLAIN",
             ),
             (
                 vec![

@@ -119,8 +119,7 @@ pub async fn advance<B: Brokers>(
         }
     }
     let written = apply::apply(client, &valid.names, &plan.writes).await;
-    // Continue after a failed write: running brokers need their quorum, even if a PodMonitor cannot
-    // be written.
+    // Brokers need their quorum even after a failed write, for example of a PodMonitor.
     let mut founding = quorum::found(context, &valid, observed).await?;
     if let (Some(quorum), None) = (&founding.quorum, &founding.waiting) {
         let welcome = Welcome {

@@ -165,10 +165,15 @@ fn main() -> anyhow::Result<()> {
             broken.len()
         );
     }
+    check_events(&counts, arguments.allow_missing_events)
+}
+
+/// Fails if an event of [`MUST_HAPPEN`] never happened.
+fn check_events(counts: &BTreeMap<&str, u64>, allow_missing: bool) -> anyhow::Result<()> {
     let mut missing = MUST_HAPPEN.to_vec();
     missing.retain(|event| !counts.contains_key(event));
     ensure!(
-        missing.is_empty() || arguments.allow_missing_events,
+        missing.is_empty() || allow_missing,
         "the run proves too little, because these events never happened: {missing:?}; run more \
          seeds, or add --allow-missing-events"
     );
