@@ -51,6 +51,8 @@ pub mod format;
 mod gauge;
 pub mod initial_users;
 mod liveness;
+#[cfg(test)]
+mod logged_errors;
 mod machine;
 mod metadata;
 mod network;

@@ -4,8 +4,8 @@
 //!
 //! - [`gauges`]: the single values of `/metrics`.
 //! - [`remote_ends`]: asks leaders for their high watermarks, for the lag of groups.
-//! - [`cluster`]: `/v1/cluster`.
-//! - [`restart_safety`]: `/v1/restart-safety`.
+//! - [`cluster`]: the document of `/v1/cluster`.
+//! - [`restart_safety`]: the document of `/v1/restart-safety`.
 //! - [`brokers`]: `/v1/brokers`, with the documents from [`duties`] and [`recovery`].
 //! - [`transactions`]: the transaction data in several of these; [`transaction_names`] asks the
 //!   coordinators.

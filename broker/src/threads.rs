@@ -45,9 +45,10 @@ impl Threads {
                 let runtime = runtime::Builder::new_current_thread()
                     .enable_all()
                     .build()?;
-                thread::Builder::new()
-                    .name(name.to_owned())
-                    .spawn(move || runtime.block_on(life))?;
+                let work = move || runtime.block_on(life);
+                #[cfg(test)]
+                let work = crate::logged_errors::inherit(work);
+                thread::Builder::new().name(name.to_owned()).spawn(work)?;
             }
             #[cfg(feature = "simulation")]
             Self::Tasks { .. } => drop(odradek_quorum::simulation::spawn(life)),

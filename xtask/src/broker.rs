@@ -13,9 +13,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail};
 
 use crate::{
+    log_errors,
     peer::{BROKER_HEAP, Peer},
     process::Running,
 };
@@ -179,6 +180,13 @@ impl Broker {
         }
         Ok((running, begin.elapsed()))
     }
+}
+
+/// Fails if Odradek has logged an ERROR or a panic in this file. Apache Kafka's lines have another
+/// format, and never match.
+pub(crate) fn check_log(log: &Path) -> anyhow::Result<()> {
+    let checked = log_errors::check(&fs::read_to_string(log)?, &[]);
+    checked.map_err(|problem| anyhow!("{}: {problem}", log.display()))
 }
 
 /// The settings for more listeners beside PLAINTEXT on `port`. Each has the name of its protocol,

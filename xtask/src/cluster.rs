@@ -20,6 +20,7 @@ use anyhow::{Context, bail, ensure};
 
 pub(crate) use self::program::Program;
 use crate::{
+    broker,
     process::{Cpu, Running},
     tools::Tools,
     workspace,
@@ -376,6 +377,12 @@ impl Cluster {
     pub(crate) fn check_alive(&mut self) -> anyhow::Result<()> {
         let mut running = self.nodes.iter_mut().filter_map(|it| it.process.as_mut());
         running.try_for_each(Running::check_alive)
+    }
+
+    /// Fails if a broker has logged an ERROR. A cluster needs no operator after kills and cuts.
+    pub(crate) fn check_logs(&self) -> anyhow::Result<()> {
+        let mut logs = self.nodes.iter().map(Node::log);
+        logs.try_for_each(|log| broker::check_log(&log))
     }
 
     fn node(&self, id: i32) -> anyhow::Result<&Node> {

@@ -119,6 +119,7 @@ fn run_on(
         cluster.spawn(victim)?;
         Layout::heal(&load, &mut cluster)?;
     }
+    cluster.check_logs()?;
     thread::scope(|scope| {
         let last_check = scope.spawn(|| checker.finish());
         while !last_check.is_finished() {

@@ -50,6 +50,8 @@ mod fuzz;
 mod image;
 mod kubernetes;
 mod layout;
+#[path = "../../tests/src/log_errors.rs"]
+mod log_errors;
 mod mutants;
 mod operations;
 mod other_commit;

@@ -16,7 +16,7 @@ use std::{fs, time::Duration};
 use anyhow::ensure;
 
 use crate::{
-    broker::{Broker, Kafka, Odradek},
+    broker::{Broker, Kafka, Odradek, check_log},
     peer::Peer,
     tools::Tools,
     workspace,
@@ -75,7 +75,9 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let (mut matrices, mut failures) = (Vec::new(), 0);
     for broker in brokers {
         let name = broker.name();
-        let (running, _) = broker.start(&folder.join(format!("{name}.log")))?;
+        let log = folder.join(format!("{name}.log"));
+        let _ = fs::remove_file(&log);
+        let (running, _) = broker.start(&log)?;
         if wants(Part::Matrix) {
             let answers = matrix::ask(&setup, arguments.seed)?;
             fs::write(folder.join(format!("{name}.txt")), &answers)?;
@@ -87,6 +89,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
             }
         }
         running.terminate(Duration::from_mins(1))?;
+        check_log(&log)?;
     }
     if let [theirs, ours] = &matrices[..] {
         failures += matrix::compare(ours, theirs)?;

@@ -108,7 +108,7 @@ impl Witness {
         let batches = compare_dumps(cluster, &layout, tools)?;
         println!("the replicas are equal: {bytes} bytes, {batches} valid batches in the dump");
         ensure!(anomalies.is_clean(), "guarantees were violated");
-        Ok(())
+        cluster.check_logs()
     }
 }
 

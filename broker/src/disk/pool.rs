@@ -174,9 +174,10 @@ impl DiskPool {
         let queue = Arc::clone(queue);
         match &self.source {
             Threads::System => {
-                let thread = thread::Builder::new()
-                    .name(name)
-                    .spawn(move || queue.work())?;
+                let work = move || queue.work();
+                #[cfg(test)]
+                let work = crate::logged_errors::inherit(work);
+                let thread = thread::Builder::new().name(name).spawn(work)?;
                 self.threads.lock().push(thread);
             }
             #[cfg(feature = "simulation")]

@@ -27,6 +27,7 @@ use super::{
     background::{flusher, housekeeping},
     test_support::{ProbedDisk, TestBroker, enqueue, records},
 };
+use crate::logged_errors;
 
 /// The timeout for hangs. No work on an in-memory disk takes this long.
 const HANGS_AFTER: Duration = Duration::from_mins(1);
@@ -215,6 +216,7 @@ type Fail = fn(&MemoryDisk, usize, io::ErrorKind);
 
 /// Makes each operation of the work fail in turn. Returns how many there are.
 async fn each_operation_fails(fail: Fail, error: io::ErrorKind) -> usize {
+    logged_errors::allow_all();
     for operation in 0.. {
         let mut run = Run::new().await;
         let memory = run.broker.disk.memory.clone();
@@ -280,6 +282,7 @@ async fn a_disk_that_cannot_be_read_once_costs_nothing_that_was_acknowledged() {
 /// A start may fail. The next start must find all records.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_start_on_a_disk_that_fails_once_harms_nothing() {
+    logged_errors::allow_all();
     let failures: [(Fail, _); 3] = [
         (MemoryDisk::fail, io::ErrorKind::StorageFull),
         (MemoryDisk::fail, io::ErrorKind::Other),

@@ -37,7 +37,7 @@ fn of_replication(replicas: &Replicas) -> [Gauge; 6] {
         },
         Gauge {
             name: "kafka_server_replicamanager_underminisrpartitioncount",
-            help: "Partitions led by this broker with fewer replicas in sync than min.insync.replicas",
+            help: "Partitions led here with fewer in-sync replicas than min.insync.replicas",
             value: count(|led| led.is_under_min),
         },
         Gauge {

@@ -28,6 +28,7 @@ use super::{
     },
     test_support::{DISK_THREADS, ProbedDisk, TestBroker, append, enqueue, records, until},
 };
+use crate::logged_errors;
 
 const ME: i32 = 1;
 const OTHER: i32 = 2;
@@ -365,6 +366,7 @@ async fn a_replica_that_comes_twice_before_its_log_is_created_is_opened_once() {
 
 #[tokio::test]
 async fn a_replica_whose_truncation_fails_gets_a_new_log_without_a_restart() {
+    logged_errors::allow("partition is offline");
     let (mut broker, partition) = broker(&[]).await;
     enqueue(&partition, records(&["a"])).await.unwrap().unwrap();
     broker.elect("t", 0, OTHER, &[OTHER]);
@@ -404,6 +406,8 @@ async fn a_replica_whose_truncation_changed_nothing_commits_its_whole_log_as_the
 
 #[tokio::test]
 async fn a_follower_syncs_the_batches_that_a_failed_append_has_left_in_its_log() {
+    logged_errors::allow("the disk is nearly full");
+    logged_errors::allow("no storage space");
     let value = "x".repeat(600_000);
     let told = LeaderOffsets {
         high_watermark: 0,

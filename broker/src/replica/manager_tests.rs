@@ -8,10 +8,13 @@ use odradek_metadata::records::{PartitionRecord, RemoveTopicRecord};
 use uuid::Uuid;
 
 use super::*;
-use crate::replica::{
-    DeleteBelow, DeleteRecordsError, PartitionError,
-    background::housekeeping,
-    test_support::{TestBroker, append, enqueue, records},
+use crate::{
+    logged_errors,
+    replica::{
+        DeleteBelow, DeleteRecordsError, PartitionError,
+        background::housekeeping,
+        test_support::{TestBroker, append, enqueue, records},
+    },
 };
 
 #[tokio::test]
@@ -102,6 +105,7 @@ async fn with_checkpoints_and_a_bad_log() -> TestBroker {
 
 #[tokio::test]
 async fn a_topic_deleted_while_the_broker_was_down_leaves_nothing_to_the_next_of_its_name() {
+    logged_errors::allow("partition is offline");
     let broker = with_checkpoints_and_a_bad_log().await;
     let mut image = MetadataImage::clone(&broker.image);
     let topic_id = image.topic("t").unwrap().id;
@@ -127,6 +131,8 @@ async fn a_topic_deleted_while_the_broker_was_down_leaves_nothing_to_the_next_of
 
 #[tokio::test]
 async fn a_disk_that_is_full_during_a_deletion_does_not_harm_the_next_topic_of_the_name() {
+    logged_errors::allow("no storage space");
+    logged_errors::allow("partition is offline");
     for operations in 0.. {
         let mut broker = TestBroker::new().await;
         broker.create("t", 1, &[]).await;

@@ -12,9 +12,11 @@ use super::{
     PartitionError, checkpoints,
     test_support::{TestBroker, append},
 };
+use crate::logged_errors;
 
 #[tokio::test]
 async fn a_log_that_cannot_be_opened_takes_only_its_partition_offline() {
+    logged_errors::allow("partition is offline");
     let mut broker = TestBroker::new().await;
     broker.create("t", 2, &[]).await;
     for index in 0..2 {
@@ -43,6 +45,7 @@ async fn a_log_that_cannot_be_opened_takes_only_its_partition_offline() {
 
 #[tokio::test]
 async fn a_log_that_the_disk_has_damaged_is_copied_anew_once_another_replica_leads() {
+    logged_errors::allow("partition is offline");
     let mut broker = TestBroker::new().await;
     broker.create("t", 1, &[]).await;
     append(&broker, "t", 0, "x").await;
@@ -68,6 +71,7 @@ async fn a_log_that_the_disk_has_damaged_is_copied_anew_once_another_replica_lea
 
 #[tokio::test]
 async fn a_damaged_log_is_replaced_before_the_start_counts_as_recovered() {
+    logged_errors::allow("partition is offline");
     let mut broker = TestBroker::new().await;
     broker.create("t", 1, &[]).await;
     append(&broker, "t", 0, "x").await;
@@ -102,6 +106,7 @@ async fn checkpoint_files_keep_the_entries_of_logs_that_are_not_open_yet() {
 async fn a_log_that_could_not_be_read_is_opened_later_but_never_replaced_by_an_empty_one() {
     use odradek_disk::{Disk, remove_dir_all};
 
+    logged_errors::allow("partition is offline");
     let mut broker = TestBroker::new().await;
     broker.create("t", 2, &[]).await;
     append(&broker, "t", 1, "x").await;
@@ -134,6 +139,7 @@ async fn a_log_that_could_not_be_read_is_opened_later_but_never_replaced_by_an_e
 
 #[tokio::test]
 async fn a_folder_that_is_deleted_under_a_running_broker_is_replaced_once_another_replica_leads() {
+    logged_errors::allow("partition is offline");
     let mut broker = TestBroker::new().await;
     broker.create("t", 2, &[]).await;
     append(&broker, "t", 0, "x").await;
@@ -154,6 +160,7 @@ async fn a_folder_that_is_deleted_under_a_running_broker_is_replaced_once_anothe
 async fn a_folder_that_was_moved_away_and_back_keeps_its_records() {
     use odradek_disk::Disk;
 
+    logged_errors::allow("partition is offline");
     let mut broker = TestBroker::new().await;
     broker.create("t", 1, &[]).await;
     append(&broker, "t", 0, "x").await;
@@ -168,6 +175,7 @@ async fn a_folder_that_was_moved_away_and_back_keeps_its_records() {
 
 #[tokio::test]
 async fn a_last_leader_without_its_folder_starts_empty_only_if_it_is_the_only_replica() {
+    logged_errors::allow("partition is offline");
     let mut broker = TestBroker::new().await;
     broker.create("t", 2, &[]).await;
     for (index, replicas) in [(0, vec![1, 2]), (1, vec![1])] {
@@ -200,6 +208,7 @@ async fn a_last_leader_without_its_folder_starts_empty_only_if_it_is_the_only_re
 async fn the_recovery_from_a_power_loss_ends_when_the_last_offline_log_opens() {
     use odradek_disk::{Disk, OpenMode};
 
+    logged_errors::allow("partition is offline");
     let mut broker = TestBroker::new().await;
     broker.create("t", 1, &[]).await;
     let disk = broker.disk.memory.clone();
@@ -224,6 +233,7 @@ async fn the_recovery_from_a_power_loss_ends_when_the_last_offline_log_opens() {
 
 #[tokio::test]
 async fn a_log_that_lacked_space_opens_although_no_append_noticed_the_full_disk() {
+    logged_errors::allow("partition is offline");
     let mut broker = TestBroker::new().await;
     broker.disk.memory.fill();
     broker.create("t", 1, &[]).await;

@@ -47,8 +47,8 @@ use super::{
     partition::following::LeaderOffsets,
 };
 use crate::{
-    clock::Clock, config::Config, disk::DiskPool, metadata::publisher::ActedIndex, random::Random,
-    telemetry::metrics::Metrics, threads::Threads,
+    clock::Clock, config::Config, disk::DiskPool, logged_errors::ErrorCheck,
+    metadata::publisher::ActedIndex, random::Random, telemetry::metrics::Metrics, threads::Threads,
 };
 
 pub(crate) const NODE_ID: i32 = 1;
@@ -65,6 +65,7 @@ pub(crate) struct TestBroker {
     pub(crate) now_ms: Arc<AtomicI64>,
     pub(crate) image: Arc<MetadataImage>,
     pub(crate) acted: ActedIndex,
+    _errors: ErrorCheck,
 }
 
 impl TestBroker {
@@ -95,6 +96,7 @@ impl TestBroker {
         image: Arc<MetadataImage>,
         config: &str,
     ) -> Result<Self, Box<dyn std::error::Error>> {
+        let errors = ErrorCheck::begin();
         let path = Path::new("/data");
         let shared: Arc<dyn Disk> = Arc::new(disk.clone());
         let config = Config::for_test(path, config);
@@ -143,6 +145,7 @@ impl TestBroker {
             now_ms,
             image,
             acted,
+            _errors: errors,
         })
     }
 

@@ -93,6 +93,7 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         ensure!(0 < *committed, "{client} has committed nothing");
     }
     let [committed, aborted, doubtful] = totals(&counts);
+    cluster.check_logs()?;
     let compactions = cluster.count_in_logs("log compacted")? as u64;
     println!(
         "{committed} transactions committed, {aborted} aborted, {doubtful} in doubt until the next \

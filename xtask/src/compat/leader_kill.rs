@@ -135,6 +135,7 @@ pub(super) fn run_all(
          cases that missed the kill: {missed:?}",
         place.client
     );
+    killer.cluster.check_logs()?;
     Ok(cases.iter().map(|it| outcomes[it.name].clone()).collect())
 }
 

@@ -42,7 +42,7 @@ use self::{
     script::{Ground, compare::Comparison},
 };
 use crate::{
-    broker::{Broker, Kafka, Odradek},
+    broker::{Broker, Kafka, Odradek, check_log},
     cluster::{Cluster, Program},
     peer::Peer,
     workspace,
@@ -366,7 +366,8 @@ impl Run {
             let cluster = self.cluster(subject, &[])?;
             return match self.ground {
                 Brokers::ThreeOneDying => nemesis::beside(cluster, purpose),
-                _ => purpose(&cluster.bootstrap_servers()),
+                _ => purpose(&cluster.bootstrap_servers())
+                    .and_then(|done| cluster.check_logs().map(|()| done)),
             };
         }
         let port = free_ports(self.port, 2)?;
@@ -378,6 +379,7 @@ impl Run {
         let (running, _) = broker.start(&log)?;
         let outcome = purpose(&broker.address())?;
         running.terminate(STOP_LIMIT)?;
+        check_log(&log)?;
         remove(&data)?;
         let _ = fs::remove_file(data.with_extension("properties"));
         Ok(outcome)

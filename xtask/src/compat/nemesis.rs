@@ -38,9 +38,9 @@ pub(super) fn beside<T>(
         });
         let outcome = work(&servers);
         drop(done);
-        killing
+        let cluster = killing
             .join()
             .map_err(|_| anyhow!("the nemesis panicked"))??;
-        outcome
+        cluster.check_logs().and(outcome)
     })
 }

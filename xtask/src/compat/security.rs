@@ -3,7 +3,7 @@
 //! Both brokers get the same settings. tests/compat/README.md lists the variables that tell a
 //! program how to connect.
 
-use std::{fmt, fs, process::Command};
+use std::{fmt, fs, path::PathBuf, process::Command};
 
 use anyhow::ensure;
 
@@ -15,7 +15,7 @@ use super::{
     free_ports, remove,
 };
 use crate::{
-    broker::more_listeners,
+    broker::{check_log, more_listeners},
     credentials::{Credentials, TOKEN_PARTY},
     process::Running,
     workspace,
@@ -76,12 +76,13 @@ pub(super) fn run(run: &Run, arguments: &Arguments) -> anyhow::Result<()> {
         for (client, program) in &programs {
             // Each client leaves hundreds of topics, which would slow down the next one.
             let port = free_ports(run.port, 5)?;
-            let running = ground.start(subject, port)?;
+            let (running, log) = ground.start(subject, port)?;
             for access in Access::all(port).filter(|access| access.is_known_to(client)) {
                 let name = format!("{}-{}-{access}", subject.name(), client.id);
                 ground.run_cases(&name, program, access, &mut counts)?;
             }
             running.terminate(STOP_LIMIT)?;
+            check_log(&log)?;
         }
     }
     println!("{} cases passed", counts.passed);
@@ -92,7 +93,7 @@ pub(super) fn run(run: &Run, arguments: &Arguments) -> anyhow::Result<()> {
 
 impl Ground<'_> {
     /// Starts a broker with all listeners, and creates the user of SCRAM.
-    fn start(&self, subject: Subject, port: u16) -> anyhow::Result<Running> {
+    fn start(&self, subject: Subject, port: u16) -> anyhow::Result<(Running, PathBuf)> {
         let mut settings = self.credentials.settings("broker");
         settings.extend(more_listeners(port, &PROTOCOLS, subject == Subject::Kafka));
         let keys = self.credentials.path("jwks.json");
@@ -119,7 +120,9 @@ impl Ground<'_> {
         let settings: Vec<_> = settings.iter().map(String::as_str).collect();
         let broker = self.run.broker(subject, port, &data, &settings)?;
         let tool = workspace::build_debug("odradek")?;
-        let (running, _) = broker.start(&data.with_extension("log"))?;
+        let log = data.with_extension("log");
+        let _ = fs::remove_file(&log);
+        let (running, _) = broker.start(&log)?;
         for hash in [256, 512] {
             let words = format!(
                 "configs --bootstrap-server {} --alter --entity-type users --entity-name {USER} \
@@ -128,7 +131,7 @@ impl Ground<'_> {
             );
             workspace::output(Command::new(&tool).args(words.split(' ')))?;
         }
-        Ok(running)
+        Ok((running, log))
     }
 
     fn run_cases(

@@ -6,7 +6,10 @@ use bytes::Bytes;
 use odradek_protocol::{TopicPartition, records::BatchBuilder};
 
 use super::*;
-use crate::replica::test_support::{ProbedDisk, TestBroker, enqueue, until};
+use crate::{
+    logged_errors,
+    replica::test_support::{ProbedDisk, TestBroker, enqueue, until},
+};
 
 const BACKOFF_MS: i64 = 5;
 
@@ -66,6 +69,7 @@ async fn a_log_is_compacted_up_to_its_active_segment_and_a_restart_knows() {
 
 #[tokio::test]
 async fn a_log_that_fails_is_tried_again_less_and_less_often_and_holds_up_no_other() {
+    logged_errors::allow("log cannot be compacted");
     let mut broker = broker().await;
     for topic in ["damaged", "sound"] {
         broker.create(topic, 1, &COMPACTED).await;

@@ -5,7 +5,10 @@ use std::path::Path;
 use odradek_storage::disk::read_file;
 
 use super::*;
-use crate::replica::test_support::{ProbedDisk, TestBroker, enqueue, records, until};
+use crate::{
+    logged_errors,
+    replica::test_support::{ProbedDisk, TestBroker, enqueue, records, until},
+};
 
 async fn started(config: &str) -> TestBroker {
     let empty = TestBroker::new().await;
@@ -150,6 +153,7 @@ async fn while_the_disk_takes_its_time_unflushed_bytes_are_bounded_and_appends_w
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn appends_that_wait_for_a_flush_that_fails_are_refused() {
+    logged_errors::allow("cannot flush");
     let broker = started("log.recovery.flush.bytes=100").await;
     let _running = broker.run();
     broker.disk.hold_syncs(true);

@@ -13,7 +13,10 @@ use odradek_storage::{
 };
 
 use super::*;
-use crate::replica::test_support::{TestBroker, enqueue, idempotent_records, records, until};
+use crate::{
+    logged_errors,
+    replica::test_support::{TestBroker, enqueue, idempotent_records, records, until},
+};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn concurrent_producers_keep_their_order_and_offsets_are_dense() {
@@ -121,6 +124,7 @@ async fn appends_that_wait_together_share_one_flush_and_none_is_acknowledged_bef
 
 #[tokio::test]
 async fn a_failed_write_is_answered_and_publishes_nothing() {
+    logged_errors::allow("the disk is nearly full");
     let mut broker = TestBroker::new().await;
     broker.create("t", 1, &[]).await;
     let partition = broker.partition("t", 0);
@@ -151,6 +155,7 @@ async fn a_failed_write_is_answered_and_publishes_nothing() {
 
 #[tokio::test]
 async fn a_failed_flush_takes_the_directory_offline_and_commits_nothing() {
+    logged_errors::allow("cannot flush");
     let mut broker = TestBroker::new().await;
     broker.create("t", 1, &[("flush.messages", "1")]).await;
     let partition = broker.partition("t", 0);
@@ -240,6 +245,8 @@ async fn after_flush_ms_a_quiet_partition_is_flushed_in_the_background() {
 
 #[tokio::test]
 async fn an_append_that_panics_takes_its_partition_offline_and_stays_without_a_clean_stop() {
+    logged_errors::allow("an append panicked");
+    logged_errors::allow("cannot close a log");
     let mut broker = TestBroker::new().await;
     broker.create("t", 1, &[]).await;
     let partition = broker.partition("t", 0);

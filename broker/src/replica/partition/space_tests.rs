@@ -10,6 +10,7 @@ use uuid::Uuid;
 use super::*;
 use crate::{
     api::error_code,
+    logged_errors,
     replica::{
         AppendError,
         test_support::{ProbedDisk, TestBroker, enqueue, records, until},
@@ -167,6 +168,7 @@ async fn fill(broker: &TestBroker) -> (i64, AppendError) {
 
 #[tokio::test]
 async fn a_broker_whose_disk_fills_up_refuses_produces_and_goes_on_when_a_topic_is_deleted() {
+    logged_errors::allow("the disk is nearly full");
     let mut broker = on_small_disk(8 << 20).await;
     let (count, refusal) = fill(&broker).await;
     assert!(
@@ -198,6 +200,8 @@ async fn a_broker_whose_disk_fills_up_refuses_produces_and_goes_on_when_a_topic_
 
 #[tokio::test]
 async fn a_disk_without_a_byte_left_stops_nobody_from_starting_and_offers_what_was_acknowledged() {
+    logged_errors::allow("partition is offline");
+    logged_errors::allow("the disk is nearly full");
     let broker = on_small_disk(8 << 20).await;
     let (count, _) = fill(&broker).await;
     // Another process fills the rest of the disk.
@@ -219,6 +223,7 @@ async fn a_disk_without_a_byte_left_stops_nobody_from_starting_and_offers_what_w
 
 #[tokio::test]
 async fn a_write_that_finds_no_space_leaves_no_trace_and_ends_produces_everywhere() {
+    logged_errors::allow("the disk is nearly full");
     let mut broker = TestBroker::new().await;
     broker.create("t", 2, &[]).await;
     let partition = broker.partition("t", 0);

@@ -30,7 +30,7 @@ use self::{
 };
 use super::{STOP_LIMIT, Subject, remove};
 use crate::{
-    broker::{Broker, Kafka, Odradek},
+    broker::{Broker, Kafka, Odradek, check_log},
     cluster::{Cluster, Program},
     peer::Peer,
     tools::Tools,
@@ -162,6 +162,7 @@ impl Ground {
         remove(&data)?;
         remove(&folder)?;
         let log = folder.with_extension("broker.log");
+        let _ = fs::remove_file(&log);
         fs::create_dir_all(&folder)?;
         let (single, cluster) = if self.is_cluster {
             let program = match side.broker {
@@ -190,8 +191,11 @@ impl Ground {
         println!("{name}: {} s", begin.elapsed().as_secs());
         if let Some(running) = single {
             running.terminate(STOP_LIMIT)?;
+            check_log(&log)?;
         }
-        drop(cluster);
+        if let Some(cluster) = cluster {
+            cluster.check_logs()?;
+        }
         remove(&data)?;
         let _ = fs::remove_file(data.with_extension("properties"));
         write(&folder.with_extension("txt"), scenarios, &transcript)?;

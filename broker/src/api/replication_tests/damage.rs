@@ -1,0 +1,181 @@
+//! A disk changes or loses records, and other replicas repair them.
+
+use std::path::Path;
+
+use odradek_protocol::records::BatchBuilder;
+use tokio::time::timeout;
+
+use super::{
+    SOON,
+    cluster::{ALL, Cluster},
+    in_sync, produce, produce_soon,
+};
+use crate::{
+    logged_errors,
+    replica::test_support::{copy, until},
+};
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_whose_disk_has_changed_a_record_yields_and_copies_it_from_another_replica() {
+    let (in_value, magic, base_offset, leader_epoch) = (65, 16, 7, 13);
+    for byte in [in_value, magic, base_offset, leader_epoch] {
+        check_repair_of_byte(byte, 0xff).await;
+    }
+    // Offset 2 becomes 0, so a search for offset 2 does not find this batch.
+    check_repair_of_byte(base_offset, 0x02).await;
+}
+
+/// Flips the bits of `mask` in this byte of a batch on the leader's disk.
+async fn check_repair_of_byte(byte: u64, mask: u8) {
+    let cluster = Cluster::start("replica.lag.time.max.ms=1000").await;
+    cluster.create("t", &ALL, &[]).await;
+    let leader = cluster.replica(1, "t");
+    produce_soon(&leader, "a").await;
+    cluster.agree("t", &ALL).await;
+    cluster.network.isolate(3, true);
+    produce_soon(&leader, "b").await;
+    let sound = leader.view().size_bytes();
+    produce_soon(&leader, "c").await;
+    produce_soon(&leader, "d").await;
+    until(|| in_sync(&cluster) == [1, 2]).await;
+    let segment = Path::new("/data/t-0/00000000000000000000.log");
+    cluster
+        .disk(1)
+        .memory
+        .corrupt(segment, sound + byte, mask)
+        .unwrap();
+
+    // Broker 3 refuses the damaged batch again and again.
+    cluster.network.isolate(3, false);
+    until(|| cluster.replica(2, "t").is_leader()).await;
+    until(|| in_sync(&cluster).len() == 3).await;
+    cluster.agree("t", &ALL).await;
+    assert_eq!(produce_soon(&cluster.replica(2, "t"), "e").await, 4);
+}
+
+/// No checksum covers the leader epoch of a batch.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_epoch_that_the_disk_has_lowered_is_repaired_from_another_replica() {
+    // The damaged batch is in the middle of a response, or alone in it.
+    for (copied, damaged) in [(0, 1), (2, 2)] {
+        let cluster = Cluster::start("replica.lag.time.max.ms=1000").await;
+        cluster.create("t", &ALL, &[]).await;
+        let leader = cluster.replica(1, "t");
+        produce_soon(&leader, "epoch 0").await;
+        cluster.elect("t", 1);
+        until(|| leader.leader_epoch().0 == 1).await;
+        let mut positions = Vec::new();
+        for number in 0..3 {
+            if number == copied {
+                cluster.agree("t", &ALL).await;
+                cluster.network.isolate(3, true);
+            }
+            positions.push(leader.view().size_bytes());
+            produce_soon(&leader, "epoch 1").await;
+        }
+        until(|| in_sync(&cluster) == [1, 2]).await;
+        let segment = Path::new("/data/t-0/00000000000000000000.log");
+        let disk = &cluster.disk(1).memory;
+        disk.corrupt(segment, positions[damaged] + 15, 1).unwrap();
+
+        cluster.network.isolate(3, false);
+        until(|| cluster.replica(2, "t").is_leader()).await;
+        until(|| in_sync(&cluster).len() == 3).await;
+        cluster.agree("t", &ALL).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_in_sync_keeps_committed_records_that_a_wrong_leader_epoch_disputes() {
+    let cluster = Cluster::start("replica.fetch.backoff.ms=50").await;
+    cluster.create("t", &[1, 2], &[]).await;
+    let (leader, follower) = (cluster.replica(1, "t"), cluster.replica(2, "t"));
+    produce_soon(&leader, "a").await;
+    cluster.elect("t", 1);
+    until(|| leader.leader_epoch().0 == 1).await;
+    produce_soon(&leader, "b").await;
+    cluster.agree("t", &[1, 2]).await;
+    let before = cluster.partition("t").partition_epoch;
+    // The follower gets a batch of epoch 0 after one of epoch 1, and forgets where epoch 1 began.
+    let mut batch = BatchBuilder::new().record(0, None, None).build();
+    batch.assign(2, 0);
+    copy(&follower, batch.to_bytes());
+
+    let attempts = async { while produce(&leader, "c").await.is_none() {} };
+    timeout(SOON, attempts).await.expect("committed in time");
+    cluster.agree("t", &[1, 2]).await;
+    let after = cluster.partition("t").partition_epoch;
+    assert!(before < after, "it truncated within the in-sync set");
+}
+
+/// The leader's fetch session has the old log end of the follower, and no new record replaces it.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_that_has_lost_its_log_does_not_join_with_its_old_fetch() {
+    logged_errors::allow("partition is offline");
+    for is_in_sync in [true, false] {
+        let cluster = Cluster::start("replica.lag.time.max.ms=3600000").await;
+        cluster.create("t", &ALL, &[("flush.messages", "1")]).await;
+        let leader = cluster.replica(1, "t");
+        produce_soon(&leader, "a").await;
+        cluster.agree("t", &ALL).await;
+        // The new log cannot finish its first append.
+        cluster.disk(3).hold_syncs(true);
+        if !is_in_sync {
+            // The leader is about to propose the follower, but does not reach the controller.
+            cluster.network.isolate(1, true);
+            cluster.change("t", |partition| partition.isr = vec![1, 2]);
+        }
+        cluster.delete_folder(3, "t").await;
+        until(|| cluster.open(3, "t").is_some()).await;
+        assert_eq!(cluster.partition("t").leader_epoch.0, 1);
+        cluster.network.isolate(1, false);
+        until(|| leader.leader_epoch().0 == 1).await;
+        until(|| 0 < cluster.disk(3).waiting_syncs()).await;
+        produce_soon(&leader, "b").await;
+        assert_eq!(in_sync(&cluster), [1, 2]);
+
+        cluster.disk(3).hold_syncs(false);
+        until(|| in_sync(&cluster).len() == 3).await;
+        cluster.agree("t", &ALL).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_damaged_follower_drops_nothing_while_it_could_be_elected() {
+    let cluster = Cluster::start("replica.fetch.backoff.ms=50").await;
+    cluster.create("t", &[1, 2], &[]).await;
+    let (leader, follower) = (cluster.replica(1, "t"), cluster.replica(2, "t"));
+    produce_soon(&leader, "a").await;
+    let before = cluster.partition("t").partition_epoch;
+    follower.doubt_from(0);
+    // The report of the damage ends the leader epoch, so the first attempt may fail.
+    let attempts = async { while produce(&leader, "b").await.is_none() {} };
+    timeout(SOON, attempts).await.expect("committed in time");
+    cluster.agree("t", &[1, 2]).await;
+    assert_eq!(follower.sound_end(), leader.view().log_end_offset());
+    let after = cluster.partition("t").partition_epoch;
+    assert!(
+        before < after,
+        "it truncated its log within the in-sync set"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_only_copy_of_a_record_stays_whatever_the_disk_has_made_of_it() {
+    logged_errors::allow("records are damaged");
+    let cluster = Cluster::start("replica.lag.time.max.ms=1000").await;
+    cluster
+        .create("t", &[1, 2], &[("min.insync.replicas", "1")])
+        .await;
+    let leader = cluster.replica(1, "t");
+    cluster.network.isolate(2, true);
+    let value = "a";
+    produce_soon(&leader, value).await;
+    let segment = Path::new("/data/t-0/00000000000000000000.log");
+    cluster.disk(1).memory.corrupt(segment, 65, 0xff).unwrap();
+    cluster.network.isolate(2, false);
+    until(|| leader.sound_end() == 0).await;
+    assert!(leader.is_leader());
+    assert_eq!(leader.view().log_end_offset(), 1);
+    assert_eq!(in_sync(&cluster), [1]);
+}
