@@ -161,7 +161,12 @@ impl Controller {
             self.commit(payloads, epoch).await
         };
         match &index {
-            Err(error @ (ProposeError::NotLeader { .. } | ProposeError::Unknown)) => {
+            // The quorum itself logs an ERROR if it has stopped because of a failure.
+            Err(
+                error @ (ProposeError::NotLeader { .. }
+                | ProposeError::Unknown
+                | ProposeError::Stopped),
+            ) => {
                 tracing::debug!(%error, "could not change the metadata");
             }
             Err(error) => {

@@ -127,6 +127,7 @@ async fn a_follower_that_lags_leaves_the_in_sync_set_and_comes_back_when_it_has_
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_full_disk_delays_no_commit_and_leads_nothing() {
     logged_errors::allow("the disk is nearly full");
+    logged_errors::allow("no storage space");
     let cluster = Cluster::start("replica.lag.time.max.ms=3600000").await;
     cluster.create("t", &ALL, &[]).await;
     let leader = cluster.replica(1, "t");

@@ -158,8 +158,8 @@ impl Partition {
         // Read under the lock, so that no fetch of a later epoch has included the damaged records.
         damage.found_at(damaged_from.max(self.log_start()), self.leader_epoch());
         drop(damage);
-        let others = self.replica_counts().map_or(0, |counts| counts.in_sync - 1);
-        if others == 0 {
+        // A replica that has become a follower meanwhile copies the records from its leader.
+        if self.replica_counts().is_some_and(|it| it.in_sync == 1) {
             tracing::error!(
                 %partition,
                 offset = damaged_from,

@@ -169,6 +169,7 @@ async fn fill(broker: &TestBroker) -> (i64, AppendError) {
 #[tokio::test]
 async fn a_broker_whose_disk_fills_up_refuses_produces_and_goes_on_when_a_topic_is_deleted() {
     logged_errors::allow("the disk is nearly full");
+    logged_errors::allow("no storage space");
     let mut broker = on_small_disk(8 << 20).await;
     let (count, refusal) = fill(&broker).await;
     assert!(
@@ -202,6 +203,7 @@ async fn a_broker_whose_disk_fills_up_refuses_produces_and_goes_on_when_a_topic_
 async fn a_disk_without_a_byte_left_stops_nobody_from_starting_and_offers_what_was_acknowledged() {
     logged_errors::allow("partition is offline");
     logged_errors::allow("the disk is nearly full");
+    logged_errors::allow("no storage space");
     let broker = on_small_disk(8 << 20).await;
     let (count, _) = fill(&broker).await;
     // Another process fills the rest of the disk.
@@ -224,6 +226,7 @@ async fn a_disk_without_a_byte_left_stops_nobody_from_starting_and_offers_what_w
 #[tokio::test]
 async fn a_write_that_finds_no_space_leaves_no_trace_and_ends_produces_everywhere() {
     logged_errors::allow("the disk is nearly full");
+    logged_errors::allow("no storage space");
     let mut broker = TestBroker::new().await;
     broker.create("t", 2, &[]).await;
     let partition = broker.partition("t", 0);
