@@ -181,9 +181,7 @@ fn of_log_append(error: &LogAppendError) -> ErrorCode {
         LogAppendError::Sequence(error) => of_sequence(error),
         LogAppendError::Transaction(error) => of_transaction_check(error),
         // Only a follower's append can fail this way, and followers send no responses.
-        LogAppendError::OutOfOrderOffsets { .. } | LogAppendError::OutOfOrderEpochs { .. } => {
-            ErrorCode::UnknownServerError
-        }
+        LogAppendError::OutOfOrderOffsets { .. } => ErrorCode::UnknownServerError,
         LogAppendError::NoSpace => DISK_FULL,
         LogAppendError::Io(_) | LogAppendError::Offline => ErrorCode::KafkaStorageError,
     }

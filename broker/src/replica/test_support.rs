@@ -417,10 +417,10 @@ pub(crate) async fn append(broker: &TestBroker, topic: &str, index: i32, value: 
     reply.await.unwrap().unwrap().appended.base_offset
 }
 
-/// Appends batches to a follower's log, as if its leader had sent them.
-pub(crate) fn copy(follower: &Arc<Partition>, batches: Bytes) {
+/// Appends batches to a follower's log, as if its leader had sent and committed them.
+pub(crate) fn copy_as_committed(follower: &Arc<Partition>, batches: Bytes) {
     let told = LeaderOffsets {
-        high_watermark: follower.high_watermark(),
+        high_watermark: i64::MAX,
         log_start: 0,
     };
     let epoch = follower.leader_epoch();

@@ -231,14 +231,6 @@ fn check_leader(records: &Bytes, leader_epoch: LeaderEpoch) -> Result<CheckedBat
                 log_end_offset,
             });
         }
-        // The same holds for the leader epoch, which never falls within a log.
-        let epoch = batch.header().partition_leader_epoch;
-        if checked
-            .last()
-            .is_some_and(|last| epoch < last.header().partition_leader_epoch)
-        {
-            return Err(AppendError::OutOfOrderEpochs { base_offset });
-        }
         checked.push(batch);
     }
     if checked.is_empty() {

@@ -124,12 +124,6 @@ pub enum AppendError {
         /// The end of this log.
         log_end_offset: i64,
     },
-    /// The leader epoch falls from one batch to the next (followers only).
-    #[error("the batch at offset {base_offset} has a lower leader epoch than the batch before it")]
-    OutOfOrderEpochs {
-        /// The base offset of the second batch.
-        base_offset: i64,
-    },
     /// The disk is full. The log is as it was before, and a retry may succeed.
     #[error("no space left on the disk")]
     NoSpace,

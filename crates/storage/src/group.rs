@@ -171,7 +171,7 @@ impl Group<'_> {
         };
         self.make_room_for(&placed)?;
         if let Some(epoch) = LeaderEpoch::from_wire(header.partition_leader_epoch) {
-            self.enter_epoch(epoch, placed.base_offset)?;
+            self.enter_epoch(self.credible(epoch), placed.base_offset)?;
         }
         let (known, pending) = (&self.log.state.producers, &mut self.run.producers);
         if let Some(sequenced) = &sequenced {
@@ -193,6 +193,17 @@ impl Group<'_> {
         self.run.next_offset = placed.last_offset + 1;
         self.run.batches.push(placed);
         Ok(appended)
+    }
+
+    /// The epoch to note for the next batch. Epochs never fall within a log, so a lower one in a
+    /// leader's batch is damage that no checksum covers. To note it would erase the newer epochs.
+    fn credible(&self, epoch: LeaderEpoch) -> LeaderEpoch {
+        if self.context.origin == AppendOrigin::Client {
+            return epoch;
+        }
+        let epochs = self.log.state.epochs.read();
+        let before = epochs.epoch_for_offset(self.run.next_offset - 1);
+        before.map_or(epoch, |before| before.max(epoch))
     }
 
     fn check_marker(

@@ -201,8 +201,7 @@ impl LogView {
     /// any. Blocks.
     ///
     /// No checksum covers the base offset and the leader epoch of a batch. They count as damaged if
-    /// the batch overlaps the next one, or if its epoch contradicts the next batch or the log's
-    /// leader epoch cache.
+    /// the batch overlaps the next one, or if its epoch contradicts the leader epoch cache.
     pub fn find_damage(&self, offset: i64) -> Result<Option<i64>, IoError> {
         let segments = self.state.segments();
         let index = segments.index_of(offset);
@@ -297,7 +296,6 @@ fn first_damage(
     let mut walk = BatchWalk::verified_from(segment.log(), from..size, verify_from)?;
     // The offsets from the end of the second-to-last batch to the end of the last one.
     let mut last = start..start;
-    let mut last_epoch = i32::MIN;
     loop {
         let header = match walk.next_batch() {
             Ok(Some(batch)) => batch.header,
@@ -313,10 +311,6 @@ fn first_damage(
         if epoch_max < epoch || noted.is_some_and(|noted| epoch < noted.0) {
             return Ok(Some(last.end));
         }
-        if epoch < last_epoch {
-            return Ok(Some(last.start));
-        }
-        last_epoch = epoch;
         last = last.end..header.next_offset();
     }
 }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use odradek_protocol::records::BatchBuilder;
+use odradek_protocol::{LeaderEpoch, records::BatchBuilder};
 use tokio::time::timeout;
 
 use super::{
@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     logged_errors,
-    replica::test_support::{copy, until},
+    replica::test_support::{copy_as_committed, until},
 };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -55,21 +55,20 @@ async fn check_repair_of_byte(byte: u64, mask: u8) {
 
 /// No checksum covers the leader epoch of a batch.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_epoch_that_the_disk_has_lowered_is_repaired_from_another_replica() {
-    // The damaged batch is in the middle of a response, or alone in it.
-    for (copied, damaged) in [(0, 1), (2, 2)] {
-        let cluster = Cluster::start("replica.lag.time.max.ms=1000").await;
+async fn a_leader_epoch_that_the_disk_has_lowered_does_not_stop_a_follower() {
+    // The batch is the first of its epoch, in the middle, or the last of the log.
+    for damaged in 0..3 {
+        let cluster =
+            Cluster::start("replica.lag.time.max.ms=1000\nreplica.fetch.max.bytes=1").await;
         cluster.create("t", &ALL, &[]).await;
         let leader = cluster.replica(1, "t");
         produce_soon(&leader, "epoch 0").await;
+        cluster.agree("t", &ALL).await;
+        cluster.network.isolate(3, true);
         cluster.elect("t", 1);
         until(|| leader.leader_epoch().0 == 1).await;
         let mut positions = Vec::new();
-        for number in 0..3 {
-            if number == copied {
-                cluster.agree("t", &ALL).await;
-                cluster.network.isolate(3, true);
-            }
+        for _ in 0..3 {
             positions.push(leader.view().size_bytes());
             produce_soon(&leader, "epoch 1").await;
         }
@@ -79,27 +78,27 @@ async fn a_leader_epoch_that_the_disk_has_lowered_is_repaired_from_another_repli
         disk.corrupt(segment, positions[damaged] + 15, 1).unwrap();
 
         cluster.network.isolate(3, false);
-        until(|| cluster.replica(2, "t").is_leader()).await;
         until(|| in_sync(&cluster).len() == 3).await;
-        cluster.agree("t", &ALL).await;
+        let follower = cluster.replica(3, "t");
+        let end = follower.view().end_offset_for_epoch(LeaderEpoch(0));
+        assert_eq!(end.map(|end| end.end_offset), Some(1), "{damaged}");
+        assert_eq!(follower.view().log_end_offset(), 4);
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_follower_in_sync_keeps_committed_records_that_a_wrong_leader_epoch_disputes() {
+async fn a_follower_in_sync_keeps_committed_records_that_its_leader_disputes() {
     let cluster = Cluster::start("replica.fetch.backoff.ms=50").await;
     cluster.create("t", &[1, 2], &[]).await;
     let (leader, follower) = (cluster.replica(1, "t"), cluster.replica(2, "t"));
     produce_soon(&leader, "a").await;
     cluster.elect("t", 1);
-    until(|| leader.leader_epoch().0 == 1).await;
-    produce_soon(&leader, "b").await;
-    cluster.agree("t", &[1, 2]).await;
+    until(|| leader.leader_epoch().0 == 1 && follower.leader_epoch().0 == 1).await;
     let before = cluster.partition("t").partition_epoch;
-    // The follower gets a batch of epoch 0 after one of epoch 1, and forgets where epoch 1 began.
+    // For the leader, epoch 0 ends before this record.
     let mut batch = BatchBuilder::new().record(0, None, None).build();
-    batch.assign(2, 0);
-    copy(&follower, batch.to_bytes());
+    batch.assign(1, 0);
+    copy_as_committed(&follower, batch.to_bytes());
 
     let attempts = async { while produce(&leader, "c").await.is_none() {} };
     timeout(SOON, attempts).await.expect("committed in time");
