@@ -353,6 +353,10 @@ impl Guarded for DeleteRecordsRequest {
 
 impl Guarded for ListOffsetsRequest {
     fn guard(&mut self, judge: &Judge) -> Verdict<ListOffsetsResponse> {
+        // A coordinator asks for the lag of its groups. Only ClusterAction makes it a broker.
+        if judge.ctx.connection.broker.get().is_some() {
+            return Verdict::Serve;
+        }
         let denied = take_out(&mut self.topics, |it| {
             judge.may_to_topic(Operation::Describe, &it.name)
         });
