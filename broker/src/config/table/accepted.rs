@@ -186,7 +186,7 @@ pub const GROUPS: &[Group] = &[
     },
     Group {
         reason: "Set quotas with `kafka-configs.sh`, including connection rate quotas. Quota \
-                 plug-ins and other limits for individual IP addresses are not supported.",
+                 plug-ins and overrides of `max.connections.per.ip` are not supported.",
         keys: &[
             ("client.quota.callback.class", CLASS, None),
             ("max.connections.per.ip.overrides", TEXT, Some("")),

@@ -48,7 +48,7 @@ pub(crate) struct Options {
     /// Start the reassignments of a plan.
     #[arg(long)]
     execute: bool,
-    /// Print the progress of a plan. If the plan is complete, remove the throttles.
+    /// Print the progress of a plan. If none of its partitions is moving, remove the throttles.
     #[arg(long)]
     verify: bool,
     /// Cancel the active reassignments of a plan.

@@ -57,9 +57,9 @@ pub(super) const KEYS: &[Key] = &[
         "log.roll.jitter.ms",
         DURATION_MS,
         None,
-        "A random time of up to this many milliseconds is subtracted from `log.roll.ms`, so that \
-         partitions do not all start a new segment at once. Overrides `log.roll.jitter.hours`. \
-         Topic key: `segment.jitter.ms`.",
+        "A random time of up to this many milliseconds is subtracted from the maximum age of a \
+         segment, so that partitions do not all start a new one at once. Overrides \
+         `log.roll.jitter.hours`. Topic key: `segment.jitter.ms`.",
     )
     .while_running(),
     key(
