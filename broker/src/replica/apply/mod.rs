@@ -345,9 +345,12 @@ impl Applier {
         if ended.is_empty() {
             return;
         }
-        // A log that was opened while its topic was deleted is in the list twice. The entry with
-        // the open log comes first, because only this entry can close the log.
-        ended.sort_by_key(|(_, slot)| !matches!(slot, Slot::Online(_)));
+        // A log that was opened while its topic was deleted is in the list twice. Only the entry
+        // with the open log may stay: it closes the log, and both jobs would run at the same time.
+        let is_open = |slot: &Slot| matches!(slot, Slot::Online(_));
+        ended.sort_by_key(|(_, slot)| !is_open(slot));
+        let mut seen = BTreeSet::new();
+        ended.retain(|(partition, slot)| seen.insert(partition.clone()) || is_open(slot));
         let (turns, mut deleting) = (self.turns(), Vec::new());
         for (partition, slot) in ended {
             let replicas = Arc::clone(&self.replicas);
