@@ -21,7 +21,10 @@ use odradek_storage::{
     uuid_text,
 };
 use prometheus_client::registry::Registry;
-use tokio::{runtime::Handle, time::timeout};
+use tokio::{
+    runtime::Handle,
+    time::{sleep, timeout},
+};
 
 use crate::{
     api::{self, authorizer::Authorizer, context::Services},
@@ -58,6 +61,10 @@ const FORWARDED_TIME_MAX: Duration = Duration::from_mins(1);
 /// A stop waits at most this long until other brokers lead the partitions of this one. They need
 /// some milliseconds, or longer if the controller stops as well.
 const HAND_OVER_MAX: Duration = Duration::from_secs(5);
+
+/// A start goes on for this long after a disk failure. The controller still unfences the broker if
+/// it has the only replica of a partition, so that consumers can read it.
+const FAILURE_PATIENCE: Duration = Duration::from_secs(3);
 
 /// The action named in the error message when [`epoch_file`] fails.
 const REMEMBER: &str = "read or write broker-epoch in the data folder";
@@ -210,10 +217,29 @@ impl Node {
         tracker.spawn_on(beating, runtime);
     }
 
-    /// Waits until the controller unfences this broker.
+    /// Waits until the controller unfences this broker. Fails if the disk has failed meanwhile,
+    /// because such a broker may stay fenced for ever.
     pub(crate) async fn may_serve(&self) -> Result<(), StartError> {
-        let unfenced = self.heartbeats.may_serve().await;
-        unfenced.map_err(StartError::state("wait for the controller"))
+        tokio::select! {
+            biased; // The simulation must be repeatable.
+            unfenced = self.heartbeats.may_serve() => {
+                unfenced.map_err(StartError::state("wait for the controller"))
+            }
+            reason = self.lasting_disk_failure() => Err(StartError::DiskFailed(reason)),
+        }
+    }
+
+    /// Returns the reason for a failure of the data folder or the metadata log, at least
+    /// [`FAILURE_PATIENCE`] after that failure.
+    async fn lasting_disk_failure(&self) -> String {
+        loop {
+            let of_metadata = self.services.metadata.health().failure();
+            let failure = self.dir.health().offline().or(of_metadata);
+            sleep(FAILURE_PATIENCE).await;
+            if let Some(reason) = failure {
+                return reason.to_owned();
+            }
+        }
     }
 
     /// Waits until other brokers lead the partitions of this one, or a time limit is over. Clients

@@ -15,6 +15,9 @@ pub enum StartError {
     /// The broker was asked to stop before it served clients.
     #[error("stopped by {0} while starting")]
     Interrupted(&'static str),
+    /// The data folder or the metadata log failed before the broker served clients.
+    #[error("the disk failed during the start: {0}")]
+    DiskFailed(String),
     /// The system refuses threads or descriptors.
     #[error("{action}")]
     System {

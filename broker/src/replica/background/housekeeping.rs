@@ -8,7 +8,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use odradek_storage::retention::PendingDeletion;
+use odradek_storage::{error::LogError, retention::PendingDeletion};
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -109,7 +109,8 @@ pub(in crate::replica) async fn clean_up(replicas: &Replicas, partition: Arc<Par
     let pool = &replicas.services.pool;
     match pool.upkeep(move || cleaned.clean_up()).await {
         Ok(Ok(Some(deletion))) => replicas.deletions.add(deletion),
-        Ok(Ok(None)) | Err(_) => {}
+        // The failure of the log directory was logged when it happened.
+        Ok(Ok(None) | Err(LogError::Offline)) | Err(_) => {}
         Ok(Err(error)) => {
             tracing::error!(
                 partition = %partition.identity(),
