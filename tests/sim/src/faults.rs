@@ -37,6 +37,8 @@ pub(crate) enum Event {
     LateMessage,
     /// A partition got another leader.
     NewLeader,
+    /// A broker that is alone lost a leadership, and got it back in a later epoch.
+    NewLeaderEpoch,
     /// The cluster got another controller.
     NewController,
     /// A broker left the in-sync replicas of a partition, or came back to them.
@@ -82,6 +84,7 @@ impl Event {
         Self::FailedOperation,
         Self::TopicDeletion,
         Self::LostRecords,
+        Self::NewLeaderEpoch,
     ];
 
     /// The events expected in a cluster.
@@ -105,6 +108,7 @@ impl Event {
         Self::VoterChange,
         Self::FullDisk,
         Self::HangingDisk,
+        Self::FailedOperation,
         Self::Blackout,
         Self::Move,
         Self::Replacement,
@@ -137,6 +141,7 @@ impl fmt::Display for Event {
             Self::BrokenConnection => "broken connections between brokers",
             Self::LateMessage => "late messages between brokers",
             Self::NewLeader => "changes of a partition's leader",
+            Self::NewLeaderEpoch => "changes of leadership to a later epoch",
             Self::NewController => "changes of the controller",
             Self::IsrChange => "changes of in-sync replicas",
             Self::Drain => "drained brokers",

@@ -59,6 +59,8 @@ pub(crate) struct Host {
     hang: Arc<Hang>,
     /// Whether the disk was full or hung since the process started.
     had_bad_disk: bool,
+    /// Whether a disk operation failed, or was about to fail, since the process started.
+    had_failing_disk: bool,
     /// The number of disk events that were reported already.
     told_events: usize,
     life: Life,
@@ -153,6 +155,7 @@ impl Host {
             is_full: false,
             hang: Arc::default(),
             had_bad_disk: false,
+            had_failing_disk: false,
             told_events: 0,
             life: Life::Down {
                 until_ms: 0,
@@ -185,9 +188,14 @@ impl Host {
         self.disk.set_total_bytes(u64::MAX);
     }
 
-    /// Whether the disk was full or hung since the process started.
+    /// Whether the disk was full, hung or failed since the process started.
     pub(crate) const fn had_bad_disk(&self) -> bool {
-        self.had_bad_disk
+        self.had_bad_disk || self.had_failing_disk
+    }
+
+    /// Whether a disk operation failed, or was about to fail, since the process started.
+    pub(crate) const fn had_failing_disk(&self) -> bool {
+        self.had_failing_disk
     }
 
     /// The broker, if it serves.
@@ -244,6 +252,7 @@ impl Host {
     /// Advances the machine by one millisecond.
     pub(crate) fn tick(&mut self, now_ms: u64) -> News {
         self.hang.now_ms.store(now_ms, Ordering::Relaxed);
+        self.had_failing_disk |= self.disk.fault_pending();
         self.had_bad_disk |= self.is_full || !self.hang.for_now().is_zero();
         let process = match &mut self.life {
             Life::Up(process) => process,
@@ -302,7 +311,7 @@ impl Host {
             .build()
             .expect("a runtime without sockets needs nothing");
         self.starts += 1;
-        self.had_bad_disk = false;
+        (self.had_bad_disk, self.had_failing_disk) = (false, false);
         let (clients, from_clients) = mpsc::channel(BACKLOG);
         let (controllers, from_controllers) = mpsc::channel(BACKLOG);
         let ports = Ports {

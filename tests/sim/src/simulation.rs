@@ -3,7 +3,7 @@
 //! Faults are injected for [`TROUBLE_MS`]. Then the disk is healthy again, the clients finish, and
 //! all records are read once more.
 
-use std::io;
+use std::{collections::BTreeMap, io};
 
 use odradek_connection::Network;
 
@@ -16,7 +16,7 @@ use crate::{
     faults::{Event, Fault},
     history::History,
     host::{Host, News},
-    invariants::{acknowledged_records, error_lines, offset_order},
+    invariants::{PartitionId, acknowledged_records, error_lines, offset_order},
     logged,
     outcome::Outcome,
     panics,
@@ -51,6 +51,8 @@ pub(crate) struct Simulation {
     is_disturbed: bool,
     /// The power failed before this start.
     power_failed: bool,
+    /// The last epoch in which the broker led each partition.
+    epochs: BTreeMap<PartitionId, i32>,
 }
 
 impl Simulation {
@@ -78,6 +80,7 @@ impl Simulation {
             has_failed: false,
             is_disturbed: false,
             power_failed: false,
+            epochs: BTreeMap::new(),
         }
     }
 
@@ -272,7 +275,14 @@ impl Simulation {
         let Some(broker) = self.host.broker() else {
             return Ok(());
         };
-        offset_order::check(&broker.partitions())?;
+        let partitions = broker.partitions();
+        offset_order::check(&partitions)?;
+        for led in partitions.iter().filter(|it| it.is_leader) {
+            let before = self.epochs.insert(PartitionId::of(led), led.leader_epoch);
+            if before.is_some_and(|before| before < led.leader_epoch) {
+                self.world.count(Event::NewLeaderEpoch);
+            }
+        }
         if let Some(failure) = broker.disk_failure() {
             if !self.is_disturbed {
                 return Err(format!(

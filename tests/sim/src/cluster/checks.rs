@@ -46,7 +46,10 @@ impl Checks {
                 host: index,
                 number: host.starts(),
             };
-            if let Some(failure) = broker.disk_failure().filter(|_| !host.disk().has_stopped()) {
+            if let Some(failure) = broker.disk_failure()
+                && !host.disk().has_stopped()
+                && !host.had_failing_disk()
+            {
                 return Err(format!(
                     "the disk of {start} is healthy, but the broker reports: {failure}"
                 ));

@@ -5,6 +5,7 @@
 //! records.
 
 mod checks;
+mod failed_operation;
 mod trouble;
 
 use std::sync::Arc;
@@ -189,6 +190,8 @@ impl Cluster {
 
     fn step(&mut self) -> Result<(), String> {
         self.go_on()?;
+        self.trouble
+            .restart_failed(&mut self.hosts, &mut self.world);
         let processes = self.hosts.iter().enumerate().map(|(host, machine)| {
             let number = machine.starts();
             machine.is_up().then_some(Start { host, number })
@@ -237,6 +240,7 @@ impl Cluster {
                     self.look_for_manual_work();
                 }
                 let missing = self.checks.missing(&self.hosts);
+                let missing = missing.or_else(|| self.trouble.unfinished());
                 if until_ms < now_ms {
                     let missing = missing.unwrap_or_else(|| {
                         format!("no new record can be written to {:?}", self.world.unwritten)
@@ -333,6 +337,9 @@ impl Cluster {
             }
             // A late UnregisterBroker has removed the new broker, which now starts again.
             News::StartFailed(reason) if reason.contains("source: Unregistered") => {
+                self.hosts[host].disk().release_locks();
+            }
+            News::StartFailed(_) if self.hosts[host].had_failing_disk() => {
                 self.hosts[host].disk().release_locks();
             }
             News::StartFailed(reason) => return Err(format!("{name} cannot start: {reason}")),

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use odradek_broker::simulation::{MetadataImage, SimulatedBroker};
 use odradek_protocol::BrokerId;
 
-use super::CLUSTER_ID;
+use super::{CLUSTER_ID, failed_operation::FailedOperation};
 use crate::{
     clients::{
         World,
@@ -36,6 +36,8 @@ enum Fault {
     FullDisk,
     /// The disk hangs for some seconds.
     HangingDisk,
+    /// One disk operation fails.
+    FailedOperation,
     /// The disk is replaced by an empty one.
     LostDisk,
     /// The broker is removed from the cluster, and a new one replaces it.
@@ -67,6 +69,7 @@ pub(crate) struct Trouble {
     /// Records are synced before they are acknowledged.
     is_synced: bool,
     has_lost_disk: bool,
+    failed_operation: Option<FailedOperation>,
 }
 
 impl Trouble {
@@ -78,6 +81,7 @@ impl Trouble {
             full_until_ms: vec![None; brokers],
             is_synced,
             has_lost_disk: false,
+            failed_operation: None,
         }
     }
 
@@ -127,6 +131,9 @@ impl Trouble {
                 host.hang_disk(now_ms + world.random.u64(500..7000));
                 world.count(Event::HangingDisk);
             }
+            Fault::FailedOperation => {
+                self.failed_operation = Some(FailedOperation::inject(at, host, world));
+            }
             Fault::CleanStop => host.stop(),
             Fault::LostDisk => self.lose_disk(at, host, world),
             Fault::Departure => {
@@ -154,6 +161,22 @@ impl Trouble {
             }
             Fault::Mending => network.mend(),
         }
+    }
+
+    /// Restarts the broker whose disk operation has failed, when the time for that has come.
+    pub(crate) fn restart_failed(&mut self, hosts: &mut [Host], world: &mut World) {
+        let restarts = |it: &mut FailedOperation| it.restarts(&mut hosts[it.host], world);
+        if let Some(failed) = self.failed_operation.take_if(restarts) {
+            self.lacks_records[failed.host] = Some(hosts[failed.host].starts());
+        }
+    }
+
+    /// Describes a fault that is not over yet, if there is one.
+    pub(crate) fn unfinished(&self) -> Option<String> {
+        let id = self.failed_operation?.host + 1;
+        Some(format!(
+            "broker {id} has not restarted after a failed disk operation"
+        ))
     }
 
     /// Replaces the disk by an empty one, on which the broker starts again.
@@ -220,7 +243,8 @@ impl Trouble {
         for (at, host) in hosts.iter().enumerate() {
             self.lacks_records[at].take_if(|starts| has_records(at, host, *starts, newest));
         }
-        let have_all_records = self.lacks_records.iter().all(Option::is_none);
+        let have_all_records =
+            self.failed_operation.is_none() && self.lacks_records.iter().all(Option::is_none);
         let may_lose_power = have_all_records || self.is_synced;
         // One voter at a time is replaced, and the others must be a majority.
         let may_lack_voter = world.is_removing || newest.brokers_staying().next().is_some();
@@ -241,6 +265,7 @@ impl Trouble {
             57..66 => Fault::Partition,
             66..72 => Fault::Silence,
             72..78 => Fault::Deafness,
+            78..82 if have_all_records && world.leaving.is_none() => Fault::FailedOperation,
             _ => Fault::Mending,
         }
     }
