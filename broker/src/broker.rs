@@ -130,7 +130,7 @@ impl Broker {
         let apart = control
             .as_ref()
             .map_or(&runtime, |control| &control.runtime);
-        let joined = join(&node, &addresses, &readiness, apart);
+        let joined = node.unless_disk_fails(join(&node, &addresses, &readiness, apart));
         runtime.block_on(unless_stopped(joined, &mut signals))?;
         let open = ports.addresses.subscribe();
         runtime.block_on(ports.start(listeners));

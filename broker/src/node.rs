@@ -217,14 +217,21 @@ impl Node {
         tracker.spawn_on(beating, runtime);
     }
 
-    /// Waits until the controller unfences this broker. Fails if the disk has failed meanwhile,
-    /// because such a broker may stay fenced for ever.
+    /// Waits until the controller unfences this broker.
     pub(crate) async fn may_serve(&self) -> Result<(), StartError> {
+        let unfenced = self.heartbeats.may_serve().await;
+        unfenced.map_err(StartError::state("wait for the controller"))
+    }
+
+    /// Runs the steps of a start, and cancels them if the disk fails. Such a broker could wait for
+    /// ever to be admitted, registered or unfenced.
+    pub(crate) async fn unless_disk_fails(
+        &self,
+        steps: impl Future<Output = Result<(), StartError>>,
+    ) -> Result<(), StartError> {
         tokio::select! {
             biased; // The simulation must be repeatable.
-            unfenced = self.heartbeats.may_serve() => {
-                unfenced.map_err(StartError::state("wait for the controller"))
-            }
+            started = steps => started,
             reason = self.lasting_disk_failure() => Err(StartError::DiskFailed(reason)),
         }
     }

@@ -166,19 +166,22 @@ impl SimulatedBroker {
         let (clients, controllers) = (Tasks::default(), Tasks::default());
         let name = controller.map_or("", |listener| &listener.name);
         accept(&node.services, &controllers, name, ports.controllers);
-        if node.waits_for_admission() {
-            node.wait_until_admitted().await;
-        }
         let address = |listener: &Listener| ListenerAddress {
             name: listener.name.clone(),
             bound: SocketAddr::from((Ipv4Addr::LOCALHOST, listener.bind.port)),
             advertised: advertised(listener),
         };
         let addresses: Vec<_> = config.listeners.open.iter().map(address).collect();
-        node.watch_over_others(&Handle::current());
-        node.join(&addresses).await?;
-        node.live(&Handle::current());
-        node.may_serve().await?;
+        let steps = async {
+            if node.waits_for_admission() {
+                node.wait_until_admitted().await;
+            }
+            node.watch_over_others(&Handle::current());
+            node.join(&addresses).await?;
+            node.live(&Handle::current());
+            node.may_serve().await
+        };
+        node.unless_disk_fails(steps).await?;
         let name = config.listeners.open.first();
         let name = name.map_or("", |listener| &listener.name);
         accept(&node.services, &clients, name, ports.clients);
