@@ -231,6 +231,15 @@ fn check_leader(records: &Bytes, leader_epoch: LeaderEpoch) -> Result<CheckedBat
                 log_end_offset,
             });
         }
+        // If the epoch falls, one of two batches is damaged. The append ends between them, so that
+        // the leader checks the epoch of the first one at the next fetch.
+        let epoch = batch.header().partition_leader_epoch;
+        if checked
+            .last()
+            .is_some_and(|last| epoch < last.header().partition_leader_epoch)
+        {
+            break;
+        }
         checked.push(batch);
     }
     if checked.is_empty() {

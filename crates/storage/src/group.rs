@@ -196,9 +196,12 @@ impl Group<'_> {
     }
 
     /// The epoch to note for the next batch. Epochs never fall within a log, so a lower one in a
-    /// leader's batch is damage that no checksum covers. To note it would erase the newer epochs.
+    /// leader's batch is damage that no checksum covers. The leader has confirmed the epoch of the
+    /// record before it (see `check_leader`), so that epoch continues.
     fn credible(&self, epoch: LeaderEpoch) -> LeaderEpoch {
-        if self.context.origin == AppendOrigin::Client {
+        // The leader has not seen the epochs of deleted records.
+        let is_empty = self.run.next_offset <= self.log.state.log_start_offset();
+        if self.context.origin == AppendOrigin::Client || is_empty {
             return epoch;
         }
         let epochs = self.log.state.epochs.read();

@@ -308,7 +308,7 @@ fn first_damage(
         }
         let epoch = header.partition_leader_epoch;
         let noted = epochs.epoch_for_offset(header.base_offset);
-        if epoch_max < epoch || noted.is_some_and(|noted| epoch < noted.0) {
+        if epoch_max < epoch || noted.is_some_and(|noted| epoch != noted.0) {
             return Ok(Some(last.end));
         }
         last = last.end..header.next_offset();

@@ -86,6 +86,36 @@ async fn a_leader_epoch_that_the_disk_has_lowered_does_not_stop_a_follower() {
     }
 }
 
+/// Another replica may have uncommitted records of that epoch. They would look like these records.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_does_not_adopt_a_raised_epoch_that_its_leader_has_no_records_of() {
+    let cluster = Cluster::start("replica.lag.time.max.ms=1000").await;
+    cluster.create("t", &ALL, &[]).await;
+    let leader = cluster.replica(1, "t");
+    produce_soon(&leader, "a").await;
+    cluster.agree("t", &ALL).await;
+    cluster.network.isolate(3, true);
+    produce_soon(&leader, "b").await;
+    let position = leader.view().size_bytes();
+    produce_soon(&leader, "raised").await;
+    produce_soon(&leader, "d").await;
+    until(|| in_sync(&cluster) == [1, 2]).await;
+    cluster.elect("t", 1);
+    cluster.elect("t", 1);
+    until(|| leader.leader_epoch().0 == 2).await;
+    produce_soon(&leader, "epoch 2").await;
+    let segment = Path::new("/data/t-0/00000000000000000000.log");
+    let disk = &cluster.disk(1).memory;
+    disk.corrupt(segment, position + 15, 1).unwrap();
+
+    cluster.network.isolate(3, false);
+    until(|| in_sync(&cluster).len() == 3 && !leader.is_leader()).await;
+    cluster.agree("t", &ALL).await;
+    let follower = cluster.replica(3, "t");
+    let end = follower.view().end_offset_for_epoch(LeaderEpoch(0));
+    assert_eq!(end.map(|end| end.end_offset), Some(4));
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_in_sync_keeps_committed_records_that_its_leader_disputes() {
     let cluster = Cluster::start("replica.fetch.backoff.ms=50").await;
