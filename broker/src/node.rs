@@ -62,8 +62,8 @@ const FORWARDED_TIME_MAX: Duration = Duration::from_mins(1);
 /// some milliseconds, or longer if the controller stops as well.
 const HAND_OVER_MAX: Duration = Duration::from_secs(5);
 
-/// A start goes on for this long after a disk failure. The controller still unfences the broker if
-/// it has the only replica of a partition, so that consumers can read it.
+/// A start goes on for this long after a disk failure. The delay lets a broker with the only
+/// replica of a partition finish its start, so that consumers can read.
 const FAILURE_PATIENCE: Duration = Duration::from_secs(3);
 
 /// The action named in the error message when [`epoch_file`] fails.

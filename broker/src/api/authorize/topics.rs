@@ -353,7 +353,7 @@ impl Guarded for DeleteRecordsRequest {
 
 impl Guarded for ListOffsetsRequest {
     fn guard(&mut self, judge: &Judge) -> Verdict<ListOffsetsResponse> {
-        // A coordinator asks for the lag of its groups. Only ClusterAction makes it a broker.
+        // Brokers need these offsets for the lag of groups. PeerHello has checked ClusterAction.
         if judge.ctx.connection.broker.get().is_some() {
             return Verdict::Serve;
         }
