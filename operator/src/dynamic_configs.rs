@@ -44,6 +44,7 @@ const DYNAMIC_KEYS: &[(&str, &str)] = &[
     ("max.connections.per.ip", "2147483647"),
     ("message.max.bytes", "1048588"),
     ("num.recovery.threads.per.data.dir", "2"),
+    ("unclean.leader.election.enable", "false"),
 ];
 
 /// A dynamic key, a synonym that applies while the key is unset, and the synonym's unit in
