@@ -68,13 +68,15 @@ async fn a_coordinator_shows_the_lag_of_a_partition_that_another_broker_leads() 
     send_all(&cluster.producer(), "read", Some(0), &values("v", 10)).await;
     let leader = cluster.leader("read").await;
     let mut groups = (0..).map(|number| format!("g{number}"));
-    let (group, broker) = loop {
-        let group = groups.next().unwrap();
-        let node = coordinator(&cluster, &group).await;
-        if node != leader {
-            break (group, cluster.broker(node));
-        }
-    };
+    let (group, broker) = wait::until("a group has another coordinator", || {
+        let request = FindCoordinatorRequest {
+            key: groups.next()?,
+            ..Default::default()
+        };
+        let found: FindCoordinatorResponse = Wire::connect(cluster.broker(1)).call(3, &request);
+        let is_other = !found.error_code.is_error() && found.node_id != leader;
+        is_other.then(|| (request.key, cluster.broker(found.node_id)))
+    });
     let mut wire = Wire::connect(broker);
     wait::until("the offset is committed", || {
         let codes = offsets_raw::commit(&mut wire, &group, &[Position::at("read", 0, 3)]);
