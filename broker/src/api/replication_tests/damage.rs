@@ -132,6 +132,8 @@ async fn a_follower_in_sync_keeps_committed_records_that_its_leader_disputes() {
 
     let attempts = async { while produce(&leader, "c").await.is_none() {} };
     timeout(SOON, attempts).await.expect("committed in time");
+    // Both logs have the same length before the follower has replaced its record, too.
+    until(|| Some(LeaderEpoch(0)) < follower.view().epoch_of_last_record()).await;
     cluster.agree("t", &[1, 2]).await;
     let after = cluster.partition("t").partition_epoch;
     assert!(before < after, "it truncated within the in-sync set");
