@@ -32,23 +32,24 @@ impl HighWatermark {
         self.offset
     }
 
-    /// Raises the high watermark to `offset`, if it is lower, and releases waiters. Returns whether
-    /// it moved.
-    pub(super) fn advance_to(&mut self, offset: i64) -> bool {
-        if offset <= self.offset {
-            return false;
+    /// Raises the high watermark to `offset`, if it is lower.
+    pub(super) fn advance_to(&mut self, offset: i64) {
+        self.offset = self.offset.max(offset);
+    }
+
+    /// Releases the waiters whose records are committed. Publish the high watermark first: a
+    /// producer may read its records as soon as it has the acknowledgement.
+    pub(super) fn release_waiters(&mut self) {
+        let first = self.waiters.first_key_value();
+        if first.is_none_or(|(offset, _)| self.offset < *offset) {
+            return;
         }
-        self.offset = offset;
-        if self.waiters.is_empty() {
-            return true;
-        }
-        let still_waiting = self.waiters.split_off(&(offset + 1));
+        let still_waiting = self.waiters.split_off(&(self.offset + 1));
         let released = std::mem::replace(&mut self.waiters, still_waiting);
         for waiter in released.into_values().flatten() {
             // The request may have timed out.
             let _ = waiter.send(());
         }
-        true
     }
 
     /// Sets the high watermark of a follower, which may also go down. A follower has no waiters.
@@ -88,17 +89,19 @@ mod tests {
         let mut watermark = HighWatermark::new(0);
         let mut at_five = watermark.wait_for(5).unwrap();
         let mut at_ten = watermark.wait_for(10).unwrap();
-        assert!(watermark.advance_to(5));
+        watermark.advance_to(5);
+        watermark.release_waiters();
         assert_eq!(at_five.try_recv(), Ok(()));
         assert_eq!(at_ten.try_recv(), Err(TryRecvError::Empty));
-        assert!(watermark.advance_to(12));
+        watermark.advance_to(12);
+        watermark.release_waiters();
         assert_eq!(at_ten.try_recv(), Ok(()));
     }
 
     #[test]
     fn the_watermark_of_a_leader_never_goes_back() {
         let mut watermark = HighWatermark::new(7);
-        assert!(!watermark.advance_to(3));
+        watermark.advance_to(3);
         assert_eq!(watermark.get(), 7);
     }
 

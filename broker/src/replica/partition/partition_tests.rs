@@ -3,7 +3,9 @@
 use std::{
     collections::HashMap,
     io,
+    pin::pin,
     sync::atomic::{AtomicUsize, Ordering},
+    task::{Context, Wake, Waker},
 };
 
 use odradek_storage::{
@@ -286,4 +288,37 @@ async fn a_log_start_above_the_high_watermark_is_noticed() {
     partition.delete_records(below).unwrap();
     partition.standing.cut_at(0);
     partition.clean_up().unwrap();
+}
+
+/// Notes the high watermark at the moment at which a request is woken.
+struct HighWatermarkAtWake(Arc<Partition>, AtomicI64);
+
+impl Wake for HighWatermarkAtWake {
+    fn wake(self: Arc<Self>) {
+        self.1.store(self.0.high_watermark(), Ordering::SeqCst);
+    }
+}
+
+#[tokio::test]
+async fn records_are_visible_before_they_are_acknowledged() {
+    let mut broker = TestBroker::new().await;
+    broker.create("t", 1, &[]).await;
+    broker.elect("t", 0, 1, &[1, 2]);
+    let partition = broker.partition("t", 0);
+    let in_log = enqueue(&partition, records(&["a"])).await.unwrap().unwrap();
+    let committed = pin!(partition.committed(&in_log).unwrap());
+    let seen = Arc::new(HighWatermarkAtWake(partition, AtomicI64::new(-1)));
+    let waker = Waker::from(Arc::clone(&seen));
+    assert!(
+        committed
+            .poll(&mut Context::from_waker(&waker))
+            .is_pending()
+    );
+
+    // The record is committed when the other replica leaves the in-sync set.
+    let mut record = broker.partition_record("t", 0);
+    record.isr = vec![1];
+    record.partition_epoch += 1;
+    broker.take_over(vec![record.into()]);
+    assert_eq!(seen.1.load(Ordering::SeqCst), 1);
 }

@@ -501,7 +501,7 @@ impl Standing {
         state.high_watermark.abandon_waiters();
     }
 
-    /// Moves the high watermark, and publishes the state for readers.
+    /// Moves the high watermark, publishes the state for readers, and then releases the waiters.
     fn commit(&self, state: &mut State) {
         let current = state.high_watermark.get();
         if let Role::Leader(leader) = &state.role
@@ -520,5 +520,6 @@ impl Standing {
         let leads = i64::from(matches!(state.role, Role::Leader(_)));
         let published = i64::from(state.leader_epoch.0) << 1 | leads;
         self.epoch_and_role.store(published, Ordering::Release);
+        state.high_watermark.release_waiters();
     }
 }
