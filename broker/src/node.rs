@@ -223,8 +223,8 @@ impl Node {
         unfenced.map_err(StartError::state("wait for the controller"))
     }
 
-    /// Runs the steps of a start, and cancels them if the disk fails. Such a broker could wait for
-    /// ever to be admitted, registered or unfenced.
+    /// Runs the steps of a start, and cancels them if the disk fails. A broker with a failed disk
+    /// could wait for ever to be admitted, registered or unfenced.
     pub(crate) async fn unless_disk_fails(
         &self,
         steps: impl Future<Output = Result<(), StartError>>,

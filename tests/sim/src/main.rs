@@ -2,7 +2,7 @@
 //!
 //! One thread, virtual time, disks in memory. A seed decides the requests of the clients, the
 //! delays of disk and network, and when a process dies or the power fails. It also decides the
-//! other faults: disk faults with one broker, also network faults with `--brokers 3` or `5`.
+//! faults of disks. With `--brokers 3` or `5`, the network fails too.
 //!
 //! The modules, in the order of one millisecond of a run:
 //! - [`simulation`], [`cluster`]: the main loop for one broker, and for several: clients, network,

@@ -345,8 +345,8 @@ impl Applier {
         if ended.is_empty() {
             return;
         }
-        // A log that was opened while its topic was deleted is in the list twice. Only the entry
-        // with the open log may stay: it closes the log, and both jobs would run at the same time.
+        // A log that was opened while its topic was deleted is in the list twice. Two jobs must
+        // not rename one folder, so only the entry with the open log stays. Its job closes the log.
         let is_open = |slot: &Slot| matches!(slot, Slot::Online(_));
         ended.sort_by_key(|(_, slot)| !is_open(slot));
         let mut seen = BTreeSet::new();
