@@ -57,7 +57,7 @@ struct Arguments {
     /// Stops after this many minutes, even if seeds are left.
     #[arg(long)]
     minutes: Option<u64>,
-    /// Passes although some kind of event never happened, which is likely with fewer than 50 seeds.
+    /// Passes although some kind of event never happened, which is likely in a short run.
     #[arg(long)]
     allow_missing_events: bool,
 }

@@ -77,7 +77,7 @@ struct Arguments {
     /// Continues with the next seed after a seed has failed.
     #[arg(long)]
     keep_going: bool,
-    /// Passes although some kind of event never happened, which is likely with fewer than 50 seeds.
+    /// Passes although some kind of event never happened, which is likely in a short run.
     #[arg(long)]
     allow_missing_events: bool,
     /// Prints everything that happened.
