@@ -51,8 +51,6 @@ pub mod format;
 mod gauge;
 pub mod initial_users;
 mod liveness;
-#[cfg(test)]
-mod logged_errors;
 mod machine;
 mod metadata;
 mod network;

@@ -47,7 +47,7 @@ impl Threads {
                     .build()?;
                 let work = move || runtime.block_on(life);
                 #[cfg(test)]
-                let work = crate::logged_errors::inherit(work);
+                let work = odradek_logged_errors::inherit(work);
                 thread::Builder::new().name(name.to_owned()).spawn(work)?;
             }
             #[cfg(feature = "simulation")]

@@ -131,7 +131,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_directory_that_failed_says_so_and_nothing_else() {
-        crate::logged_errors::allow("cannot flush");
+        odradek_logged_errors::allow("cannot flush");
         let mut broker = TestBroker::new().await;
         broker.create("t", 1, &[("flush.messages", "1")]).await;
         let describe = |broker: &TestBroker| {

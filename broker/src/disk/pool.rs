@@ -176,7 +176,7 @@ impl DiskPool {
             Threads::System => {
                 let work = move || queue.work();
                 #[cfg(test)]
-                let work = crate::logged_errors::inherit(work);
+                let work = odradek_logged_errors::inherit(work);
                 let thread = thread::Builder::new().name(name).spawn(work)?;
                 self.threads.lock().push(thread);
             }
@@ -211,6 +211,8 @@ mod tests {
         mpsc,
     };
 
+    use odradek_logged_errors::{ErrorCheck, allow};
+
     use super::*;
 
     fn pool(threads: usize) -> Arc<DiskPool> {
@@ -219,11 +221,14 @@ mod tests {
 
     #[tokio::test]
     async fn a_job_returns_its_result() {
+        let _errors = ErrorCheck::begin();
         assert_eq!(pool(2).run(|| 6 * 7).await, Ok(42));
     }
 
     #[tokio::test]
     async fn a_panicking_job_loses_its_result_and_the_thread_survives() {
+        let _errors = ErrorCheck::begin();
+        allow("a job on a disk thread panicked");
         let pool = pool(1);
         assert_eq!(
             pool.run(|| panic!("as the test wants")).await,
@@ -234,6 +239,7 @@ mod tests {
 
     #[tokio::test]
     async fn stopping_finishes_what_was_queued_and_refuses_what_comes_later() {
+        let _errors = ErrorCheck::begin();
         let pool = pool(1);
         let done = Arc::new(AtomicUsize::new(0));
         for _ in 0..100 {
@@ -249,6 +255,7 @@ mod tests {
 
     #[tokio::test]
     async fn upkeep_that_takes_long_holds_up_nobody() {
+        let _errors = ErrorCheck::begin();
         let pool = pool(1);
         let (release, blocked) = mpsc::channel::<()>();
         let upkeep = pool.upkeep(move || blocked.recv().is_err());
@@ -259,6 +266,7 @@ mod tests {
 
     #[tokio::test]
     async fn requests_that_block_leave_a_thread_for_appends() {
+        let _errors = ErrorCheck::begin();
         let pool = pool(2);
         let (release, blocked) = mpsc::channel::<()>();
         let blocked = Arc::new(Mutex::new(blocked));

@@ -3,6 +3,7 @@
 
 use std::net::TcpListener;
 
+use odradek_logged_errors::ErrorCheck;
 use odradek_metadata::records::{BrokerEndpoint, RegisterBrokerRecord};
 use odradek_quorum::ReplicaKey;
 use tempfile::TempDir;
@@ -89,6 +90,7 @@ fn dead(id: BrokerId, disk: u128) -> RegisterBrokerRecord {
 /// The controller probes a dead process's address, and does not wait for its session timeout.
 #[tokio::test]
 async fn a_controller_that_has_not_joined_fences_who_is_gone_at_once() {
+    let _errors = ErrorCheck::begin();
     let brokers = [dead(OTHER, 2)];
     let controller = Controller::start(&brokers, Duration::from_hours(1)).await;
     let mut images = controller.metadata.handle().watch();
@@ -101,6 +103,7 @@ async fn a_controller_that_has_not_joined_fences_who_is_gone_at_once() {
 /// the old process is alive until its session times out.
 #[tokio::test]
 async fn a_controller_with_a_new_disk_can_join_its_own_cluster() {
+    let _errors = ErrorCheck::begin();
     let brokers = [dead(ME, 7)];
     let controller = Controller::start(&brokers, Duration::from_millis(300)).await;
     let handle = controller.metadata.handle();

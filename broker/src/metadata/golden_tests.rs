@@ -8,6 +8,7 @@
 use std::{collections::BTreeSet, fs, path::PathBuf};
 
 use odradek_disk::RealDisk;
+use odradek_logged_errors::ErrorCheck;
 use odradek_metadata::records::{
     BrokerEndpoint, ConfigRecord, PartitionRecord, ProducerIdsRecord, Record, RegisterBrokerRecord,
     RemoveTopicRecord, TopicRecord, encode_batch,
@@ -108,6 +109,7 @@ fn copy_golden(parent: &Path) -> PathBuf {
 
 #[tokio::test]
 async fn the_golden_directory_opens_with_everything_in_it() {
+    let _errors = ErrorCheck::begin();
     let parent = tempfile::tempdir().unwrap();
     copy_golden(parent.path());
     let metadata = start_alone(parent.path(), VOTER).await.unwrap();

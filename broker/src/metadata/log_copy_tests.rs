@@ -4,6 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use odradek_disk::RealDisk;
+use odradek_logged_errors::ErrorCheck;
 use odradek_metadata::{
     MetadataImage,
     records::{self, ConfigRecord},
@@ -107,6 +108,7 @@ async fn catch_up(copy: &mut LogCopy, voter: &Voter, bytes_max: i32) -> usize {
 
 #[tokio::test]
 async fn a_copy_has_what_the_voter_has_and_knows_who_leads() {
+    let _errors = ErrorCheck::begin();
     let voter = Voter::start();
     voter.change(0..5).await;
     let (mut copy, images) = copy();
@@ -122,6 +124,7 @@ async fn a_copy_has_what_the_voter_has_and_knows_who_leads() {
 
 #[tokio::test]
 async fn whoever_is_too_far_behind_gets_a_snapshot_in_parts() {
+    let _errors = ErrorCheck::begin();
     let voter = Voter::start();
     let (mut late, images) = copy();
     voter.change(0..3).await;
@@ -136,6 +139,7 @@ async fn whoever_is_too_far_behind_gets_a_snapshot_in_parts() {
 /// The parts of one snapshot come from one controller.
 #[tokio::test]
 async fn a_snapshot_that_was_begun_elsewhere_is_begun_anew() {
+    let _errors = ErrorCheck::begin();
     let voter = Voter::start();
     voter.change(0..200).await;
     voter.wait_until_purged(0).await;
@@ -157,6 +161,7 @@ async fn a_snapshot_that_was_begun_elsewhere_is_begun_anew() {
 
 #[tokio::test]
 async fn answers_that_do_not_fit_change_nothing() {
+    let _errors = ErrorCheck::begin();
     let voter = Voter::start();
     voter.change(0..5).await;
     let (mut copy, images) = copy();

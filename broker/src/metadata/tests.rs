@@ -3,6 +3,7 @@
 
 use std::{collections::BTreeSet, fs, time::Duration};
 
+use odradek_logged_errors::ErrorCheck;
 use odradek_metadata::{
     MetadataImage,
     decide::{
@@ -96,6 +97,7 @@ fn lasting(image: &MetadataImage) -> MetadataImage {
 
 #[tokio::test]
 async fn topics_configs_and_producer_ids_survive_a_restart() {
+    let _errors = ErrorCheck::begin();
     let directory = tempfile::tempdir().unwrap();
     let metadata = start(directory.path()).await;
     let with_config = NewTopic {
@@ -126,6 +128,7 @@ async fn topics_configs_and_producer_ids_survive_a_restart() {
 
 #[tokio::test]
 async fn a_created_topic_is_in_the_image_when_the_call_returns() {
+    let _errors = ErrorCheck::begin();
     let directory = tempfile::tempdir().unwrap();
     let metadata = start(directory.path()).await;
     let handle = metadata.handle();
@@ -146,6 +149,7 @@ async fn a_created_topic_is_in_the_image_when_the_call_returns() {
 
 #[tokio::test]
 async fn creating_waits_until_the_broker_has_acted() {
+    let _errors = ErrorCheck::begin();
     let directory = tempfile::tempdir().unwrap();
     let metadata = start(directory.path()).await;
     let handle = metadata.handle().clone();
@@ -167,6 +171,7 @@ async fn creating_waits_until_the_broker_has_acted() {
 
 #[tokio::test]
 async fn validate_only_creates_nothing_and_refusals_are_those_of_creation() {
+    let _errors = ErrorCheck::begin();
     let directory = tempfile::tempdir().unwrap();
     let metadata = start(directory.path()).await;
     let handle = metadata.handle();
@@ -192,6 +197,7 @@ async fn validate_only_creates_nothing_and_refusals_are_those_of_creation() {
 
 #[tokio::test]
 async fn of_many_who_create_the_same_topic_at_once_one_succeeds() {
+    let _errors = ErrorCheck::begin();
     let directory = tempfile::tempdir().unwrap();
     let metadata = start(directory.path()).await;
     let tasks: Vec<_> = (0..50)
@@ -217,6 +223,7 @@ async fn of_many_who_create_the_same_topic_at_once_one_succeeds() {
 
 #[tokio::test]
 async fn producer_ids_are_unique_across_blocks_and_askers() {
+    let _errors = ErrorCheck::begin();
     let directory = tempfile::tempdir().unwrap();
     let metadata = start(directory.path()).await;
     let tasks: Vec<_> = (0..25)
@@ -241,6 +248,7 @@ async fn producer_ids_are_unique_across_blocks_and_askers() {
 
 #[tokio::test]
 async fn a_directory_of_another_cluster_is_refused() {
+    let _errors = ErrorCheck::begin();
     let directory = tempfile::tempdir().unwrap();
     let metadata = start(directory.path()).await;
     let handle = metadata.handle();
@@ -257,6 +265,7 @@ async fn a_directory_of_another_cluster_is_refused() {
 
 #[tokio::test]
 async fn after_a_stop_a_request_fails_and_the_last_image_stays() {
+    let _errors = ErrorCheck::begin();
     let directory = tempfile::tempdir().unwrap();
     let metadata = start(directory.path()).await;
     let handle = metadata.handle().clone();
@@ -272,6 +281,7 @@ async fn after_a_stop_a_request_fails_and_the_last_image_stays() {
 /// The deleted log held the voter's vote in the current epoch.
 #[tokio::test]
 async fn a_voter_whose_log_was_deleted_does_not_begin_anew() {
+    let _errors = ErrorCheck::begin();
     let directory = tempfile::tempdir().unwrap();
     start(directory.path()).await.stop().await;
     fs::remove_dir_all(directory.path().join(DIRECTORY)).unwrap();

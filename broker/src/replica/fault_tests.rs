@@ -12,6 +12,7 @@
 use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use odradek_logged_errors as logged_errors;
 use odradek_protocol::records::{BatchRecords, Batches};
 use odradek_storage::{
     checkpoint::Checkpoint,
@@ -27,7 +28,6 @@ use super::{
     background::{flusher, housekeeping},
     test_support::{ProbedDisk, TestBroker, enqueue, records},
 };
-use crate::logged_errors;
 
 /// The timeout for hangs. No work on an in-memory disk takes this long.
 const HANGS_AFTER: Duration = Duration::from_mins(1);

@@ -10,6 +10,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use odradek_logged_errors as logged_errors;
 use odradek_metadata::records::{RegisterBrokerRecord, RemoveTopicRecord};
 use odradek_protocol::{LeaderEpoch, records::BatchBuilder};
 use odradek_storage::{
@@ -28,7 +29,6 @@ use super::{
     },
     test_support::{DISK_THREADS, ProbedDisk, TestBroker, append, enqueue, records, until},
 };
-use crate::logged_errors;
 
 const ME: i32 = 1;
 const OTHER: i32 = 2;

@@ -4,17 +4,15 @@
 
 use std::{io::ErrorKind, path::Path, sync::atomic::Ordering};
 
+use odradek_logged_errors as logged_errors;
 use odradek_metadata::records::{PartitionRecord, RemoveTopicRecord};
 use uuid::Uuid;
 
 use super::*;
-use crate::{
-    logged_errors,
-    replica::{
-        DeleteBelow, DeleteRecordsError, PartitionError,
-        background::housekeeping,
-        test_support::{TestBroker, append, enqueue, records},
-    },
+use crate::replica::{
+    DeleteBelow, DeleteRecordsError, PartitionError,
+    background::housekeeping,
+    test_support::{TestBroker, append, enqueue, records},
 };
 
 #[tokio::test]

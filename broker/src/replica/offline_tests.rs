@@ -4,6 +4,7 @@
 
 use std::{io::ErrorKind, path::Path, sync::Arc};
 
+use odradek_logged_errors as logged_errors;
 use odradek_metadata::records::PartitionRecord;
 use odradek_protocol::TopicPartition;
 use odradek_storage::{checkpoint::Checkpoint, log_dir::PreviousStop};
@@ -12,7 +13,6 @@ use super::{
     PartitionError, checkpoints,
     test_support::{TestBroker, append},
 };
-use crate::logged_errors;
 
 #[tokio::test]
 async fn a_log_that_cannot_be_opened_takes_only_its_partition_offline() {

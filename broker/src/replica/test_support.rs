@@ -7,6 +7,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use odradek_logged_errors::ErrorCheck;
 use odradek_metadata::{
     MetadataImage,
     decide::{
@@ -47,8 +48,8 @@ use super::{
     partition::following::LeaderOffsets,
 };
 use crate::{
-    clock::Clock, config::Config, disk::DiskPool, logged_errors::ErrorCheck,
-    metadata::publisher::ActedIndex, random::Random, telemetry::metrics::Metrics, threads::Threads,
+    clock::Clock, config::Config, disk::DiskPool, metadata::publisher::ActedIndex, random::Random,
+    telemetry::metrics::Metrics, threads::Threads,
 };
 
 pub(crate) const NODE_ID: i32 = 1;

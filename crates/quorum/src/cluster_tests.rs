@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use odradek_logged_errors::ErrorCheck;
 use tokio::time::timeout;
 use uuid::Uuid;
 
@@ -81,6 +82,7 @@ fn stop(nodes: &[Node]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn three_voters_agree_and_go_on_without_their_leader() {
+    let _errors = ErrorCheck::begin();
     let board = Switchboard::default();
     let nodes = three(&board).await;
     let first = leader(&nodes, &[]).await;
@@ -115,6 +117,7 @@ async fn three_voters_agree_and_go_on_without_their_leader() {
 /// entries.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_voter_that_others_do_not_reach_knows_it() {
+    let _errors = ErrorCheck::begin();
     let board = Switchboard::default();
     let nodes = three(&board).await;
     let me = leader(&nodes, &[]).await.quorum.view().me();
@@ -143,6 +146,7 @@ async fn a_voter_that_others_do_not_reach_knows_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_voter_alone_grows_to_three_and_shrinks_again() {
+    let _errors = ErrorCheck::begin();
     let board = Switchboard::default();
     let alone = QuorumConfig {
         standalone: true,
@@ -184,6 +188,7 @@ async fn a_voter_alone_grows_to_three_and_shrinks_again() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wiped_voter_is_a_stranger_until_it_is_named() {
+    let _errors = ErrorCheck::begin();
     let board = Switchboard::default();
     let mut nodes = three(&board).await;
     let led = leader(&nodes, &[]).await.quorum.view().me();
@@ -241,6 +246,7 @@ async fn a_wiped_voter_is_a_stranger_until_it_is_named() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_that_stops_hands_over_first() {
+    let _errors = ErrorCheck::begin();
     let board = Switchboard::default();
     let nodes = three(&board).await;
     let first = leader(&nodes, &[]).await;
@@ -275,6 +281,7 @@ async fn a_leader_that_stops_hands_over_first() {
 /// lead again.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hand_over_that_nobody_waits_for_is_carried_out() {
+    let _errors = ErrorCheck::begin();
     let board = Switchboard::default();
     let nodes = three(&board).await;
     let first = leader(&nodes, &[]).await;
@@ -290,6 +297,7 @@ async fn a_hand_over_that_nobody_waits_for_is_carried_out() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn impossible_changes_of_voters_are_refused() {
+    let _errors = ErrorCheck::begin();
     let board = Switchboard::default();
     let nodes = three(&board).await;
     let leading = leader(&nodes, &[]).await;
@@ -325,6 +333,7 @@ async fn impossible_changes_of_voters_are_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_voter_after_the_other_is_added_and_removed() {
+    let _errors = ErrorCheck::begin();
     let board = Switchboard::default();
     let mut nodes = three(&board).await;
     let fourth = Node::start(&board, disk(), key(4));
@@ -376,6 +385,7 @@ async fn one_voter_after_the_other_is_added_and_removed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_voter_that_is_alone_can_move_before_others_join() {
+    let _errors = ErrorCheck::begin();
     let board = Switchboard::default();
     let disk = disk();
     let mut config = QuorumConfig {
@@ -412,6 +422,7 @@ fn restart(board: &Switchboard, node: &Node) -> Node {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_voter_with_an_old_snapshot_catches_up() {
+    let _errors = ErrorCheck::begin();
     let board = Switchboard::default();
     let mut nodes = three(&board).await;
     outgrow_log(&nodes, 0..300).await;
@@ -425,6 +436,7 @@ async fn a_voter_with_an_old_snapshot_catches_up() {
 /// KAFKA-19850: the removal must not be forgotten together with its log entry.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_removed_voter_stays_out_after_snapshots_and_restarts() {
+    let _errors = ErrorCheck::begin();
     let board = Switchboard::default();
     let mut nodes = three(&board).await;
     let removed = stop_a_follower(&mut nodes).await;
@@ -448,6 +460,7 @@ async fn a_removed_voter_stays_out_after_snapshots_and_restarts() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_removal_leaves_a_quorum_without_a_living_majority() {
+    let _errors = ErrorCheck::begin();
     let board = Switchboard::default();
     let mut nodes = three(&board).await;
     let away = stop_a_follower(&mut nodes).await.quorum.view().me();
@@ -475,6 +488,7 @@ async fn no_removal_leaves_a_quorum_without_a_living_majority() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_second_change_of_voters_waits_for_the_first() {
+    let _errors = ErrorCheck::begin();
     let board = Switchboard::default();
     let mut nodes = three(&board).await;
     let leading = leader(&nodes, &[]).await.quorum.clone();

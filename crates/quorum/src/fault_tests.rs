@@ -5,6 +5,7 @@
 use std::{io, sync::Arc, time::Duration};
 
 use odradek_disk::memory::MemoryDisk;
+use odradek_logged_errors::{ErrorCheck, allow};
 use tokio::time::{sleep, timeout};
 
 use crate::{
@@ -104,6 +105,8 @@ async fn sweep(error: io::ErrorKind, fail: impl Fn(&MemoryDisk, usize)) -> usize
 
 #[tokio::test]
 async fn whichever_change_fails_what_was_committed_stays() {
+    let _errors = ErrorCheck::begin();
+    allow("this voter of the metadata quorum has stopped");
     for error in [io::ErrorKind::StorageFull, io::ErrorKind::Other] {
         let changes = sweep(error, |disk, nth| disk.fail(nth, error)).await;
         assert!(60 < changes, "{changes}");
@@ -112,6 +115,8 @@ async fn whichever_change_fails_what_was_committed_stays() {
 
 #[tokio::test]
 async fn whichever_look_fails_what_was_committed_stays() {
+    let _errors = ErrorCheck::begin();
+    allow("this voter of the metadata quorum has stopped");
     let error = io::ErrorKind::Other;
     let looks = sweep(error, |disk, nth| disk.fail_look(nth, error)).await;
     assert!(20 < looks, "{looks}");

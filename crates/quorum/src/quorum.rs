@@ -119,6 +119,8 @@ impl Quorum {
                 }
             });
         };
+        #[cfg(test)]
+        let run = odradek_logged_errors::inherit(run);
         let thread = thread::Builder::new().name("quorum".into()).spawn(run);
         let thread = thread.map_err(StartError::Thread)?;
         let quorum = outcome.recv().unwrap_or_else(|_| {

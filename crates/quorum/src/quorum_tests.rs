@@ -4,6 +4,7 @@
 use std::{path::Path, time::Instant};
 
 use odradek_disk::{RealDisk, memory::MemoryDisk};
+use odradek_logged_errors::{ErrorCheck, allow};
 
 use super::*;
 use crate::{
@@ -35,6 +36,7 @@ fn log(disk: &MemoryDisk) -> QuorumLog {
 
 #[test]
 fn the_first_start_writes_the_membership_as_entry_0_and_a_blank_entry() {
+    let _errors = ErrorCheck::begin();
     let disk = disk();
     let (quorum, _) = open(&disk);
     let status = quorum.view().status();
@@ -52,6 +54,7 @@ fn the_first_start_writes_the_membership_as_entry_0_and_a_blank_entry() {
 
 #[tokio::test]
 async fn every_start_is_a_new_epoch_and_applies_what_was_committed() {
+    let _errors = ErrorCheck::begin();
     let disk = disk();
     for start in 0..4 {
         let (quorum, machine) = open(&disk);
@@ -66,6 +69,7 @@ async fn every_start_is_a_new_epoch_and_applies_what_was_committed() {
 
 #[tokio::test]
 async fn snapshots_replace_the_log_without_anyone_noticing() {
+    let _errors = ErrorCheck::begin();
     let disk = disk();
     let (quorum, machine) = open(&disk);
     for line in 0..1000 {
@@ -85,6 +89,7 @@ async fn snapshots_replace_the_log_without_anyone_noticing() {
 
 #[test]
 fn a_directory_of_another_voter_is_refused() {
+    let _errors = ErrorCheck::begin();
     let disk = disk();
     open(&disk).0.stop();
     let wiped = ReplicaKey {
@@ -104,6 +109,8 @@ fn a_directory_of_another_voter_is_refused() {
 
 #[tokio::test]
 async fn an_entry_that_the_state_machine_refuses_stops_this_start_and_the_next() {
+    let _errors = ErrorCheck::begin();
+    allow("this voter of the metadata quorum has stopped");
     let disk = disk();
     let (quorum, _) = open(&disk);
     let epoch = quorum.view().active_epoch().unwrap();
@@ -129,6 +136,7 @@ async fn an_entry_that_the_state_machine_refuses_stops_this_start_and_the_next()
 
 #[tokio::test]
 async fn concurrent_proposals_are_applied_whole_and_each_learns_its_own_index() {
+    let _errors = ErrorCheck::begin();
     let directory = tempfile::tempdir().unwrap();
     let config = QuorumConfig::standalone(directory.path().join("quorum"), key(1));
     let machine = Lines::default();
@@ -153,6 +161,7 @@ async fn concurrent_proposals_are_applied_whole_and_each_learns_its_own_index() 
 
 #[tokio::test]
 async fn a_proposal_of_an_epoch_that_is_over_leaves_no_trace() {
+    let _errors = ErrorCheck::begin();
     let (quorum, machine) = open(&disk());
     let result = quorum.proposer().propose(payloads(0..3), 7).await;
     assert!(
@@ -166,6 +175,8 @@ async fn a_proposal_of_an_epoch_that_is_over_leaves_no_trace() {
 
 #[tokio::test]
 async fn a_failed_write_is_told_to_the_proposer_and_to_the_next() {
+    let _errors = ErrorCheck::begin();
+    allow("this voter of the metadata quorum has stopped");
     let disk = disk();
     let (quorum, _) = open(&disk);
     assert_eq!(quorum.health().failure(), None);
@@ -183,6 +194,7 @@ async fn a_failed_write_is_told_to_the_proposer_and_to_the_next() {
 
 #[tokio::test]
 async fn a_full_disk_refuses_large_changes_until_there_is_room_again() {
+    let _errors = ErrorCheck::begin();
     let disk = disk();
     let (quorum, machine) = open(&disk);
     disk.fill();
@@ -201,6 +213,7 @@ async fn a_full_disk_refuses_large_changes_until_there_is_room_again() {
 
 #[tokio::test]
 async fn an_oversized_entry_fails_alone() {
+    let _errors = ErrorCheck::begin();
     let (quorum, _) = open(&disk());
     let large = Bytes::from(vec![0; crate::ENTRY_BYTES_MAX + 1]);
     let result = quorum.proposer().propose(vec![large], 1).await;
@@ -211,6 +224,7 @@ async fn an_oversized_entry_fails_alone() {
 
 #[tokio::test]
 async fn committed_payloads_survive_a_power_loss_at_any_point() {
+    let _errors = ErrorCheck::begin();
     let disk = disk();
     // Each item is: the number of disk events, the number of lines acknowledged by then, and the
     // epoch.
@@ -251,6 +265,7 @@ async fn committed_payloads_survive_a_power_loss_at_any_point() {
 
 #[tokio::test]
 async fn a_reader_follows_the_committed_log_and_is_sent_to_the_snapshot_when_it_is_late() {
+    let _errors = ErrorCheck::begin();
     let (quorum, _) = open(&disk());
     let reader = quorum.committed().clone();
     let waiting = tokio::spawn(async move { reader.read(2, 1000).await });
@@ -303,6 +318,7 @@ async fn a_reader_follows_the_committed_log_and_is_sent_to_the_snapshot_when_it_
 
 #[test]
 fn starting_alone_waits_for_no_election_timeout() {
+    let _errors = ErrorCheck::begin();
     let timing = Timing {
         heartbeat: SOON,
         election_min: 10 * SOON,

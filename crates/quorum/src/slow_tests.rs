@@ -4,6 +4,7 @@
 use std::{collections::BTreeMap, io, ops::Range, sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use odradek_logged_errors::ErrorCheck;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -127,6 +128,7 @@ impl Transport for World {
 
 #[tokio::test(start_paused = true)]
 async fn starved_voters_elect_a_leader_keep_it_and_replace_it() {
+    let _errors = ErrorCheck::begin();
     let world = World::start(SLOW_MS).await;
     let (leader, epoch) = world.commit().await;
     world.check_stable(epoch).await;
@@ -136,6 +138,7 @@ async fn starved_voters_elect_a_leader_keep_it_and_replace_it() {
 
 #[tokio::test(start_paused = true)]
 async fn slow_disks_cause_no_election() {
+    let _errors = ErrorCheck::begin();
     let world = World::start(FAST_MS).await;
     let (_, epoch) = world.commit().await;
     world.set_delays(FAST_MS, SLOW_MS);
@@ -144,6 +147,7 @@ async fn slow_disks_cause_no_election() {
 
 #[tokio::test(start_paused = true)]
 async fn slow_snapshots_segments_and_applies_cause_no_election() {
+    let _errors = ErrorCheck::begin();
     let world = World::start(FAST_MS).await;
     let (leader, epoch) = world.commit().await;
     world.set_delays(FAST_MS, SLOW_MS);
@@ -162,6 +166,7 @@ async fn slow_snapshots_segments_and_applies_cause_no_election() {
 
 #[tokio::test(start_paused = true)]
 async fn a_killed_leader_is_replaced_quickly_also_after_a_slow_time() {
+    let _errors = ErrorCheck::begin();
     let world = World::start(SLOW_MS).await;
     world.commit().await;
     world.set_delays(FAST_MS, FAST_MS);
@@ -177,6 +182,7 @@ async fn a_killed_leader_is_replaced_quickly_also_after_a_slow_time() {
 
 #[tokio::test(start_paused = true)]
 async fn a_leader_that_is_cut_off_cannot_confirm_its_epoch() {
+    let _errors = ErrorCheck::begin();
     let world = World::start(FAST_MS).await;
     let (leader, epoch) = world.commit().await;
     leader.proposer().confirm(epoch).await.unwrap();

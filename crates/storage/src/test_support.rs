@@ -12,6 +12,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use odradek_logged_errors::ErrorCheck;
 use odradek_protocol::{
     LeaderEpoch,
     records::{BatchBuilder, BatchRecords, Batches},
@@ -41,6 +42,7 @@ pub(crate) struct Place {
     pub(crate) root: tempfile::TempDir,
     pub(crate) config: LogConfig,
     pub(crate) disk: Arc<dyn Disk>,
+    _errors: ErrorCheck,
 }
 
 impl Place {
@@ -50,6 +52,7 @@ impl Place {
             root,
             config,
             disk: Arc::new(RealDisk),
+            _errors: ErrorCheck::begin(),
         }
     }
 

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use odradek_logged_errors::{ErrorCheck, allow};
 use odradek_quorum::{
     ReplicaKey,
     simulation::{seeded, spawn},
@@ -118,6 +119,9 @@ pub(crate) fn live(seed: u64, plant: Option<Plant>) -> Outcome {
         .build()
         .expect("a runtime without I/O needs nothing");
     runtime.block_on(seeded(seed, async {
+        let errors = ErrorCheck::begin();
+        // The simulated disk answers with this error shortly before its machine goes down.
+        allow("the process has died");
         let mut random = fastrand::Rng::with_seed(seed);
         let trace = Trace::begin();
         let around = Surroundings {
@@ -127,6 +131,9 @@ pub(crate) fn live(seed: u64, plant: Option<Plant>) -> Outcome {
             random: Arc::new(Mutex::new(random.fork())),
         };
         run(&around, random, plant).await;
+        for line in errors.take_unexpected() {
+            around.checks.fail(format!("unexpected ERROR: {line}"));
+        }
         let (trace, counts) = trace.end();
         Outcome {
             problem: around.checks.problem(),

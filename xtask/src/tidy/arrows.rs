@@ -55,6 +55,7 @@ const CRATES: &[(&str, &[&str])] = &[
         ],
     ),
     ("odradek-tests", &["odradek-disk", "odradek-metadata"]),
+    ("odradek-logged-errors", &[]),
     ("odradek-compat-librdkafka", &[]),
     ("odradek-compat-odradek", &["odradek-client"]),
     (

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use odradek_logged_errors as logged_errors;
 use odradek_protocol::{LeaderEpoch, records::BatchBuilder};
 use tokio::time::timeout;
 
@@ -10,10 +11,7 @@ use super::{
     cluster::{ALL, Cluster},
     in_sync, produce, produce_soon,
 };
-use crate::{
-    logged_errors,
-    replica::test_support::{copy_as_committed, until},
-};
+use crate::replica::test_support::{copy_as_committed, until};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_whose_disk_has_changed_a_record_yields_and_copies_it_from_another_replica() {

@@ -13,18 +13,16 @@ use std::{
     time::Duration,
 };
 
+use odradek_logged_errors as logged_errors;
 use odradek_protocol::{BrokerId, records::Batches};
 use tokio::{
     task::JoinHandle,
     time::{Instant, sleep, timeout},
 };
 
-use crate::{
-    logged_errors,
-    replica::{
-        AppendError, DeleteBelow, Partition,
-        test_support::{enqueue, idempotent_records, records, until},
-    },
+use crate::replica::{
+    AppendError, DeleteBelow, Partition,
+    test_support::{enqueue, idempotent_records, records, until},
 };
 use cluster::{ALL, Cluster};
 

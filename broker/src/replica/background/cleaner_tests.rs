@@ -3,13 +3,11 @@
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
+use odradek_logged_errors as logged_errors;
 use odradek_protocol::{TopicPartition, records::BatchBuilder};
 
 use super::*;
-use crate::{
-    logged_errors,
-    replica::test_support::{ProbedDisk, TestBroker, enqueue, until},
-};
+use crate::replica::test_support::{ProbedDisk, TestBroker, enqueue, until};
 
 const BACKOFF_MS: i64 = 5;
 

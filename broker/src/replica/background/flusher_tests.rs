@@ -2,13 +2,11 @@
 
 use std::path::Path;
 
+use odradek_logged_errors as logged_errors;
 use odradek_storage::disk::read_file;
 
 use super::*;
-use crate::{
-    logged_errors,
-    replica::test_support::{ProbedDisk, TestBroker, enqueue, records, until},
-};
+use crate::replica::test_support::{ProbedDisk, TestBroker, enqueue, records, until};
 
 async fn started(config: &str) -> TestBroker {
     let empty = TestBroker::new().await;

@@ -8,6 +8,7 @@ use std::{
     task::{Context, Wake, Waker},
 };
 
+use odradek_logged_errors as logged_errors;
 use odradek_storage::{
     error::AppendError as LogAppendError,
     producer_state::SequenceError,
@@ -15,10 +16,7 @@ use odradek_storage::{
 };
 
 use super::*;
-use crate::{
-    logged_errors,
-    replica::test_support::{TestBroker, enqueue, idempotent_records, records, until},
-};
+use crate::replica::test_support::{TestBroker, enqueue, idempotent_records, records, until};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn concurrent_producers_keep_their_order_and_offsets_are_dense() {

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use odradek_logged_errors as logged_errors;
 use odradek_protocol::{BrokerId, ErrorCode};
 use odradek_storage::{error::AppendError as LogAppendError, log_dir::DirExpectation};
 use tokio::time::advance;
@@ -10,7 +11,6 @@ use uuid::Uuid;
 use super::*;
 use crate::{
     api::error_code,
-    logged_errors,
     replica::{
         AppendError,
         test_support::{ProbedDisk, TestBroker, enqueue, records, until},

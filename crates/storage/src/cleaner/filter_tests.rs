@@ -97,11 +97,11 @@ fn a_batch_without_records_stays_only_for_its_producer_or_its_segment() {
     let batch = batch(&[("a", Some("1"))]).producer(4, 0, 0).build();
     let fate = |filter: &mut Filter<'_>, ends_segment| filter.apply(&batch, ends_segment).unwrap();
     assert!(matches!(fate(&mut filter(&map), false), Fate::Drop));
-    assert_eq!(offsets(&fate(&mut filter(&map), true)), []);
+    assert_eq!(offsets(&fate(&mut filter(&map), true)), [0; 0]);
     let mut remembered = filter(&map);
     remembered.producers.insert(4, 10);
     let emptied = fate(&mut remembered, false);
-    assert_eq!(offsets(&emptied), []);
+    assert_eq!(offsets(&emptied), [0; 0]);
 
     // The next pass finds it empty.
     let Fate::Replace(empty) = emptied else {
@@ -174,11 +174,11 @@ fn the_end_of_a_transaction_stays_as_long_as_its_data() {
     filter.now_ms += RETENTION_MS as i64 - 1;
     assert!(matches!(filter.apply(&stamped, false).unwrap(), Fate::Keep));
     filter.now_ms += 1;
-    assert_eq!(filter.markers_dropped, []);
+    assert_eq!(filter.markers_dropped, [0; 0]);
     assert!(matches!(filter.apply(&stamped, false).unwrap(), Fate::Drop));
     assert_eq!(filter.markers_dropped, [20]);
     filter.producers.insert(4, 20);
-    assert_eq!(offsets(&filter.apply(&stamped, false).unwrap()), []);
+    assert_eq!(offsets(&filter.apply(&stamped, false).unwrap()), [0; 0]);
 }
 
 #[test]
