@@ -12,7 +12,7 @@ use anyhow::{Context, bail, ensure};
 use serde::Deserialize;
 
 use crate::{
-    broker::{Broker, Odradek},
+    broker::{Broker, Odradek, check_log},
     process::Running,
     workspace,
 };
@@ -84,6 +84,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         let directory = folder.join("data");
         let log = folder.join("broker.log");
         let _ = std::fs::remove_dir_all(&directory);
+        let _ = std::fs::remove_file(&log);
         let odradek = Odradek::new(&program, arguments.port, &directory, &[]);
         let broker = Broker::Odradek(odradek);
         let round = Round {
@@ -100,6 +101,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
             "the consumed records differ from the produced records; the broker's log is {}",
             log.display()
         );
+        check_log(&log)?;
     }
     Ok(())
 }

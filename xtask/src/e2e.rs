@@ -1,16 +1,21 @@
 //! Tests the operator on a real Kubernetes. Each folder of `tests/e2e` is a scenario, and its
 //! script `steps` has the actions and the checks.
+//!
+//! A scenario also fails if a broker or an operator logs an unexpected ERROR. Each line of its file
+//! `allowed-errors` is a part of an ERROR line that may appear.
 
 use std::{
     fs,
+    os::unix::process::CommandExt,
     path::{Path, PathBuf},
+    process::{Child, Stdio},
     time::Instant,
 };
 
 use anyhow::{Context, bail, ensure};
 use serde_json::Value;
 
-use crate::{image, kubernetes::Kubernetes, workspace};
+use crate::{image, kubernetes::Kubernetes, log_errors, workspace};
 
 /// The image of the client that puts load on a cluster.
 const LOAD_IMAGE: &str = "localhost/odradek-load:test";
@@ -111,7 +116,11 @@ impl Stage {
         if self.debug {
             steps.env(workspace::DEBUG_VARIABLE, "1");
         }
+        let log = self.work.join(format!("{scenario}.log"));
+        let mut reader = self.follow_logs(&log)?;
         let status = steps.status().context("start bash")?;
+        // `wait` closes the script's standard input, which ends the script.
+        reader.wait()?;
         if status.code() == Some(SKIPPED) {
             println!("== {scenario} skipped");
             return Ok(None);
@@ -122,10 +131,41 @@ impl Stage {
             let _ = workspace::run(state.arg(self.folder.join("report")));
             bail!("{scenario} failed: {status}");
         }
-        println!("== {scenario} passed after {} s", began.elapsed().as_secs());
+        let allowed = fs::read_to_string(self.folder.join(scenario).join("allowed-errors"));
+        let printed = fs::read_to_string(&log)?;
+        check_errors(&printed, &allowed.unwrap_or_default())
+            .with_context(|| format!("{scenario} failed; its log is {}", log.display()))?;
+        let (seconds, lines) = (began.elapsed().as_secs(), printed.lines().count());
+        println!("== {scenario} passed after {seconds} s and {lines} log lines");
         let report: Value = serde_json::from_str(&fs::read_to_string(report)?)?;
         Ok(report["longest_gap_ms"].as_u64())
     }
+
+    /// Starts `tests/e2e/logs`, which copies the logs of brokers and operators into `file`.
+    fn follow_logs(&self, file: &Path) -> anyhow::Result<Child> {
+        let mut script = self.kubernetes.command("bash");
+        script
+            .arg(self.folder.join("logs"))
+            .process_group(0)
+            .stdin(Stdio::piped())
+            .stdout(fs::File::create(file)?)
+            // Scenarios stop nodes and the API server, so kubectl often fails.
+            .stderr(Stdio::null());
+        script.spawn().context("start bash")
+    }
+}
+
+/// Fails on an ERROR line that contains no line of `allowed`. Lines of `allowed` that begin with
+/// `#` are comments.
+fn check_errors(printed: &str, allowed: &str) -> anyhow::Result<()> {
+    let texts = allowed.lines();
+    let texts = texts.filter(|text| !text.is_empty() && !text.starts_with('#'));
+    let unexpected: Vec<&str> = log_errors::errors(printed)
+        .filter(|line| !texts.clone().any(|text| line.contains(text)))
+        .collect();
+    let lines = unexpected.join("\n");
+    ensure!(lines.is_empty(), "unexpected ERROR lines:\n{lines}");
+    Ok(())
 }
 
 /// The scenarios that were asked for.
@@ -163,6 +203,14 @@ fn blocks(document: &str, heading: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_allowed_errors_pass() {
+        let printed = "2026-12-17T08:00:00.000000Z ERROR the disk is full\n";
+        assert!(check_errors(printed, "# A reason.\ndisk is full\n").is_ok());
+        assert!(check_errors(printed, "# A reason.\n\ndisk has failed\n").is_err());
+        assert!(check_errors(printed, "").is_err());
+    }
 
     #[test]
     fn commands_are_taken_from_one_section() {

@@ -68,3 +68,7 @@ lines 1 '"is_done": *true' bash -e printed/replace-1
 
 bin/kafka-console-consumer.sh "${server[@]}" --topic orders --from-beginning --max-messages 100 \
     --timeout-ms 30000 | sort -n | diff - <(seq 100)
+
+# No broker has logged an ERROR or a panic.
+grep -rqE ' INFO ' logs cluster/logs-*
+if grep -rE '^\S+ ERROR | panicked at ' logs cluster/logs-*; then exit 1; fi
