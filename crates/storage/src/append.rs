@@ -231,12 +231,12 @@ fn check_leader(records: &Bytes, leader_epoch: LeaderEpoch) -> Result<CheckedBat
                 log_end_offset,
             });
         }
-        // If the epoch falls, one of two batches is damaged. The append ends between them, so that
-        // the leader checks the epoch of the first one at the next fetch.
+        // No checksum covers the epoch, so a change of the epoch may be damage. The append ends
+        // before the change, so that the leader checks the earlier epoch at the next fetch.
         let epoch = batch.header().partition_leader_epoch;
         if checked
             .last()
-            .is_some_and(|last| epoch < last.header().partition_leader_epoch)
+            .is_some_and(|last| epoch != last.header().partition_leader_epoch)
         {
             break;
         }

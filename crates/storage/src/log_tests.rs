@@ -237,10 +237,14 @@ fn a_follower_keeps_the_leaders_offsets_and_epochs() {
     };
     // A gap, as compaction leaves it, a new epoch, and a batch that the fetch cut off.
     let cut_off = at(14, 6).slice(..50);
-    let records = Bytes::from([at(4, 2), at(10, 5), cut_off].concat());
-    let outcome = log.append_group(&[AppendRequest::new(records)], from_leader(6));
-    let appended = outcome.results[0].as_ref().unwrap();
-    assert_eq!((appended.base_offset, appended.last_offset), (4, 11));
+    let batches = [at(4, 2), at(10, 5), cut_off];
+    // An append ends before a new epoch, so the second fetch returns that batch again.
+    for (first, offsets) in [(0, (4, 5)), (1, (10, 11))] {
+        let records = Bytes::from(batches[first..].concat());
+        let outcome = log.append_group(&[AppendRequest::new(records)], from_leader(6));
+        let appended = outcome.results[0].as_ref().unwrap();
+        assert_eq!((appended.base_offset, appended.last_offset), offsets);
+    }
     assert_eq!(
         log.view()
             .end_offset_for_epoch(LeaderEpoch(2))

@@ -54,10 +54,11 @@ async fn check_repair_of_byte(byte: u64, mask: u8) {
 /// No checksum covers the leader epoch of a batch.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_epoch_that_the_disk_has_lowered_does_not_stop_a_follower() {
-    // The batch is the first of its epoch, in the middle, or the last of the log.
-    for damaged in 0..3 {
-        let cluster =
-            Cluster::start("replica.lag.time.max.ms=1000\nreplica.fetch.max.bytes=1").await;
+    // The batch is the first of its epoch, in the middle, or the last of the log. A response has
+    // one batch, or all batches.
+    for (damaged, bytes_max) in (0..3).flat_map(|damaged| [(damaged, 1), (damaged, 10_000)]) {
+        let config = format!("replica.lag.time.max.ms=1000\nreplica.fetch.max.bytes={bytes_max}");
+        let cluster = Cluster::start(&config).await;
         cluster.create("t", &ALL, &[]).await;
         let leader = cluster.replica(1, "t");
         produce_soon(&leader, "epoch 0").await;
@@ -79,7 +80,11 @@ async fn a_leader_epoch_that_the_disk_has_lowered_does_not_stop_a_follower() {
         until(|| in_sync(&cluster).len() == 3).await;
         let follower = cluster.replica(3, "t");
         let end = follower.view().end_offset_for_epoch(LeaderEpoch(0));
-        assert_eq!(end.map(|end| end.end_offset), Some(1), "{damaged}");
+        assert_eq!(
+            end.map(|end| end.end_offset),
+            Some(1),
+            "{damaged}, {bytes_max}"
+        );
         assert_eq!(follower.view().log_end_offset(), 4);
     }
 }
