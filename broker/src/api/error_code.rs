@@ -57,7 +57,9 @@ pub(crate) fn of_delete_records(error: &DeleteRecordsError) -> ErrorCode {
         DeleteRecordsError::OffsetOutOfRange { .. } => ErrorCode::OffsetOutOfRange,
         DeleteRecordsError::OnlyCompacted => ErrorCode::PolicyViolation,
         // The client refreshes its metadata, and learns whether the partition still exists.
-        DeleteRecordsError::Closed => ErrorCode::NotLeaderOrFollower,
+        DeleteRecordsError::Closed | DeleteRecordsError::NotLeader => {
+            ErrorCode::NotLeaderOrFollower
+        }
         DeleteRecordsError::Storage => ErrorCode::KafkaStorageError,
     }
 }

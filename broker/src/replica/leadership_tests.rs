@@ -22,7 +22,7 @@ use tokio::time::timeout;
 use uuid::Uuid;
 
 use super::{
-    AppendError, Partition, PartitionError, RequiredAcks,
+    AppendError, DeleteBelow, DeleteRecordsError, Partition, PartitionError, RequiredAcks,
     partition::{
         following::{FollowError, LeaderOffsets},
         worklist::Worklist,
@@ -301,6 +301,17 @@ async fn what_was_fetched_in_an_ended_epoch_changes_nothing() {
     ));
     assert_eq!(partition.high_watermark(), 1);
     assert_eq!(partition.view().log_end_offset(), 1);
+}
+
+#[tokio::test]
+async fn a_request_to_delete_records_changes_nothing_after_the_leadership_has_moved() {
+    let (mut broker, partition) = broker(&[]).await;
+    enqueue(&partition, records(&["a"])).await.unwrap().unwrap();
+    broker.elect("t", 0, OTHER, &[OTHER]);
+    assert_eq!(partition.high_watermark(), 1);
+    let deleted = partition.delete_records(DeleteBelow::HighWatermark);
+    assert!(matches!(deleted, Err(DeleteRecordsError::NotLeader)));
+    assert_eq!(partition.log_start(), 0);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -9,7 +9,7 @@
 
 use odradek_storage::error::LogError;
 
-use super::Partition;
+use super::{Partition, role::RoleInEpoch};
 use crate::error_chain::ErrorChain;
 
 /// The end of the range to delete.
@@ -33,6 +33,9 @@ pub(crate) enum DeleteRecordsError {
     /// The partition was deleted or closed meanwhile.
     #[error("the partition is closed")]
     Closed,
+    /// The broker lost the leadership while the request waited for the disk.
+    #[error("this broker no longer leads the partition")]
+    NotLeader,
     /// The log cannot be changed, or the change cannot be made durable.
     #[error("the log directory failed")]
     Storage,
@@ -41,8 +44,10 @@ pub(crate) enum DeleteRecordsError {
 impl Partition {
     /// Moves the log start, in memory, but never back. Returns the new log start. Blocks.
     pub(crate) fn delete_records(&self, below: DeleteBelow) -> Result<i64, DeleteRecordsError> {
-        let mut log = self.log.lock();
-        let log = log.as_mut().ok_or(DeleteRecordsError::Closed)?;
+        let (mut log, role) = self.lock_log().ok_or(DeleteRecordsError::Closed)?;
+        if !matches!(role, RoleInEpoch::Leader(_)) {
+            return Err(DeleteRecordsError::NotLeader);
+        }
         if log.config().cleanup_compact && !log.config().cleanup_delete {
             return Err(DeleteRecordsError::OnlyCompacted);
         }
