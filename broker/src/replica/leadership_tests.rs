@@ -320,21 +320,22 @@ async fn leadership_changes_while_the_creation_of_ten_thousand_logs_holds_every_
     let mut broker = TestBroker::with_config(&config).await;
     broker.create("t", 1, &[]).await;
     let partition = broker.partition("t", 0);
+    // The images pass through the loops of the manager, as in a real broker.
+    let running = broker.run();
+    broker.publish_to(&running);
     broker.disk.hold_directories(true);
     broker.create_in_memory("many", 10_000, &[]);
-    let applier = Arc::clone(&broker.manager.applier);
-    let creating = tokio::spawn(async move { applier.settle_logs(&BTreeMap::default()).await });
     until(|| broker.disk.waiting_syncs() == DISK_THREADS).await;
 
     broker.elect("t", 0, OTHER, &[OTHER]);
-    assert!(!partition.is_leader());
+    until(|| !partition.is_leader()).await;
     broker.elect("t", 0, ME, &[ME]);
-    assert!(partition.is_leader());
+    until(|| partition.is_leader()).await;
     assert_eq!(partition.leader_epoch(), LeaderEpoch(2));
-    assert!(!creating.is_finished());
+    assert_eq!(broker.disk.waiting_syncs(), DISK_THREADS);
 
     broker.disk.hold_directories(false);
-    creating.await.unwrap();
+    until(|| broker.replicas().partition("many", 9_999).is_ok()).await;
     enqueue(&partition, records(&["a"])).await.unwrap().unwrap();
     assert_eq!(epoch_at(&partition, 0), 2);
 }

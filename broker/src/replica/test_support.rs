@@ -66,6 +66,8 @@ pub(crate) struct TestBroker {
     pub(crate) now_ms: Arc<AtomicI64>,
     pub(crate) image: Arc<MetadataImage>,
     pub(crate) acted: ActedIndex,
+    /// Receives new images. Without it, the applier gets them directly.
+    publisher: Option<watch::Sender<Arc<MetadataImage>>>,
     _errors: ErrorCheck,
 }
 
@@ -146,6 +148,7 @@ impl TestBroker {
             now_ms,
             image,
             acted,
+            publisher: None,
             _errors: errors,
         })
     }
@@ -173,9 +176,14 @@ impl TestBroker {
         };
         tokio::spawn(Arc::clone(&self.manager).run(watch, endpoints, stop.clone()));
         Running {
-            _images: images,
+            images,
             _stop: stop.drop_guard(),
         }
+    }
+
+    /// From now on, the task that [`run`](Self::run) started applies the changes of the metadata.
+    pub(crate) fn publish_to(&mut self, running: &Running) {
+        self.publisher = Some(running.images.clone());
     }
 
     /// Waits for the task that [`run`](Self::run) started. The task ends some time after its guard
@@ -286,7 +294,10 @@ impl TestBroker {
             image.apply(record, index).unwrap();
         }
         self.image = Arc::new(image);
-        self.manager.applier.take_over(&self.image);
+        match &self.publisher {
+            Some(publisher) => publisher.send(Arc::clone(&self.image)).unwrap(),
+            None => self.manager.applier.take_over(&self.image),
+        }
     }
 
     /// Sets a topic's configuration and waits until it is in force.
@@ -363,7 +374,7 @@ impl ControllerEndpoint for Alone {
 
 /// A guard. Dropping it stops the task that [`TestBroker::run`] started.
 pub(crate) struct Running {
-    _images: watch::Sender<Arc<MetadataImage>>,
+    images: watch::Sender<Arc<MetadataImage>>,
     _stop: DropGuard,
 }
 

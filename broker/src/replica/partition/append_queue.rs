@@ -152,6 +152,12 @@ impl AppendQueue {
         pending.drain(..count).collect()
     }
 
+    /// Whether no append waits.
+    #[cfg(test)]
+    pub(super) fn is_empty(&self) -> bool {
+        self.state.lock().pending.is_empty()
+    }
+
     /// Whether the drain may end because the queue is empty. If so, the next push asks for another
     /// drain.
     pub(super) fn is_done(&self) -> bool {

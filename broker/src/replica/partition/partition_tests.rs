@@ -320,3 +320,27 @@ async fn records_are_visible_before_they_are_acknowledged() {
     broker.take_over(vec![record.into()]);
     assert_eq!(seen.1.load(Ordering::SeqCst), 1);
 }
+
+/// The drain has taken the append from the queue, so the new epoch cannot refuse it there.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_append_that_waits_for_the_log_while_its_epoch_ends_is_not_written() {
+    let mut broker = TestBroker::new().await;
+    broker.create("t", 1, &[]).await;
+    let partition = broker.partition("t", 0);
+    until(|| partition.stuck_since().is_none()).await;
+    let (unlock, is_unlocked) = std::sync::mpsc::channel::<()>();
+    let holder = Arc::clone(&partition);
+    broker.pool.spawn(move || {
+        let _log = holder.log.lock();
+        let _ = is_unlocked.recv();
+    });
+    until(|| partition.log.is_locked()).await;
+    let late = enqueue(&partition, records(&["late"]));
+    until(|| partition.queue.is_empty()).await;
+
+    broker.elect("t", 0, 2, &[2]);
+    broker.elect("t", 0, 1, &[1]);
+    drop(unlock);
+    assert!(matches!(late.await.unwrap(), Err(AppendError::NotLeader)));
+    assert_eq!(partition.view().log_end_offset(), 0);
+}
