@@ -120,10 +120,7 @@ fn main() -> anyhow::Result<()> {
             let outcome = live(brokers, seed, Trace::new(arguments.trace));
             if let Some(problem) = outcome.problem {
                 println!("seed {seed} {problem}");
-                println!(
-                    "  again: cargo xtask sim --brokers {brokers} --seeds 1 --seed {seed} \
-                     --allow-missing-events --trace"
-                );
+                print_replay(brokers, seed);
                 broken.lock().push(seed);
             }
             for (event, count) in outcome.events {
@@ -179,6 +176,7 @@ fn live(brokers: usize, seed: u64, trace: Trace) -> Outcome {
     thread::spawn(move || {
         if end.recv_timeout(SEED_TIME_MAX) == Err(RecvTimeoutError::Timeout) {
             println!("seed {seed} has not ended after {SEED_TIME_MAX:?}");
+            print_replay(brokers, seed);
             std::process::exit(1);
         }
     });
@@ -194,6 +192,17 @@ fn check_repetition(brokers: usize, seed: u64) -> anyhow::Result<()> {
     let traced = || live(brokers, seed, Trace::remembering()).trace;
     match traced().first_difference(&traced()) {
         None => Ok(()),
-        Some(difference) => bail!("seed {seed} gives two different traces, {difference}"),
+        Some(difference) => {
+            print_replay(brokers, seed);
+            bail!("seed {seed} gives two different traces, {difference}")
+        }
     }
+}
+
+/// Prints the command that runs only this seed.
+fn print_replay(brokers: usize, seed: u64) {
+    println!(
+        "  again: cargo xtask sim --brokers {brokers} --seeds 1 --seed {seed} \
+         --allow-missing-events --trace"
+    );
 }
