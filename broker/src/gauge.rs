@@ -2,6 +2,9 @@
 //!
 //! Each part has a function `gauges` that returns name, description and current value together.
 //! The admin port calls these functions for each scrape, so they must not block.
+//!
+//! A gauge that is set at an event, such as a new connection, is in `telemetry/metrics.rs` with the
+//! counters.
 
 /// One metric with its current value.
 #[derive(Debug, Clone, Copy)]

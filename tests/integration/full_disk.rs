@@ -107,7 +107,7 @@ fn fill_up(disk: &Path) {
             let load = &load;
             scope.spawn(move || load.run(&producer, number));
         }
-        wait::until("produces are refused", || {
+        wait::until("produce requests are refused", || {
             is_refusing(&broker).then_some(())
         });
         println!("full after {} acknowledged records", load.count());
@@ -122,7 +122,7 @@ fn fill_up(disk: &Path) {
         );
         assert!(broker.start_to_ready() < Duration::from_secs(10));
         // The dead process may have left some room that it had not used.
-        wait::until("produces are refused again", || {
+        wait::until("produce requests are refused again", || {
             is_refusing(&broker).then_some(())
         });
         let count = load.count();

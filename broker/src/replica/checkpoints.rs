@@ -60,20 +60,20 @@ pub(super) struct CheckpointWriter {
     written: Mutex<BTreeMap<Checkpoint, Offsets>>,
     /// Whether the files may have entries of a deleted partition, because no write has succeeded
     /// since the deletion.
-    speaks_of_deleted: AtomicBool,
+    may_list_deleted: AtomicBool,
 }
 
 impl CheckpointWriter {
     /// Writes all files after partitions were deleted. If that fails, no log may be created
-    /// ([`speaks_of_deleted`](Self::speaks_of_deleted)) until a later call succeeds.
+    /// ([`may_list_deleted`](Self::may_list_deleted)) until a later call succeeds.
     pub(super) fn forget_deleted(
         &self,
         log_dir: &LogDir,
         catalog: &RwLock<Catalog>,
     ) -> Result<(), LogDirError> {
-        self.speaks_of_deleted.store(true, Ordering::Release);
+        self.may_list_deleted.store(true, Ordering::Release);
         self.write_all(log_dir, catalog)?;
-        self.speaks_of_deleted.store(false, Ordering::Release);
+        self.may_list_deleted.store(false, Ordering::Release);
         Ok(())
     }
 
@@ -83,7 +83,7 @@ impl CheckpointWriter {
         log_dir: &LogDir,
         stored: &BTreeMap<TopicPartition, StoredOffsets>,
     ) -> Result<(), LogDirError> {
-        self.speaks_of_deleted.store(true, Ordering::Release);
+        self.may_list_deleted.store(true, Ordering::Release);
         for checkpoint in Checkpoint::ALL {
             let entries = stored.iter().map(|(partition, stored)| {
                 let mut stored = *stored;
@@ -92,14 +92,14 @@ impl CheckpointWriter {
             let offsets = entries.filter(|(_, offset)| 0 < *offset).collect();
             log_dir.write_checkpoint(checkpoint, &offsets)?;
         }
-        self.speaks_of_deleted.store(false, Ordering::Release);
+        self.may_list_deleted.store(false, Ordering::Release);
         Ok(())
     }
 
     /// Whether the files may have entries of a deleted partition. A new partition of the same name
     /// would get the recovery point and the log start of the deleted partition.
-    pub(super) fn speaks_of_deleted(&self) -> bool {
-        self.speaks_of_deleted.load(Ordering::Acquire)
+    pub(super) fn may_list_deleted(&self) -> bool {
+        self.may_list_deleted.load(Ordering::Acquire)
     }
 
     /// Writes every file that would change.

@@ -262,19 +262,19 @@ async fn each_operation_fails(fail: Fail, error: io::ErrorKind) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_disk_that_is_full_once_costs_only_what_was_refused() {
+async fn a_disk_that_is_full_once_loses_only_refused_records() {
     let operations = each_operation_fails(MemoryDisk::fail, io::ErrorKind::StorageFull).await;
     assert!(100 < operations, "{operations}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_disk_that_breaks_once_costs_nothing_that_was_acknowledged() {
+async fn a_disk_that_breaks_once_loses_no_acknowledged_record() {
     let operations = each_operation_fails(MemoryDisk::fail, io::ErrorKind::Other).await;
     assert!(100 < operations, "{operations}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_disk_that_cannot_be_read_once_costs_nothing_that_was_acknowledged() {
+async fn a_disk_that_cannot_be_read_once_loses_no_acknowledged_record() {
     let looks = each_operation_fails(MemoryDisk::fail_look, io::ErrorKind::Other).await;
     assert!(20 < looks, "{looks}");
 }

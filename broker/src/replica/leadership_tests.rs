@@ -227,7 +227,7 @@ async fn a_follower_commits_no_more_than_its_leader_and_falls_back_when_it_is_cu
 }
 
 #[tokio::test]
-async fn an_epoch_that_this_replica_led_without_records_names_none_that_it_copies() {
+async fn copied_records_do_not_get_an_epoch_that_this_replica_led_without_records() {
     let (mut broker, partition) = broker(&[]).await;
     enqueue(&partition, records(&["a"])).await.unwrap().unwrap();
     broker.elect("t", 0, ME, &[ME, OTHER]);
@@ -263,7 +263,7 @@ async fn nobody_follows_a_leader_whose_log_still_changes_for_an_earlier_epoch() 
 }
 
 #[tokio::test]
-async fn what_another_process_with_the_same_id_leads_is_not_led_here() {
+async fn a_broker_does_not_lead_the_partitions_of_another_process_with_its_id() {
     let (mut broker, partition) = broker(&[]).await;
     assert!(partition.is_leader());
     let another = RegisterBrokerRecord {
@@ -282,7 +282,7 @@ async fn what_another_process_with_the_same_id_leads_is_not_led_here() {
 }
 
 #[tokio::test]
-async fn what_was_fetched_in_an_ended_epoch_changes_nothing() {
+async fn records_fetched_in_an_ended_epoch_change_nothing() {
     let (mut broker, partition) = broker(&[]).await;
     enqueue(&partition, records(&["a"])).await.unwrap().unwrap();
     broker.elect("t", 0, OTHER, &[OTHER]);

@@ -101,8 +101,8 @@ impl Manager {
         let began = Instant::now();
         self.applier.take_over(image);
         let recovery = self.applier.settle_logs(&stored).await;
-        // The first call leaves the replacement of damaged logs to this one. Their folders must be
-        // gone before the directory is marked as recovered.
+        // The first call only schedules the replacement of damaged logs. This second call replaces
+        // them, because their folders must be gone before the directory is marked as recovered.
         let _ = self.applier.settle_logs(&StoredByPartition::new()).await;
         report(&self.replicas, recovery, began.elapsed());
         if self.replicas.has_offline() {
@@ -298,9 +298,10 @@ struct Tidied {
 fn tidy(replicas: &Replicas, image: &MetadataImage, me: Incarnation) -> Result<Tidied, LoadError> {
     let dir = &replicas.logs.dir;
     let mut stored = checkpoints::read(dir)?;
-    // The controller elects the last leader if no replica is complete. If that leader had an empty
-    // log, the other replicas would truncate their logs. So if the last leader has lost its log,
-    // the checkpoint entries of this log stay. These entries keep the partition offline.
+    // If no replica is known to have all committed records, the controller elects the last leader
+    // again. This broker may be that leader, and may have lost its log. If this broker led with a
+    // new, empty log, the other replicas would truncate their logs. So the checkpoint entries of
+    // the lost log stay, and keep the partition offline.
     let mut missing = missing_logs(dir)?;
     if !matches!(
         dir.previous_stop(),

@@ -16,7 +16,7 @@ use crate::replica::{
 };
 
 #[tokio::test]
-async fn partitions_are_found_by_name_and_by_id_and_missing_ones_say_what_is_missing() {
+async fn partitions_are_found_by_name_and_by_id_and_errors_name_the_missing_part() {
     let mut broker = TestBroker::new().await;
     broker.create("t", 2, &[]).await;
     let id = broker.image.topic("t").unwrap().id;
@@ -102,7 +102,7 @@ async fn with_checkpoints_and_a_bad_log() -> TestBroker {
 }
 
 #[tokio::test]
-async fn a_topic_deleted_while_the_broker_was_down_leaves_nothing_to_the_next_of_its_name() {
+async fn a_topic_deleted_while_the_broker_was_down_leaves_no_records_to_a_new_topic() {
     logged_errors::allow("partition is offline");
     let broker = with_checkpoints_and_a_bad_log().await;
     let mut image = MetadataImage::clone(&broker.image);

@@ -285,7 +285,7 @@ async fn after_a_failed_sync_a_leader_keeps_its_records_when_it_follows_later() 
 
 /// The kernel may have dropped pages that it could not write, or marked them as written.
 #[tokio::test]
-async fn after_a_failed_sync_a_follower_believes_only_what_was_synced_before() {
+async fn after_a_failed_sync_a_follower_trusts_only_the_records_that_were_synced_before() {
     let mut broker = with_a_failed_sync().await;
     broker.elect("t", 0, 2, &[2]);
     let broker = broker.crash().await;

@@ -328,8 +328,8 @@ impl Replicas {
         matches!(slot, Some(Slot::Offline(offline)) if !offline.needs_space)
     }
 
-    /// Whether an open log is damaged and may not be truncated yet, because the controller may
-    /// still elect this replica.
+    /// Whether an open log is damaged and may not be truncated yet. See
+    /// [`Partition::must_report_damage`].
     pub(super) fn must_report_damage(&self, topic: &str, index: i32) -> bool {
         let partition = self.catalog.read().open(topic, index);
         partition.is_some_and(|partition| partition.must_report_damage())

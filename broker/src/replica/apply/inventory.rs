@@ -73,10 +73,11 @@ pub(in crate::replica) fn take_inventory(
     })
 }
 
-/// Renames strays. Returns the files of deleted logs, to be removed now.
+/// Renames strays. Deletes a stray instead if [`is_spare`] allows that. Returns the files of
+/// deleted logs, to be removed now.
 ///
-/// First remove the entries of these folders from the checkpoint files. After a crash, an entry
-/// without a folder looks like the loss of a log.
+/// The caller must first remove the entries of these folders from the checkpoint files. Otherwise,
+/// after a crash, an entry without a folder would look like the loss of a log.
 pub(in crate::replica) fn put_away(
     logs: &Logs,
     unwanted: Vec<PartitionDir>,

@@ -195,8 +195,9 @@ impl Applier {
             (Arc::clone(&state.image), std::mem::take(&mut state.logs))
         };
         let replicas = &self.replicas;
-        // The logs in `stored` are not in the catalog yet, so the files would lose their entries.
-        if replicas.checkpoints.speaks_of_deleted() && work.ended.is_empty() && stored.is_empty() {
+        // The checkpoint files are written from the catalog. The logs in `stored` are not in the
+        // catalog yet, so a write would remove their entries. Therefore `stored` must be empty.
+        if replicas.checkpoints.may_list_deleted() && work.ended.is_empty() && stored.is_empty() {
             replicas.forget_deleted().await;
         }
         self.delete(work.ended).await;
@@ -345,8 +346,9 @@ impl Applier {
         if ended.is_empty() {
             return;
         }
-        // A log that was opened while its topic was deleted is in the list twice. Two jobs must
-        // not rename one folder, so only the entry with the open log stays. Its job closes the log.
+        // A log is in the list twice if its topic was deleted while the log was being opened. Two
+        // jobs must not rename the same folder. So only the entry with the open log stays, because
+        // the job of this entry also closes the log.
         let is_open = |slot: &Slot| matches!(slot, Slot::Online(_));
         ended.sort_by_key(|(_, slot)| !is_open(slot));
         let mut seen = BTreeSet::new();
@@ -386,7 +388,8 @@ impl Applier {
         stored: &StoredByPartition,
     ) -> Recovery {
         let (turns, mut opening) = (self.turns(), Vec::with_capacity(places.len()));
-        // A partition that came, left and came again is in the list twice.
+        // A partition is in the list twice if it was assigned to this broker, moved away, and was
+        // assigned again.
         let mut seen = BTreeSet::new();
         places.retain(|place| seen.insert((place.topic.id, place.index)));
         for place in places {
@@ -531,7 +534,7 @@ fn delete_log(
 
 /// Opens a log, and returns its catalog slot: online, or offline after an error. Blocks.
 fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recovery) {
-    let may_create = !replicas.checkpoints.speaks_of_deleted();
+    let may_create = !replicas.checkpoints.may_list_deleted();
     let opened = local_log::open(&replicas.logs, to_open, may_create, replicas.now_ms());
     let partition = opened.and_then(|(log, recovery)| {
         let partition = Partition::new(

@@ -43,13 +43,14 @@ impl Applier {
         }
     }
 
-    /// Opens the logs for which the disk had no room.
+    /// Schedules a new attempt to open the logs for which the disk had no room.
     pub(in crate::replica) fn retry_without_space(&self) {
         self.retry(|offline| offline.needs_space);
         self.work.notify_one();
     }
 
-    /// Opens the logs that failed for a reason that may be temporary, such as wrong permissions.
+    /// Schedules a new attempt to open the logs whose failure may be temporary, such as wrong
+    /// permissions. The caller must then run [`settle_logs`](Self::settle_logs).
     pub(in crate::replica) fn retry_failed(&self) {
         if self.replicas.logs.dir.health().offline().is_none() {
             // The disk may have been full without any append noticing it. Then no event reports the
@@ -71,9 +72,9 @@ impl Applier {
         }
     }
 
-    /// Treats two kinds of open logs as damaged. A log without a folder would still accept records,
-    /// but the next start would not find these records. A log whose truncation has failed would
-    /// accept no records until the next start.
+    /// Takes two kinds of open logs offline, and marks them as damaged. A log without a folder
+    /// would still accept records, but the next start would not find these records. A log whose
+    /// truncation has failed would accept no records until the next start.
     pub(in crate::replica) async fn look_for_unusable(&self) {
         let unusable = self.replicas.blocking(|replicas| {
             let dir = &replicas.logs.dir;
@@ -97,7 +98,8 @@ impl Applier {
     fn take_offline(&self, partition: &Arc<Partition>) {
         let state = &mut *self.state.lock();
         let (name, index) = (partition.topic(), partition.index());
-        // The broker itself renames the folder of a partition that has ended.
+        // A partition that has ended (deleted or moved away) is skipped. Its folder may be missing
+        // only because the broker has renamed the folder.
         let topic = state.image.topic(name).filter(|_| !partition.is_deleted());
         let Some(topic) = topic.cloned() else {
             return;

@@ -2,8 +2,8 @@
 //! after a crash has little to read. It also writes the checkpoint files.
 //!
 //! The flusher sleeps while nothing is appended.
-//! [`Unflushed`](crate::replica::partition::unflushed) wakes it at the next append, and all
-//! intervals begin then.
+//! [`Unflushed`](crate::replica::partition::unflushed) wakes the flusher at the next append. The
+//! intervals for flushes and checkpoint files begin at that moment.
 //!
 //! After a failed flush the log engine takes the log directory offline, and the flusher does not
 //! try again.

@@ -29,7 +29,7 @@ async fn append(broker: &TestBroker, index: i32) {
 }
 
 #[tokio::test]
-async fn what_was_appended_is_flushed_and_checkpointed_once_its_interval_is_over() {
+async fn appended_records_are_flushed_and_checkpointed_after_the_interval() {
     let config = "log.recovery.flush.interval.ms=20\n\
                   replica.high.watermark.checkpoint.interval.ms=20";
     let broker = started(config).await;
@@ -60,7 +60,7 @@ async fn many_unflushed_bytes_do_not_wait_for_the_interval() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_is_appended_during_a_flush_has_its_own() {
+async fn records_appended_during_a_flush_get_another_flush() {
     // All tasks are due at once, so that some of them run after the blocked flush.
     let config = "log.recovery.flush.interval.ms=20\n\
                   replica.high.watermark.checkpoint.interval.ms=20\n\

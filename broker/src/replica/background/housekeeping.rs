@@ -1,6 +1,7 @@
 //! Housekeeping: applies retention, forgets inactive producers, and removes deleted files.
 //!
-//! When the disk is nearly full, all of this happens at once: see [`make_room`].
+//! When the disk is nearly full, this work starts immediately, without waiting for a timer: see
+//! [`make_room`].
 //!
 //! One timer (`log.retention.check.interval.ms`) goes through the partitions. The work runs on the
 //! disk pool's thread for upkeep, so the other threads are free for appends. A second timer runs

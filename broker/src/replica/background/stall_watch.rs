@@ -29,7 +29,8 @@ async fn watch(replicas: &Arc<Replicas>) {
     loop {
         sleep(lag_max / LOOKS).await;
         let (partitions, now) = (replicas.online(), Instant::now());
-        // Appends also wait for a disk that is merely slow. Such a disk still finishes flushes.
+        // Waiting appends do not prove that the disk hangs: the disk may only be slow. A slow disk
+        // still finishes flushes.
         let flushed_now = replicas.services.unflushed.flushed();
         if flushed < flushed_now {
             (flushed, flushed_at) = (flushed_now, now);
@@ -39,7 +40,7 @@ async fn watch(replicas: &Arc<Replicas>) {
         stalls = if since.any(is_late) { stalls + 1 } else { 0 };
         if stalls == 2 {
             tracing::error!(
-                "the disk has not answered for {} s: other replicas take over where they can",
+                "the disk has not answered for {} s: in-sync replicas on other brokers take over",
                 lag_max.as_secs()
             );
         }

@@ -1,7 +1,8 @@
 //! The queue of appends of one partition.
 //!
-//! **Invariant:** while the queue is not empty, exactly one drain is scheduled or running. If an
-//! append is pushed while there is no drain, the caller must schedule one. The drain runs until
+//! **Invariant:** while the queue is not empty, exactly one *drain* (the job that empties the
+//! queue) is scheduled, running, or parked until fewer bytes are unflushed. If an append is pushed
+//! while there is no drain, the caller must schedule one. The drain runs until
 //! [`AppendQueue::is_done`] returns true.
 //!
 //! **Bound:** the queue has no limit of its own. Its appends are slices of request frames, and the
@@ -79,8 +80,8 @@ pub(super) struct AppendQueue {
 #[derive(Debug, Default)]
 struct State {
     pending: Vec<PendingAppend>,
-    /// The time of the drain's last progress; `None` if no drain is scheduled or running. A drain
-    /// sees every append that is pushed.
+    /// The time of the drain's last progress; `None` if no drain is scheduled, running or parked. A
+    /// drain sees every append that is pushed.
     draining: Option<Instant>,
     /// Whether the drain has other work than appends: see [`AppendQueue::call`].
     called: bool,
@@ -115,7 +116,7 @@ impl AppendQueue {
         state.draining.filter(|_| state.closed.is_none())
     }
 
-    /// Whether [`call`](Self::call) was called since the last time this returned true.
+    /// Returns whether [`call`](Self::call) has asked for a drain, and clears that request.
     pub(super) fn take_call(&self) -> bool {
         mem::take(&mut self.state.lock().called)
     }
@@ -287,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn a_closed_queue_answers_those_who_wait_and_those_who_come() {
+    fn a_closed_queue_refuses_waiting_and_later_appends() {
         let queue = AppendQueue::default();
         let (waiting, mut waiting_reply) = append(1);
         queue.push(waiting);

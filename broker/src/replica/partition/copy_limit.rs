@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn as_much_time_passes_as_the_rate_asks_for() {
+    fn the_wait_matches_the_rate() {
         let (limit, start) = (CopyLimit::new(100), Instant::now());
         assert_eq!(limit.pause(start), Duration::ZERO);
         limit.spend(300, start);
@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn another_rate_holds_at_once() {
+    fn a_changed_rate_applies_at_once() {
         let (limit, start) = (CopyLimit::new(100), Instant::now());
         limit.spend(800, start);
         limit.set(400);
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rate_of_nothing_lets_something_through_now_and_then() {
+    fn a_rate_of_zero_still_allows_occasional_fetches() {
         for rate in [0, 1] {
             let (limit, start) = (CopyLimit::new(rate), Instant::now());
             limit.spend(1_000_000, start);

@@ -1,15 +1,15 @@
 //! Damaged records: the disk has changed them, or they never reached the disk.
 //!
-//! If the damaged replica leads and another replica is in sync, that replica becomes the leader. A
-//! follower truncates its log where the damage begins, and fetches the records again. If no other
-//! replica is in sync, the log stays as it is, because it may be the only copy.
+//! If the damaged replica leads and another replica is in sync, the other replica becomes the
+//! leader. A follower truncates its log where the damage begins, and fetches the records again. If
+//! no other replica is in sync, the log stays as it is, because it may be the only copy.
 //!
 //! **Invariant:** a follower never tells its leader that it has records which may be damaged. The
 //! leader would count them as copied, and could acknowledge them.
 //!
 //! **Invariant:** a replica drops damaged records only after it has left the in-sync set and the
-//! eligible replicas (ELR). Until then the controller may elect it, and the other replicas would
-//! drop these records too.
+//! eligible replicas (ELR). Until then the controller may elect this replica. If the new leader had
+//! dropped the records, the other replicas would drop them too.
 //!
 //! **Invariant:** a replica drops damaged records only after the end of the leader epoch in which
 //! it found them. The leader of that epoch still counts the replica's old fetches, and would take
@@ -91,8 +91,8 @@ impl Partition {
         self.view.log_end_offset().min(damaged_from)
     }
 
-    /// Whether the log is damaged and may not be truncated yet, because the controller may still
-    /// elect this replica.
+    /// Whether the log is damaged and may not be truncated yet: the controller may still elect this
+    /// replica, or the leader epoch in which the damage was found has not ended.
     pub(crate) fn must_report_damage(&self) -> bool {
         let damage = self.damage.lock();
         damage.start().is_some() && !damage.may_truncate
@@ -117,9 +117,10 @@ impl Partition {
         }
     }
 
-    /// The leader of `epoch` demands a truncation at `offset`. If that would remove committed
-    /// records from an electable replica, one of the two logs has a wrong leader epoch. The records
-    /// then count as damaged, so the replica keeps them until it cannot be elected.
+    /// The leader of `epoch` demands a truncation at `offset`. If the truncation would remove
+    /// committed records from a replica that the controller may elect, one of the two logs has a
+    /// wrong leader epoch. The records then count as damaged. So the replica keeps the records as
+    /// long as the controller may elect this replica.
     pub(crate) fn dispute_from(&self, epoch: LeaderEpoch, offset: i64) {
         let offset = offset.max(self.log_start());
         let mut damage = self.damage.lock();
@@ -155,7 +156,8 @@ impl Partition {
             }
         };
         let mut damage = self.damage.lock();
-        // Read under the lock, so that no fetch of a later epoch has included the damaged records.
+        // The leader epoch is read under the lock of `damage`. So no fetch of a later epoch can
+        // have included the damaged records.
         damage.found_at(damaged_from.max(self.log_start()), self.leader_epoch());
         drop(damage);
         // A replica that has become a follower meanwhile copies the records from its leader.

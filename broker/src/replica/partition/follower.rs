@@ -2,10 +2,11 @@
 //!
 //! Pure: the time is an argument. The offset from which a follower fetches is the end of its log.
 //!
-//! A follower *keeps up* if it was complete within the last `replica.lag.time.max.ms`. A fetch can
-//! show this in two ways: the follower has all records that the leader has now, or all records that
-//! the leader had at the previous fetch. The second way is for followers under load: new records
-//! arrive all the time, so these followers never have all records.
+//! A follower *keeps up* if it had all of the leader's records at some moment within the last
+//! `replica.lag.time.max.ms`. A fetch can show this in two ways: the follower has all records that
+//! the leader has now, or all records that the leader had at the previous fetch. The second way is
+//! for followers under load: new records arrive all the time, so these followers never have all
+//! records.
 
 use std::time::Duration;
 
@@ -132,8 +133,8 @@ impl Follower {
         self.repeats = self.repeats.saturating_sub(1);
     }
 
-    /// Whether the last fetch reached the limit of repeated fetches. True again each time the
-    /// number of repetitions doubles.
+    /// Whether the follower keeps fetching the same records. The result is true at
+    /// [`REPEATS_OF_STUCK`] repetitions, and again each time the number doubles.
     pub(super) const fn is_stuck(&self) -> bool {
         REPEATS_OF_STUCK <= self.repeats && self.repeats.is_power_of_two()
     }
@@ -233,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn who_always_lacks_the_newest_records_keeps_up_all_the_same() {
+    fn a_follower_that_lacks_only_the_newest_records_keeps_up() {
         let start = Instant::now();
         let mut follower = follower(true, start);
         for round in 0..100_u64 {
@@ -245,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn who_falls_back_further_with_each_fetch_does_not_keep_up() {
+    fn a_follower_that_falls_further_behind_does_not_keep_up() {
         let start = Instant::now();
         let mut follower = follower(true, start);
         for round in 0..100_u64 {
@@ -272,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn who_never_fetched_has_as_long_as_the_others() {
+    fn a_follower_that_never_fetched_gets_the_same_time_as_the_others() {
         let start = Instant::now();
         let mut silent = follower(true, start);
         silent.check_lag(8, start + LAG_MAX, LAG_MAX);
@@ -285,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn who_asks_for_the_same_records_again_and_again_is_stuck() {
+    fn a_follower_that_fetches_the_same_records_again_and_again_is_stuck() {
         let now = Instant::now();
         let mut follower = follower(true, now);
         let mut fetch = |end, log_end| {

@@ -138,8 +138,8 @@ impl Partition {
         let committed = self.high_watermark();
         self.standing
             .followed(epoch, told.high_watermark, Offset(log_end));
-        // This frees the memory of ended transactions. On a leader fetches do that, but a follower
-        // may get no fetches.
+        // This call frees the memory of ended transactions. A leader makes the call during fetches,
+        // but a follower may get no fetches.
         self.last_stable();
         if committed < self.high_watermark() {
             // Consumers may read from this follower.
@@ -174,7 +174,8 @@ impl Partition {
         let requests = [AppendRequest::new(records)];
         let outcome = log.append_group(&requests, context);
         self.note_appended(&requests, &outcome.results);
-        // Also after a failure: the next fetch reports every batch that is in the log.
+        // Flush even if a batch has failed, because the next fetch reports every batch that is in
+        // the log to the leader.
         if outcome.flush_required && !self.flush_before_answering(log, now_ms) {
             return Err(LogAppendError::Offline.into());
         }

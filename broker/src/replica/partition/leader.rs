@@ -205,7 +205,8 @@ impl Leader {
         }
     }
 
-    /// The in-sync follower with the longest log that is on one of `brokers` and has `offset`.
+    /// Chooses among the in-sync followers on `brokers` that have `offset`. Returns the follower
+    /// with the longest log.
     pub(super) fn nearest(&self, brokers: &[BrokerId], offset: i64) -> Option<BrokerId> {
         let followers = self.followers.iter();
         let near = followers
@@ -267,8 +268,8 @@ impl Leader {
                 && follower.is_eligible()
     }
 
-    /// The followers that should be in sync, if they differ from the in-sync set, or if a proposal
-    /// has no answer yet. Checks which followers keep up.
+    /// Checks which followers keep up, and returns the followers of the proposed in-sync set. An
+    /// unanswered proposal is returned again. `None` if there is nothing to send.
     pub(super) fn propose(
         &mut self,
         uncommitted: Range<i64>,
@@ -306,8 +307,9 @@ impl Leader {
 
     /// Notes the controller's answer to the open proposal.
     ///
-    /// An accepted set is used only when it comes with the metadata. `min.insync.replicas` may have
-    /// been raised just before, and the metadata has both changes in their order.
+    /// The leader uses an accepted set only when the set arrives with the metadata. The reason:
+    /// `min.insync.replicas` may have been raised just before the set was accepted, and only the
+    /// metadata has both changes in their order.
     pub(super) fn answered(&mut self, answer: IsrAnswer) {
         let Proposal::Open(wanted) = std::mem::replace(&mut self.proposal, Proposal::None) else {
             return;

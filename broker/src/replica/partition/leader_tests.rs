@@ -64,7 +64,7 @@ impl Case {
 }
 
 #[test]
-fn alone_everything_appended_is_committed_even_where_two_replicas_were_demanded() {
+fn a_single_replica_commits_every_append_even_if_the_minimum_is_two() {
     let case = Case::new(&[], 2);
     assert_eq!(case.high_watermark(), 9);
     assert_eq!(case.leader.check(RequiredAcks::All), Ok(()));
@@ -162,7 +162,7 @@ fn a_proposal_names_the_incarnation_that_had_caught_up_until_there_is_an_answer(
 }
 
 #[test]
-fn who_joins_counts_from_the_proposal_on_and_whatever_the_answer_leaves_open() {
+fn a_joining_follower_counts_from_the_proposal_on_unless_it_is_clearly_refused() {
     let mut case = Case::new(&[(2, true), (3, false)], 1);
     case.fetches(2, 9);
     assert!(!case.fetches(3, 3), "the epoch begins at 4");

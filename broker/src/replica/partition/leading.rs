@@ -41,10 +41,11 @@ impl Partition {
         Ok(progress.is_awaited)
     }
 
-    /// Decides whether a follower must copy this log from its start, because the follower's log is
-    /// empty and starts at a higher offset. An empty log has no epoch to compare, and after an
-    /// unclean election this log may have new records below the follower's start. An electable
-    /// follower never starts again, because its log end must not go back.
+    /// Decides whether a follower must start again at the leader's log start. This is needed if the
+    /// follower's log is empty and starts at a higher offset than the leader's log. An empty log
+    /// has no epoch to compare, and after an unclean election this log may have new records below
+    /// the follower's start. An electable follower never starts again, because its log end must not
+    /// go back.
     pub(crate) fn send_back(&self, follower: FollowerIdentity, log: FollowerLog) -> bool {
         log.start == log.end
             && self.log_start() < log.start

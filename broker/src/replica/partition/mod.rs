@@ -141,8 +141,8 @@ pub(crate) struct Partition {
     /// A truncation that is about to happen.
     cut: Mutex<Option<Cut>>,
     damage: Mutex<Damage>,
-    /// The drain holds this lock during its I/O, and the upkeep does so between drains. `None` once
-    /// the log is closed or deleted.
+    /// The drain holds this lock during its I/O. Other work on the log, such as retention, takes
+    /// the lock between two writes. `None` once the log is closed or deleted.
     log: Mutex<Option<Log>>,
 }
 
@@ -206,7 +206,7 @@ impl Partition {
         self.identity.index
     }
 
-    /// Whether this broker leads the partition. Only then may clients read and write here.
+    /// Whether this broker leads the partition. Only the leader accepts writes of clients.
     pub(crate) fn is_leader(&self) -> bool {
         self.leads_in().is_some()
     }
@@ -289,8 +289,8 @@ impl Partition {
         }
     }
 
-    /// Whether this replica has ended: it was deleted, moved away, or has lost its folder. Watchers
-    /// are notified when this happens.
+    /// Whether this replica has ended: it was deleted, moved away, or taken offline. Watchers are
+    /// notified when this happens.
     pub(crate) fn is_deleted(&self) -> bool {
         self.deleted.load(Ordering::Acquire)
     }

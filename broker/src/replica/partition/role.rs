@@ -9,8 +9,9 @@
 //!   back.
 //! - An append is acknowledged in the leader epoch that accepted it, or never: after a change of
 //!   leader its records may be truncated.
-//! - A follower's high watermark is the smaller one of the leader's high watermark and its own log
-//!   end. It falls only with a truncation, also if a new leader reports a lower one.
+//! - A follower's high watermark is the leader's high watermark, but at most the follower's log
+//!   end. Only a truncation lowers this value. A lower high watermark from a new leader does not
+//!   lower it.
 //!
 //! Lock order: first the log, then this value (ADR 20).
 
@@ -91,7 +92,7 @@ pub(crate) struct ReplicaCounts {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[expect(
     clippy::struct_excessive_bools,
-    reason = "each has another consequence, and they are independent"
+    reason = "the flags are independent of each other"
 )]
 pub(super) struct Progress {
     pub(super) has_committed: bool,
@@ -353,10 +354,10 @@ impl Standing {
         }
     }
 
-    /// The in-sync set that the leader proposes; `None` if the set need not change and no proposal
-    /// waits for an answer, or if the leader waits for the metadata. A follower that has lacked
-    /// records for longer than `lag_max` must leave. The caller sends the proposal to the
-    /// controller, and then calls [`isr_answered`](Self::isr_answered).
+    /// The in-sync set that the leader proposes; `None` if there is nothing to send: the current
+    /// set is right, or the leader waits for the metadata. An unanswered proposal is returned
+    /// again. A follower that has lacked records for longer than `lag_max` must leave. The caller
+    /// sends the proposal to the controller, and then calls [`isr_answered`](Self::isr_answered).
     pub(super) fn propose_isr(&self, now: Instant, lag_max: Duration) -> Option<IsrProposal> {
         let state = &mut *self.state.lock();
         let high_watermark = state.high_watermark.get();
@@ -468,7 +469,7 @@ impl Standing {
         self.commit(state);
     }
 
-    /// A truncation is over, also a failed one, and the log ends at `log_end`.
+    /// Notes that the log ends at `log_end` after a truncation, even if the truncation failed.
     pub(super) fn ends_at(&self, log_end: i64) {
         let state = &mut *self.state.lock();
         let high_watermark = state.high_watermark.get().min(log_end);

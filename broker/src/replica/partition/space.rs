@@ -2,14 +2,17 @@
 //!
 //! ```text
 //! free bytes      0 ......... reserve/4 ......... reserve/2 ......... reserve .........
-//! produces           refused                         may still end here   accepted
+//! produce requests   refused                                              accepted
 //! internal topics    refused   accepted: groups go on committing
 //! all else           accepted: checkpoints, metadata, deletes, retention, compaction, restarts
 //! ```
 //!
+//! An accepted produce request may itself use up to half of the reserve.
+//!
 //! When a disk is completely full, even deleting records fails, because it needs some space. So the
 //! broker refuses produce requests when only `storage.min.free.bytes` are left, and uses the rest
-//! for its own work. It accepts them again when an eighth more than that is free.
+//! for its own work. This limit is the *reserve*. The broker accepts produce requests again when
+//! the reserve plus one eighth of the reserve is free.
 //!
 //! The broker rarely asks the file system how much is free. The broker uses one answer for at most
 //! a second and at most 16 MiB of appends. Near the limit, an answer is used for fewer bytes. If a
@@ -32,9 +35,9 @@ use tokio::{sync::watch, time::Instant};
 const RESERVE_DEFAULT: u64 = 256 << 20;
 /// On a small disk the default is the size of the file system divided by this.
 const RESERVE_DEFAULT_PART: u64 = 10;
-/// A produce request is accepted if the reserve divided by this stays free.
+/// A produce request is accepted only if `reserve / PRODUCE_FLOOR_PART` bytes stay free after it.
 const PRODUCE_FLOOR_PART: u64 = 2;
-/// An append to an internal topic is accepted if the reserve divided by this stays free.
+/// An append to an internal topic is accepted if `reserve / INTERNAL_FLOOR_PART` bytes stay free.
 const INTERNAL_FLOOR_PART: u64 = 4;
 /// Produce requests are accepted again when `reserve + reserve / HYSTERESIS_PART` bytes are free.
 const HYSTERESIS_PART: u64 = 8;
@@ -248,7 +251,7 @@ impl DiskSpace {
             directory = %self.directory.display(),
             free_bytes = state.free_bytes,
             reserve_bytes = self.reserve_bytes,
-            "the disk is nearly full: produces are refused until there is room again"
+            "the disk is nearly full: produce requests are refused until there is room again"
         );
         self.low.send_replace(true);
     }
@@ -260,7 +263,7 @@ impl DiskSpace {
             free_bytes = state.free_bytes,
             reserve_bytes = self.reserve_bytes,
             lasted_ms = lasted.as_millis() as u64,
-            "the disk has room again: produces are accepted"
+            "the disk has room again: produce requests are accepted"
         );
         self.low.send_replace(false);
     }

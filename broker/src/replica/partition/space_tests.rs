@@ -62,7 +62,7 @@ async fn produces_end_at_the_reserve_and_internal_topics_at_a_quarter_of_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_admitted_between_two_looks_cannot_eat_the_reserve() {
+async fn appends_between_two_measurements_cannot_use_up_the_reserve() {
     let disk = ProbedDisk::default();
     let space = with_free(&disk, 40 * MIB);
     let mut free = 40 * MIB;
@@ -200,7 +200,7 @@ async fn a_broker_whose_disk_fills_up_refuses_produces_and_goes_on_when_a_topic_
 }
 
 #[tokio::test]
-async fn a_disk_without_a_byte_left_stops_nobody_from_starting_and_offers_what_was_acknowledged() {
+async fn a_broker_starts_on_a_completely_full_disk_and_serves_the_acknowledged_records() {
     logged_errors::allow("partition is offline");
     logged_errors::allow("the disk is nearly full");
     logged_errors::allow("no storage space");

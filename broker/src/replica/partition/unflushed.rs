@@ -129,7 +129,8 @@ impl<P> Unflushed<P> {
         self.bytes.load(Ordering::Acquire)
     }
 
-    /// Bytes that were flushed since the start. The number grows as long as the disk works.
+    /// Bytes that were flushed since the start, plus bytes that will never be flushed (for example
+    /// of deleted logs). The number grows as long as the disk works.
     pub(crate) fn flushed(&self) -> u64 {
         self.flushed.load(Ordering::Relaxed)
     }
@@ -139,8 +140,8 @@ impl<P> Unflushed<P> {
         self.bytes_max <= self.bytes()
     }
 
-    /// Resolves at the first append after [`listen_again`](Self::listen_again), or when the flusher
-    /// must start at once.
+    /// Resolves at the first append after [`listen_again`](Self::listen_again), when the flusher
+    /// must start at once, or when a partition gets a `flush.ms` deadline.
     pub(crate) async fn changed(&self) {
         self.bell.notified().await;
     }
@@ -198,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_bell_rings_once_for_many_appends() {
+    fn many_appends_cause_one_notification() {
         let unflushed = Unflushed::<()>::new(1000);
         let rings = || {
             let mut rung = std::pin::pin!(unflushed.bell.notified());

@@ -27,7 +27,7 @@ impl Partition {
         if self.view.has_unflushed() {
             self.counted_flush(|| self.flusher.flush(self.services.clock.now_ms()))?;
         } else {
-            // An earlier flush has written more bytes than were counted then.
+            // An earlier flush has written these bytes already, before they were counted.
             self.forget_unflushed();
         }
         Ok(())
@@ -111,8 +111,8 @@ impl Partition {
                 return Ok(None);
             };
             log.expire_producers(now_ms);
-            // This frees the memory of ended transactions. On a leader fetches do that, but a
-            // follower may get no fetches.
+            // This call frees the memory of ended transactions. A leader makes the call during
+            // fetches, but a follower may get no fetches.
             self.view.first_unstable_offset(self.high_watermark());
             let deletion = log.delete_old_segments(Offset(self.high_watermark()), now_ms)?;
             self.assert_offsets_in_order();
@@ -143,8 +143,8 @@ impl Partition {
         deletion
     }
 
-    /// Closes a log whose folder is missing. An operator may restore the folder, so
-    /// [`delete`](Self::delete) does not touch it from now on.
+    /// Closes a log whose folder is missing, or whose truncation has failed. An operator may
+    /// restore a missing folder, so [`delete`](Self::delete) does not touch the folder from now on.
     pub(crate) fn abandon(&self) {
         self.refuse_appends(&AppendError::NotLeader);
         let log = self.log.lock().take();

@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn each_registration_hears_its_own_token_until_it_ends() {
+    fn each_registration_is_notified_with_its_own_token_until_it_ends() {
         let watchers = Watchers::default();
         let calls = Arc::new(Calls::default());
         let first = watchers.register(Arc::clone(&calls) as Arc<dyn Watcher>, 1);

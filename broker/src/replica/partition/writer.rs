@@ -1,9 +1,10 @@
 //! Writes the appends of a leader to its log. One thread at a time writes.
 //!
-//! The first append schedules a *drain* on the disk pool. The drain takes all appends from the
-//! queue, writes them to the log with one write and at most one flush, publishes the new log end
-//! and high watermark, answers the requests, and notifies the watchers. Appends that arrive
-//! meanwhile form the next group, so many appends share one flush (group commit).
+//! The first append schedules a *drain* on the disk pool. The drain takes a group of appends from
+//! the queue (one leader epoch, up to about 8 MiB), writes the group to the log with one write and
+//! at most one flush, publishes the new log end and high watermark, answers the requests, and
+//! notifies the watchers. Appends that arrive meanwhile form the next group, so many appends share
+//! one flush (group commit).
 
 use std::{
     panic::{AssertUnwindSafe, catch_unwind},
@@ -33,7 +34,7 @@ impl Partition {
     }
 
     /// Notes a new leader epoch in the log if there is one. Then appends group after group until
-    /// the queue is empty or another partition needs the thread.
+    /// the queue is empty, another job needs the thread, or too many bytes are unflushed.
     fn drain(self: Arc<Self>) {
         loop {
             let step = || {
@@ -132,7 +133,7 @@ impl Partition {
             return true;
         };
         let (partition, error) = (&self.identity, ErrorChain(&error));
-        tracing::error!(%partition, %error, "cannot note a leader epoch in the log");
+        tracing::error!(%partition, %error, "cannot write the start of a leader epoch");
         self.services.resign(partition);
         false
     }

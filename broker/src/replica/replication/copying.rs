@@ -50,7 +50,8 @@ enum Demand {
     /// Remove all records, and continue at this offset.
     StartOverAt(i64),
     /// The leader's log starts inside its first batch. Start again at the base offset of that
-    /// batch, and append at once: the leader would refuse a fetch from there.
+    /// batch, and append the batch at once. The leader would refuse a fetch from the base offset,
+    /// which is below the leader's log start.
     StartOverWith(i64, bytes::Bytes, LeaderOffsets),
     /// No action: the leader returned an error.
     Nothing(ErrorCode),
@@ -79,7 +80,7 @@ pub(super) async fn take_over(
                 replicas.services.resign(followed.partition.identity());
                 copied.push((
                     key,
-                    failed(followed, &"the damaged replica is still eligible"),
+                    failed(followed, &"the damaged replica may still be elected"),
                 ));
                 continue;
             }
@@ -195,7 +196,7 @@ fn failed(followed: &Followed, reason: &dyn std::fmt::Display) -> Copied {
     let partition = followed.partition.identity();
     let leader = followed.following.leader;
     if followed.is_failing_long() {
-        tracing::warn!(%partition, %leader, %reason, "the partition cannot be copied");
+        tracing::warn!(%partition, %leader, %reason, "copying a partition fails repeatedly");
     } else {
         tracing::debug!(%partition, %leader, %reason, "cannot copy a partition");
     }
@@ -208,8 +209,9 @@ fn demand(followed: &Followed, data: PartitionData) -> Demand {
     let (view, end) = (partition.view(), partition.sound_end());
     match data.error_code {
         ErrorCode::None => {}
-        // The log starts again only if it has no records, or if the leader no longer has any of
-        // them. In all other cases the leader was just elected and is not ready.
+        // The follower's log starts again only if it is empty, or if the leader has deleted all
+        // records that the follower has. In all other cases the leader was just elected and is not
+        // ready.
         ErrorCode::OffsetOutOfRange
             if 0 <= data.log_start_offset
                 && (end < data.log_start_offset

@@ -31,8 +31,8 @@ use crate::{
 /// the catch-up lane, every fetch has this limit. A slower leader counts as dead or unreachable.
 const WAIT_ENDS_WITHIN: Duration = Duration::from_secs(5);
 
-/// How many idle partitions join the session with one request. After a failover there can be
-/// thousands, and the commits of busy partitions wait for the same request.
+/// At most this many idle partitions join the session with one request. After a failover there can
+/// be thousands. One request with all of them would delay the commits of busy partitions.
 const IDLE_PER_REQUEST: usize = 128;
 
 /// The state of the task for one leader and one lane.

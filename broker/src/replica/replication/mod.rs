@@ -6,6 +6,8 @@
 //! - [`followers`]: assigns each partition to a task that copies from its leader.
 //! - [`lane`]: the task, which fetches from one leader. [`session`]: the content of its requests.
 //! - [`copying`]: changes the logs here as the leader's response demands.
+//!
+//! The other modules:
 //! - [`isr`]: proposes in-sync sets to the controller.
 //! - [`resignation`]: takes replicas out of the in-sync sets if they cannot take records.
 //! - [`endpoints`]: the requests to other brokers, as traits; [`remote`]: the connections.

@@ -3,8 +3,9 @@
 //!
 //! Another replica then leads, and no commit waits for the resigned replica. The replica joins
 //! again when it has caught up. A replica whose log is damaged or cannot be opened has lost records
-//! ([`RECOVERING`]), so it is not eligible either. It reports the loss also from outside the
-//! in-sync set, so that the controller begins a new leader epoch (see `partition/damage.rs`).
+//! ([`RECOVERING`]), so it also leaves the eligible replicas (ELR). The replica reports the loss
+//! even if it is not in the in-sync set, so that the controller begins a new leader epoch (see
+//! `partition/damage.rs`).
 //!
 //! **Invariant:** the last replica that is known to have every record never resigns.
 

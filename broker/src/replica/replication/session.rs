@@ -165,7 +165,8 @@ impl FetchSession {
         }
     }
 
-    /// Notes that the session is lost. The next request begins a new one and names all partitions.
+    /// Notes that the session is lost. The next request begins a new session, and names all
+    /// partitions that are not paused.
     pub(super) fn restart(&mut self) {
         self.epoch = 0;
         self.forgotten.clear();
