@@ -271,3 +271,32 @@ async fn segments_roll_by_size_and_by_the_time_of_their_records() {
     append(now + 60_001, 700_000);
     assert_eq!(bases(), [0, 2, 4]);
 }
+
+#[tokio::test]
+async fn a_segment_that_cannot_be_created_is_named_in_the_log_and_created_later() {
+    let broker = Broker::start();
+    create_topic(
+        &broker,
+        "t",
+        1,
+        &[("segment.bytes", &SEGMENT_BYTES.to_string())],
+    )
+    .await;
+    let mut wire = Wire::connect(&broker);
+    let topic = topic_id(&mut wire, "t");
+    let mut append = || produce(&mut wire, topic, 0, batch_of(1, 6 * VALUE_BYTES));
+    append().unwrap();
+    let obstacle = broker.log_dir().join("t-0/00000000000000000001.log");
+    fs::create_dir(&obstacle).unwrap();
+
+    assert_eq!(
+        append().unwrap_err().error_code,
+        ErrorCode::KafkaStorageError
+    );
+    let printed = wait::until("the warning", || {
+        Some(broker.printed()).filter(|printed| printed.contains("WARN cannot append records"))
+    });
+    assert!(printed.contains("00000000000000000001.log"), "{printed}");
+    fs::remove_dir(&obstacle).unwrap();
+    assert_eq!(append().unwrap(), 1);
+}

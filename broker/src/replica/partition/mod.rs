@@ -56,7 +56,11 @@ use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use tokio::{sync::oneshot, time::Instant};
 use uuid::Uuid;
 
-use crate::{clock::Clock, disk::DiskPool, telemetry::metrics::Metrics};
+use crate::{
+    clock::Clock,
+    disk::DiskPool,
+    telemetry::{log_limiter::LogLimiter, metrics::Metrics},
+};
 use append_queue::{AppendError, AppendQueue, AppendReply, InLog, PendingAppend};
 use cleaning::PartitionCleaning;
 use copy_limit::{CopyLimits, Limited};
@@ -106,6 +110,8 @@ pub(crate) struct PartitionServices {
     pub(crate) isr_due: Arc<Worklist<Partition>>,
     /// Partitions whose replica here cannot take records.
     pub(crate) resigning: Arc<Worklist<PartitionIdentity>>,
+    /// Limits the log lines about appends that could not open or create a file.
+    pub(crate) file_errors: Arc<LogLimiter>,
 }
 
 impl PartitionServices {

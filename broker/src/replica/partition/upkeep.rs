@@ -18,6 +18,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::{Partition, append_queue::AppendError, busy::RENEW_EVERY_MS};
+use crate::error_chain::ErrorChain;
 
 impl Partition {
     /// Flushes everything that was appended so far. New appends need not wait.
@@ -48,6 +49,12 @@ impl Partition {
                     self.services.resign(&self.identity);
                 }
                 Err(LogAppendError::Offline) => self.services.resign(&self.identity),
+                Err(LogAppendError::Io(error)) => {
+                    if let Some(left_out) = self.services.file_errors.permit() {
+                        let (partition, error) = (&self.identity, ErrorChain(&**error));
+                        tracing::warn!(%partition, %error, "cannot append records{left_out}");
+                    }
+                }
                 Ok(_) | Err(_) => {}
             }
         }
