@@ -18,6 +18,8 @@
 //! - A Java program is slow for its first gigabytes, so both brokers are warmed up first.
 //! - Other work on the machine affects all times. Its processor use is reported beside each figure,
 //!   and processor time is compared before throughput.
+//! - A program's resident memory depends on how its file came into the page cache: the same broker
+//!   had 16 to 20 MB. So the files of our brokers are removed from the page cache first.
 //! - Two brokers are never under load at the same time.
 
 mod clients;
@@ -30,9 +32,13 @@ mod size;
 mod tls;
 mod transactions;
 
-use std::path::{Path, PathBuf};
+use std::{
+    fs::File,
+    path::{Path, PathBuf},
+};
 
 use anyhow::Context;
+use rustix::fs::{Advice, fadvise};
 
 use self::{
     report::{Figures, OTHER_COMMIT},
@@ -134,6 +140,13 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     Ok(())
 }
 
+fn remove_from_page_cache(program: &Path) -> anyhow::Result<()> {
+    let file = File::open(program).with_context(|| format!("open {}", program.display()))?;
+    // The kernel keeps pages that it has not written yet.
+    file.sync_all()?;
+    Ok(fadvise(&file, 0, None, Advice::DontNeed)?)
+}
+
 impl Bench {
     fn prepare(arguments: &Arguments) -> anyhow::Result<Self> {
         let against = arguments.against.as_deref();
@@ -148,8 +161,13 @@ impl Bench {
             None => Some(Peer::fetch()?),
         };
         println!("building the broker and the client");
+        let odradek = workspace::build_release("odradek-broker")?;
+        remove_from_page_cache(&odradek)?;
+        if let Some(other) = &other_commit {
+            remove_from_page_cache(&other.broker)?;
+        }
         Ok(Self {
-            odradek: workspace::build_release("odradek-broker")?,
+            odradek,
             load: workspace::build_load()?,
             peer,
             other_commit,
