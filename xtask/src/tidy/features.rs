@@ -2,6 +2,9 @@
 //!
 //! Cargo gives a dependency the features that the packages of one command ask for. Two commands
 //! that ask for different features compile the dependency, and everything that uses it, once each.
+//!
+//! Builds of only the operator or the load client are not checked. They need features of tokio,
+//! rustls and others that the broker should not contain, so they compile those crates again.
 
 use std::{collections::BTreeSet, process::Command};
 
