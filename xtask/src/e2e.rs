@@ -104,6 +104,7 @@ impl Stage {
         let began = Instant::now();
         let report = self.work.join("report.json");
         fs::write(&report, "{}")?;
+        let log = self.work.join(format!("{scenario}.log"));
         let mut steps = self.kubernetes.command("bash");
         steps
             .current_dir(workspace::root())
@@ -111,12 +112,12 @@ impl Stage {
             .arg(self.folder.join(scenario).join("steps"))
             .env("README_COMMANDS", self.work.join("readme"))
             .env("REPORT", &report)
+            .env("LOG", &log)
             .env("JAVA_IMAGE", JAVA_IMAGE)
             .env("LOAD_IMAGE", LOAD_IMAGE);
         if self.debug {
             steps.env(workspace::DEBUG_VARIABLE, "1");
         }
-        let log = self.work.join(format!("{scenario}.log"));
         let mut reader = self.follow_logs(&log)?;
         let status = steps.status().context("start bash")?;
         // `wait` closes the script's standard input, which ends the script.
