@@ -19,7 +19,8 @@
 //! - Other work on the machine affects all times. Its processor use is reported beside each figure,
 //!   and processor time is compared before throughput.
 //! - A program's resident memory depends on how its file came into the page cache: the same broker
-//!   had 16 to 20 MB. So the files of our brokers are removed from the page cache first.
+//!   had 16 to 20 MB. So the files of our brokers are removed from the page cache first. That
+//!   works only if no other process runs these programs.
 //! - Two brokers are never under load at the same time.
 
 mod clients;
