@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use tempfile::TempDir;
 
 use crate::{http, log_errors, port, program, wait, watchdog};
@@ -282,10 +282,17 @@ impl Broker {
         })
     }
 
-    /// Sends a signal.
+    /// Sends a signal. After SIGSTOP it waits until all threads have stopped, because the kernel
+    /// stops them later, and they can still answer requests until then.
     pub fn signal(&self, signal: Signal) {
         let pid = Pid::from_child(&self.child);
         kill_process(pid, signal).expect("our own child can be signalled");
+        if signal == Signal::STOP {
+            let options = WaitIdOptions::STOPPED | WaitIdOptions::NOHANG;
+            wait::until("the broker has stopped", || {
+                waitid(WaitId::Pid(pid), options).expect("it is our own child")
+            });
+        }
     }
 
     /// Starts it again on the same directory and ports, after [`kill`](Self::kill) or
