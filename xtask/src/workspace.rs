@@ -79,10 +79,6 @@ pub(crate) fn copy_to(copy: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The packages of the programs that people install. Built together, as the README does, their
-/// dependencies have one set of features and are compiled once.
-const SHIPPED: [&str; 4] = ["--package", "odradek-broker", "--package", "odradek-cli"];
-
 /// If this variable is set, debug builds replace optimised builds. They build faster, but are
 /// useless for measurements.
 pub(crate) const DEBUG_VARIABLE: &str = "ODRADEK_DEBUG_BUILD";
@@ -111,18 +107,13 @@ pub(crate) fn build_release(program: &str) -> anyhow::Result<PathBuf> {
 
 /// Like [`build_release`], in another copy of the workspace, which has its own `target`.
 pub(crate) fn build_release_in(root: &Path, program: &str) -> anyhow::Result<PathBuf> {
-    // These two have extra dependencies, so they are built separately from the others.
-    let packages: &[&str] = match program {
-        "odradek-operator" | "odradek-load" => &["--package", program],
-        _ => &SHIPPED,
-    };
-    build(root, program, &[&["--release"], packages].concat())?;
+    build(root, program, &["--release"])?;
     Ok(root.join("target/release").join(program))
 }
 
 /// Builds a program that people install, in another copy of the workspace, as fast as possible.
 pub(crate) fn build_debug_in(root: &Path, program: &str) -> anyhow::Result<PathBuf> {
-    build(root, program, &SHIPPED)?;
+    build(root, program, &[])?;
     Ok(root.join("target/debug").join(program))
 }
 
@@ -133,8 +124,8 @@ pub(crate) fn build_load() -> anyhow::Result<PathBuf> {
 
 /// Builds a program with what the tests have compiled already, and returns its path.
 ///
-/// It builds all programs: for a single one, cargo would compile the dependencies again with other
-/// features.
+/// It builds all programs: for a single one, cargo would compile the dependencies again without the
+/// features of the tests.
 pub(crate) fn build_debug(program: &str) -> anyhow::Result<PathBuf> {
     if let Some(path) = prebuilt(program) {
         return Ok(path);
@@ -144,7 +135,12 @@ pub(crate) fn build_debug(program: &str) -> anyhow::Result<PathBuf> {
 }
 
 fn build(root: &Path, program: &str, flags: &[&str]) -> anyhow::Result<()> {
-    cargo_build(root, &[&["--bin", program], flags].concat())
+    let package = match program {
+        "odradek" => "odradek-cli",
+        _ => program,
+    };
+    let selection = ["--package", package, "--bin", program];
+    cargo_build(root, &[&selection, flags].concat())
 }
 
 fn cargo_build(root: &Path, flags: &[&str]) -> anyhow::Result<()> {

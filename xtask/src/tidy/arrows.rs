@@ -12,6 +12,7 @@ use crate::workspace;
 const CRATES: &[(&str, &[&str])] = &[
     ("odradek-protocol", &[]),
     ("odradek-disk", &[]),
+    ("odradek-features", &[]),
     ("odradek-storage", &["odradek-protocol", "odradek-disk"]),
     ("odradek-placement", &[]),
     (
@@ -28,6 +29,7 @@ const CRATES: &[(&str, &[&str])] = &[
         &[
             "odradek-client",
             "odradek-connection",
+            "odradek-features",
             "odradek-placement",
             "odradek-protocol",
             "odradek-storage",
@@ -40,7 +42,12 @@ const CRATES: &[(&str, &[&str])] = &[
     ("odradek-quorum", &["odradek-disk"]),
     (
         "odradek-operator",
-        &["odradek-client", "odradek-placement", "odradek-protocol"],
+        &[
+            "odradek-client",
+            "odradek-features",
+            "odradek-placement",
+            "odradek-protocol",
+        ],
     ),
     (
         "odradek-broker",
@@ -48,6 +55,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "odradek-connection",
             "odradek-protocol",
             "odradek-disk",
+            "odradek-features",
             "odradek-storage",
             "odradek-metadata",
             "odradek-quorum",
@@ -67,7 +75,10 @@ const CRATES: &[(&str, &[&str])] = &[
             "odradek-security",
         ],
     ),
-    ("odradek-load", &["odradek-client", "odradek-connection"]),
+    (
+        "odradek-load",
+        &["odradek-client", "odradek-connection", "odradek-features"],
+    ),
     ("xtask", &[]),
 ];
 
