@@ -1,9 +1,9 @@
 //! Tests a log copy against a voter, without a network connection.
 #![allow(clippy::unwrap_used)]
 
-use std::{sync::Arc, time::Duration};
+use std::{io, path::Path, sync::Arc, time::Duration};
 
-use odradek_disk::RealDisk;
+use odradek_disk::memory::MemoryDisk;
 use odradek_logged_errors::ErrorCheck;
 use odradek_metadata::{
     MetadataImage,
@@ -11,11 +11,13 @@ use odradek_metadata::{
 };
 use odradek_protocol::messages::metadata_log::MetadataLogResponse;
 use odradek_quorum::{Committed, NoPeers, Quorum, QuorumConfig, ReplicaKey};
-use tempfile::TempDir;
 use uuid::Uuid;
 
 use super::*;
-use crate::metadata::{Images, log_answer};
+use crate::{
+    metadata::{Images, log_answer},
+    replica::test_support::until,
+};
 
 const VOTER: ReplicaKey = ReplicaKey {
     node_id: 1,
@@ -26,22 +28,28 @@ const VOTER: ReplicaKey = ReplicaKey {
 struct Voter {
     quorum: Quorum,
     images: Images,
-    _directory: TempDir,
+    disk: MemoryDisk,
+}
+
+impl Drop for Voter {
+    fn drop(&mut self) {
+        self.quorum.stop();
+    }
 }
 
 impl Voter {
     fn start() -> Self {
-        let directory = tempfile::tempdir().unwrap();
-        let mut config = QuorumConfig::standalone(directory.path().join("q"), VOTER);
+        let disk = MemoryDisk::with_directory(Path::new("/data")).unwrap();
+        let mut config = QuorumConfig::standalone("/data/q".into(), VOTER);
         config.address = Bytes::from_static(b"host:9093");
         config.snapshot_after_bytes = 2000;
         config.snapshot_entries_kept = 2;
         let (publisher, images) = Publisher::new();
-        let quorum = Quorum::start(Arc::new(RealDisk), &config, publisher, NoPeers).unwrap();
+        let quorum = Quorum::start(Arc::new(disk.clone()), &config, publisher, NoPeers).unwrap();
         Self {
             quorum,
             images,
-            _directory: directory,
+            disk,
         }
     }
 
@@ -176,4 +184,18 @@ async fn answers_that_do_not_fit_change_nothing() {
         Err(CopyError::Refused(ErrorCode::NotLeaderOrFollower))
     ));
     assert_eq!(*images.borrow(), before);
+}
+
+/// The quorum's crate starts that thread. Without its feature `error-check`, no test of the broker
+/// would notice a voter that has stopped.
+#[tokio::test]
+async fn an_error_on_the_thread_of_the_voter_belongs_to_the_test() {
+    let errors = ErrorCheck::begin();
+    let voter = Voter::start();
+    voter.disk.fail(0, io::ErrorKind::Other);
+    let epoch = voter.quorum.view().active_epoch().unwrap();
+    let proposed = voter.quorum.proposer().propose(vec![Bytes::new()], epoch);
+    assert!(proposed.await.is_err());
+    let lines = || errors.take_unexpected().concat();
+    until(|| lines().contains("quorum has stopped")).await;
 }

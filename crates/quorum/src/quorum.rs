@@ -119,7 +119,7 @@ impl Quorum {
                 }
             });
         };
-        #[cfg(test)]
+        #[cfg(any(test, feature = "error-check"))]
         let run = odradek_logged_errors::inherit(run);
         let thread = thread::Builder::new().name("quorum".into()).spawn(run);
         let thread = thread.map_err(StartError::Thread)?;

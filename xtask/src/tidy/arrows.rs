@@ -39,7 +39,7 @@ const CRATES: &[(&str, &[&str])] = &[
         "odradek-client",
         &["odradek-connection", "odradek-protocol", "odradek-security"],
     ),
-    ("odradek-quorum", &["odradek-disk"]),
+    ("odradek-quorum", &["odradek-disk", "odradek-logged-errors"]),
     (
         "odradek-operator",
         &[
@@ -62,7 +62,10 @@ const CRATES: &[(&str, &[&str])] = &[
             "odradek-security",
         ],
     ),
-    ("odradek-tests", &["odradek-disk", "odradek-metadata"]),
+    (
+        "odradek-tests",
+        &["odradek-disk", "odradek-metadata", "odradek-quorum"],
+    ),
     ("odradek-logged-errors", &[]),
     ("odradek-compat-librdkafka", &[]),
     ("odradek-compat-odradek", &["odradek-client"]),
