@@ -210,6 +210,8 @@ fn failed(replicas: &Arc<Replicas>, partition: &Arc<Partition>, error: &CleanErr
     }
     let (backoff, now_ms) = (config(replicas).backoff, replicas.now_ms());
     let reason = ErrorChain(error).to_string();
+    // Count first, so that the counter includes every attempt that the admin port shows.
+    metrics(replicas).cleaner_failures.inc();
     let failure = partition.cleaning().failed(reason, backoff, now_ms);
     tracing::error!(
         partition = %partition.identity(),
@@ -218,7 +220,6 @@ fn failed(replicas: &Arc<Replicas>, partition: &Arc<Partition>, error: &CleanErr
         retry_after_ms = failure.retry_at_ms - now_ms,
         "log cannot be compacted"
     );
-    metrics(replicas).cleaner_failures.inc();
 }
 
 /// The current configuration of compaction.
