@@ -1,10 +1,10 @@
 //! A disk changes or loses records, and other replicas repair them.
 
-use std::path::Path;
+use std::{path::Path, time::Duration};
 
 use odradek_logged_errors as logged_errors;
 use odradek_protocol::{LeaderEpoch, records::BatchBuilder};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::{
     SOON,
@@ -117,6 +117,36 @@ async fn a_follower_does_not_adopt_a_raised_epoch_that_its_leader_has_no_records
     let follower = cluster.replica(3, "t");
     let end = follower.view().end_offset_for_epoch(LeaderEpoch(0));
     assert_eq!(end.map(|end| end.end_offset), Some(4));
+}
+
+/// No other replica is in sync, so the damaged leader stays, and disputes the batch each time.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_pauses_before_it_fetches_a_disputed_batch_again() {
+    logged_errors::allow("records are damaged");
+    let cluster = Cluster::start("replica.lag.time.max.ms=1000").await;
+    cluster.create("t", &[1, 3], &[]).await;
+    let leader = cluster.replica(1, "t");
+    produce_soon(&leader, "a").await;
+    cluster.agree("t", &[1, 3]).await;
+    cluster.network.isolate(3, true);
+    let position = leader.view().size_bytes();
+    produce_soon(&leader, "raised").await;
+    produce_soon(&leader, "d").await;
+    until(|| in_sync(&cluster) == [1]).await;
+    cluster.elect("t", 1);
+    cluster.elect("t", 1);
+    until(|| leader.leader_epoch().0 == 2).await;
+    produce_soon(&leader, "epoch 2").await;
+    let segment = Path::new("/data/t-0/00000000000000000000.log");
+    let disk = &cluster.disk(1).memory;
+    disk.corrupt(segment, position + 15, 1).unwrap();
+
+    let follower = cluster.replica(3, "t");
+    let began = Instant::now();
+    cluster.network.isolate(3, false);
+    until(|| 9 <= follower.truncation_repeats()).await;
+    // Eight pauses of 10 ms to 1 s. A slow machine only needs longer.
+    assert!(Duration::from_secs(2) < began.elapsed());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -39,6 +39,10 @@ pub(super) struct Damage {
     is_electable: bool,
     /// Whether a truncation has failed half way, so that the log takes no records any more.
     pub(super) is_broken: bool,
+    /// The leader epoch of the last truncation, and the log end after it.
+    truncated: Option<(LeaderEpoch, i64)>,
+    /// How many times in a row that truncation was repeated.
+    truncation_repeats: u32,
 }
 
 impl Damage {
@@ -77,6 +81,16 @@ impl Damage {
         }
     }
 
+    /// Counts a truncation in `epoch` that has left the log with this end.
+    pub(super) fn count_truncation(&mut self, epoch: LeaderEpoch, log_end: i64) {
+        let is_repeat = self.truncated.replace((epoch, log_end)) == Some((epoch, log_end));
+        self.truncation_repeats = if is_repeat {
+            self.truncation_repeats.saturating_add(1)
+        } else {
+            0
+        };
+    }
+
     /// Notes that the log was truncated at `offset`.
     pub(super) fn is_cut_at(&mut self, offset: i64) {
         self.changed_from.take_if(|from| offset <= *from);
@@ -101,6 +115,12 @@ impl Partition {
     /// The last leader epoch in which a fetch may have included damaged records.
     pub(crate) fn damage_found_in(&self) -> Option<LeaderEpoch> {
         self.damage.lock().found_in
+    }
+
+    /// How many times in a row the last truncation was repeated in one leader epoch. A leader
+    /// disputes a batch that it has sent itself if a disk has changed the batch's leader epoch.
+    pub(crate) fn truncation_repeats(&self) -> u32 {
+        self.damage.lock().truncation_repeats
     }
 
     /// Whether a truncation has failed half way, so that the log takes no records any more.

@@ -206,7 +206,9 @@ impl Partition {
             // removed now.
             self.standing.cut_at(offset.max(self.log_start()));
             log.truncate_to(Offset(offset), now_ms)?;
-            self.damage.lock().is_cut_at(self.view.log_end_offset());
+            let (log_end, mut damage) = (self.view.log_end_offset(), self.damage.lock());
+            damage.is_cut_at(log_end);
+            damage.count_truncation(epoch, log_end);
             Ok(())
         })
     }

@@ -31,6 +31,10 @@ use crate::{
 /// the catch-up lane, every fetch has this limit. A slower leader counts as dead or unreachable.
 const WAIT_ENDS_WITHIN: Duration = Duration::from_secs(5);
 
+/// A truncation that is repeated this often is logged. A leader that can hand over its damaged
+/// partition has done so by then.
+const TRUNCATION_REPEATS_TO_REPORT: u32 = 8;
+
 /// At most this many idle partitions join the session with one request. After a failover there can
 /// be thousands. One request with all of them would delay the commits of busy partitions.
 const IDLE_PER_REQUEST: usize = 128;
@@ -201,7 +205,9 @@ impl LaneTask<'_> {
                 Copied::Done { has_changed } => {
                     self.session.succeeded(key, has_changed);
                     self.keep_to_limits(key, has_changed, held_back, now);
-                    self.check_lane(key);
+                    if !self.pause_if_stuck(key, now) {
+                        self.check_lane(key);
+                    }
                 }
                 Copied::Outdated => self.session.give_up(key),
                 Copied::Failed => {
@@ -210,6 +216,33 @@ impl LaneTask<'_> {
                 }
             }
         }
+    }
+
+    /// Pauses a partition that was just truncated to the same offset again, and returns whether it
+    /// did. Otherwise the follower would fetch and remove the same batch without a pause.
+    fn pause_if_stuck(&mut self, key: Key, now: Instant) -> bool {
+        let Some(followed) = self.session.get(key) else {
+            return false;
+        };
+        let (partition, (_, asked_from)) = (&followed.partition, followed.told);
+        let offset = partition.view().log_end_offset();
+        if asked_from <= offset {
+            return false;
+        }
+        let repeats = partition.truncation_repeats();
+        if repeats == TRUNCATION_REPEATS_TO_REPORT {
+            tracing::warn!(
+                partition = %partition.identity(),
+                leader = %self.leader,
+                offset,
+                "the same batch is truncated repeatedly: a disk may have changed its leader epoch"
+            );
+        }
+        if 0 < repeats {
+            let pause = pause(repeats, self.config().fetch_pause_max);
+            self.session.rest(key, now + pause);
+        }
+        0 < repeats
     }
 
     /// Delays the next fetch of a partition that is far behind, for the leader's throttle
