@@ -69,8 +69,7 @@ async fn committed_offsets_survive_a_kill_with_leader_epoch_and_metadata() {
     assert_eq!(fetch_all(&mut wire, "one"), Offsets::of(&expected));
     let expected = [("t", 0, Committed::at(10)), ("t", 2, Committed::at(7))];
     assert_eq!(fetch_all(&mut wire, "two"), Offsets::of(&expected));
-    let printed = broker.printed();
-    assert!(printed.contains("loaded groups and offsets"), "{printed}");
+    broker.wait_for_line("loaded groups and offsets");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -98,7 +97,7 @@ async fn records_that_kafka_wrote_are_loaded_and_broken_ones_are_left_out() {
         (fetch_all(&mut wire, "simple") == expected).then_some(())
     });
     assert_eq!(fetch_all(&mut wire, "other"), Offsets::of(&[]));
-    assert!(broker.printed().contains("broken_records=1"));
+    broker.wait_for_line("broken_records=1");
 }
 
 #[tokio::test(flavor = "multi_thread")]

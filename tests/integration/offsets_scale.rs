@@ -67,6 +67,5 @@ async fn a_hundred_thousand_groups_are_kept_in_little_memory_and_loaded_quickly(
         let found = fetch(&mut wire, &name(index), &[("t", 0)]);
         assert_eq!(found, Offsets::of(&expected), "{index}");
     }
-    let printed = broker.printed();
-    assert!(printed.contains(&format!("records={GROUPS} ")), "{printed}");
+    broker.wait_for_line(&format!("records={GROUPS} "));
 }

@@ -227,6 +227,11 @@ impl Broker {
         fs::read_to_string(self.directory.path().join("printed")).unwrap_or_default()
     }
 
+    /// Waits until the broker has printed `text`.
+    pub fn wait_for_line(&self, text: &str) {
+        wait::until(text, || self.printed().contains(text).then_some(()));
+    }
+
     /// Expects an ERROR line that contains `text`. The test fails if no such line is logged.
     pub fn expect_error(&mut self, text: &str) {
         self.expected_errors.push(text.to_owned());

@@ -17,7 +17,6 @@ use serde_json::Value;
 
 use super::{
     Cluster, NODES,
-    membership::wait_for_words,
     operating::create,
     records::{Load, check_all_are_there, log_file},
 };
@@ -55,7 +54,9 @@ fn error_of_latest(broker: &Broker, topic: &str, current_leader_epoch: i32) -> E
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dead_broker_shows_in_metrics_and_documents_and_leads_again_by_itself() {
     let mut cluster = Cluster::start();
-    wait_for_words(cluster.broker(1), "share a listener without authentication");
+    cluster
+        .broker(1)
+        .wait_for_line("share a listener without authentication");
     create(&cluster, "alone", &[1]).await;
     create(&cluster, "pair", &[1, 2]).await;
     let id = cluster.topic("pair").await.id;

@@ -7,7 +7,6 @@ use odradek_tests::wait;
 
 use super::{
     Cluster, NODES,
-    membership::wait_for_words,
     operating::create,
     records::{Load, check_all_are_there, log_file},
 };
@@ -50,7 +49,9 @@ async fn a_leader_with_damaged_records_copies_them_again_and_leads_its_other_par
 
     // Broker 3 lacks the records, and finds the wrong checksum when it copies them.
     cluster.broker_mut(3).start_again();
-    wait_for_words(cluster.broker(1), "another replica takes over");
+    cluster
+        .broker(1)
+        .wait_for_line("another replica takes over");
     wait_until_repaired(&cluster, "damaged", &log).await;
     let (count, _) = load.end().await;
     check_all_are_there(cluster.broker(1), "alone", count);
@@ -76,7 +77,9 @@ async fn a_wiped_and_an_offline_replica_are_rebuilt_while_their_broker_serves() 
     let load = Load::start(cluster.producer(), "alone");
     load.wait_for_more(20);
     let epoch = leader_epoch(&cluster, "alone").await;
-    wait_for_words(cluster.broker(1), "copied again from the leader");
+    cluster
+        .broker(1)
+        .wait_for_line("copied again from the leader");
     for (topic, log) in logs {
         cluster.wait_for(topic, |it| it.leader == Some(1)).await;
         wait_until_repaired(&cluster, topic, &log).await;

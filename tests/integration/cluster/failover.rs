@@ -14,7 +14,7 @@ use odradek_protocol::messages::metadata::{
 use odradek_tests::wait;
 use rustix::process::Signal;
 
-use super::{Cluster, NODES, membership::wait_for_words, operating::create};
+use super::{Cluster, NODES, operating::create};
 use crate::{
     client::{send_all, values},
     wire::Wire,
@@ -44,7 +44,7 @@ async fn metadata_waits_for_the_successor_of_a_killed_leader_and_still_lists_tha
         return println!("SKIPPED: the machine is so slow that the leader was lost before");
     }
     cluster.broker_mut(victim).kill();
-    wait_for_words(cluster.broker(follower), LOST);
+    cluster.broker(follower).wait_for_line(LOST);
     let answer: MetadataResponse = wire.call(12, &request);
     let waited = killed.elapsed();
     let has_successor = answer.topics[0].partitions[0].leader_id != victim;

@@ -8,7 +8,7 @@ use odradek_protocol::uuid_text;
 use odradek_tests::broker::Setup;
 use tempfile::NamedTempFile;
 
-use super::{Plan, membership::wait_for_words};
+use super::Plan;
 
 /// Names the file that is mounted as `/etc/hosts`.
 const HOSTS_VARIABLE: &str = "ODRADEK_TEST_HOSTS";
@@ -62,7 +62,7 @@ fn change_the_address(hosts: &Path) {
         brokers.push(voter.launch_on(|folder| plan.format(node, &listener, folder, &options)));
     }
     for broker in &brokers {
-        wait_for_words(broker, "still waiting for a controller");
+        broker.wait_for_line("still waiting for a controller");
     }
     point_to("127.0.0.1").unwrap();
     for broker in &mut brokers {

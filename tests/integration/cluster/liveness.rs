@@ -19,7 +19,7 @@ use odradek_protocol::{
 use odradek_tests::{broker::Broker, port, wait};
 use rustix::process::Signal;
 
-use super::{Cluster, NODES, Plan, membership::wait_for_words, operating::create};
+use super::{Cluster, NODES, Plan, operating::create};
 use crate::{
     admin::metric,
     produce_raw::{self, batch_of},
@@ -118,21 +118,23 @@ impl Controller {
 fn a_broker_whose_port_refuses_connections_is_fenced_before_its_session_ends() {
     let controller = Controller::start(&[(1, SESSION, ONE_HOUR_MS)]);
     drop(controller.join(port::unused()));
-    wait_for_words(&controller.broker, "its process is gone");
+    controller.broker.wait_for_line("its process is gone");
 }
 
 #[test]
 fn a_broker_whose_port_has_another_incarnation_is_fenced_before_its_session_ends() {
     let controller = Controller::start(&[(1, SESSION, ONE_HOUR_MS)]);
     drop(controller.join(controller.broker.port()));
-    wait_for_words(&controller.broker, "its process is gone");
+    controller.broker.wait_for_line("its process is gone");
 }
 
 #[test]
 fn a_silent_broker_with_an_open_connection_is_fenced_when_its_session_ends() {
     let controller = Controller::start(&[]);
     let _open = controller.join(port::unused());
-    wait_for_words(&controller.broker, "it sent no heartbeat for too long");
+    controller
+        .broker
+        .wait_for_line("it sent no heartbeat for too long");
 }
 
 #[test]

@@ -6,10 +6,7 @@ use odradek_protocol::{
     messages::fetch::{FetchRequest, FetchResponse, ReplicaState},
     uuid_text,
 };
-use odradek_tests::{
-    broker::{Broker, Setup},
-    port, wait,
-};
+use odradek_tests::{broker::Setup, port, wait};
 
 use super::{Cluster, NODES, Plan};
 use crate::{
@@ -18,11 +15,6 @@ use crate::{
     produce_raw::{batch_of, produce},
     wire::Wire,
 };
-
-/// Waits until the broker has printed these words.
-pub(super) fn wait_for_words(broker: &Broker, words: &str) {
-    wait::until(words, || broker.printed().contains(words).then_some(()));
-}
 
 /// A plan in which node 1 has another port and the given directory id.
 fn with_another_first_node(plan: &Plan, directory_id: Uuid) -> Plan {
@@ -107,7 +99,7 @@ async fn more_brokers_with_the_same_node_id_disturb_nobody() {
     let (_, _, same_directory) = cluster.plan.voters[0];
     for directory_id in [Uuid::new_v4(), same_directory] {
         let mut other = with_another_first_node(&cluster.plan, directory_id).launch(1);
-        wait_for_words(&other, "still waiting for a controller");
+        other.wait_for_line("still waiting for a controller");
         check_nobody_is_disturbed(&cluster).await;
         other.kill();
     }
@@ -120,7 +112,7 @@ async fn a_broker_of_another_cluster_is_refused() {
     let mut plan = with_another_first_node(&cluster.plan, Uuid::new_v4());
     plan.cluster_id = Plan::new().cluster_id;
     let mut stranger = plan.launch(1);
-    wait_for_words(&stranger, "the cluster id does not match");
+    stranger.wait_for_line("the cluster id does not match");
     check_nobody_is_disturbed(&cluster).await;
     stranger.kill();
 }
@@ -153,7 +145,10 @@ async fn whoever_asks_the_wrong_broker_is_told_the_leader() {
     let leader = cluster.leader("calm").await;
     let follower = NODES.into_iter().find(|node| *node != leader).unwrap();
     let mut wire = Wire::connect(cluster.broker(follower));
-    let refused = produce(&mut wire, topic.id, 0, batch_of(1, 10)).unwrap_err();
+    let refused = wait::until("the follower knows the topic", || {
+        let refused = produce(&mut wire, topic.id, 0, batch_of(1, 10)).unwrap_err();
+        (refused.error_code != ErrorCode::UnknownTopicId).then_some(refused)
+    });
     assert_eq!(refused.error_code, ErrorCode::NotLeaderOrFollower);
     assert_eq!(refused.current_leader.leader_id, leader);
 

@@ -231,9 +231,16 @@ impl Cluster {
     }
 
     async fn topic(&self, name: &str) -> Topic {
-        let names = [name.to_owned()];
-        let mut described = self.admin().describe_topics(&names).await.unwrap();
-        described.remove(0).1.unwrap()
+        describe(&self.admin(), name)
+            .await
+            .expect("the topic exists")
+    }
+
+    /// The topic as this broker knows it. Only the broker that has answered a change is sure to
+    /// know that change.
+    async fn topic_on(&self, node: i32, name: &str) -> Topic {
+        let admin = followers::admin_of(self.broker(node));
+        describe(&admin, name).await.expect("the topic exists")
     }
 
     /// The broker that leads partition 0 of the topic.
@@ -247,8 +254,10 @@ impl Cluster {
     async fn wait_for(&self, topic: &str, is_as_wanted: impl Fn(&Partition) -> bool) -> Topic {
         let wanted = async {
             loop {
-                let topic = self.topic(topic).await;
-                if topic.partitions.values().all(&is_as_wanted) {
+                // The broker that answers may not know a new topic yet.
+                if let Some(topic) = describe(&self.admin(), topic).await
+                    && topic.partitions.values().all(&is_as_wanted)
+                {
                     return topic;
                 }
                 tokio::time::sleep(std::time::Duration::from_millis(20)).await;
@@ -257,6 +266,11 @@ impl Cluster {
         let found = tokio::time::timeout(wait::PATIENCE, wanted).await;
         found.expect("the partitions become what is wanted")
     }
+}
+
+async fn describe(admin: &Admin, topic: &str) -> Option<Topic> {
+    let mut described = admin.describe_topics(&[topic.to_owned()]).await.unwrap();
+    described.remove(0).1.ok()
 }
 
 fn place(node: i32) -> usize {

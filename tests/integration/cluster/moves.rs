@@ -97,7 +97,7 @@ async fn a_drained_broker_leads_nothing_until_that_is_taken_back() {
     let leader = cluster.leader("led").await;
     let key = "broker.drained";
     configure(&cluster, leader, key, ConfigChange::Set("true".to_owned())).await;
-    let led = cluster.topic("led").await;
+    let led = cluster.topic_on(leader, "led").await;
     assert_ne!(led.partitions[&0].leader, Some(leader));
     assert_eq!(led.partitions[&0].isr.len(), 3);
     configure(&cluster, leader, key, ConfigChange::Delete).await;

@@ -74,7 +74,8 @@ async fn a_drained_broker_leads_nothing_and_every_broker_knows_why_if_it_does() 
     for (asked, drained) in [(1, 2), (2, 3), (3, 1)] {
         let answer = change(cluster.broker(asked), drained, "drain");
         assert_eq!(answer["duty"], "drained");
-        assert_ne!(cluster.leader("led").await, drained);
+        let led = cluster.topic_on(asked, "led").await;
+        assert!(led.partitions[&0].leader.is_some_and(|it| it != drained));
         let left = answer["left"].as_array().unwrap();
         if drained == 2 {
             assert_eq!(left[0]["partition"], "alone-0");

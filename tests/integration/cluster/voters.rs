@@ -6,9 +6,7 @@ use odradek_protocol::uuid_text;
 use odradek_tests::{broker::Broker, program};
 
 use super::{
-    Cluster, NODES, Plan,
-    membership::wait_for_words,
-    place,
+    Cluster, NODES, Plan, place,
     records::{Load, check_all_are_there},
 };
 use crate::{cli::said_by, client::watermarks, golden};
@@ -27,7 +25,7 @@ pub(super) fn quorum(asked: &Broker, arguments: &[&str]) -> (bool, String, Strin
 
 /// Adds the controller of a waiting broker as a voter. Returns the tool's warnings.
 fn add(asked: &Broker, new: &Broker) -> String {
-    wait_for_words(new, "waits until it is added to the metadata quorum");
+    new.wait_for_line("waits until it is added to the metadata quorum");
     let file = new.log_dir().with_file_name("server.properties");
     let file = file.to_str().unwrap();
     let (is_done, said, problem) = quorum(asked, &["--command-config", file, "add-controller"]);
@@ -96,7 +94,7 @@ async fn one_broker_grows_to_three_and_is_then_no_longer_needed() {
         "consumer-groups --describe --group any",
         "",
     );
-    wait_for_words(&first, "created the topic of groups");
+    first.wait_for_line("created the topic of groups");
     let mut brokers = vec![first];
     for node in &NODES[1..] {
         let mut new = plan.launch_as(*node, LATER);
