@@ -145,7 +145,7 @@ async fn a_follower_pauses_before_it_fetches_a_disputed_batch_again() {
     let began = Instant::now();
     cluster.network.isolate(3, false);
     until(|| 9 <= follower.truncation_repeats()).await;
-    // Eight pauses of 10 ms to 1 s. A slow machine only needs longer.
+    // The eight pauses take 2.27 s together. A slow machine cannot fail this check.
     assert!(Duration::from_secs(2) < began.elapsed());
 }
 

@@ -117,8 +117,9 @@ impl Partition {
         self.damage.lock().found_in
     }
 
-    /// How many times in a row the last truncation was repeated in one leader epoch. A leader
-    /// disputes a batch that it has sent itself if a disk has changed the batch's leader epoch.
+    /// How many times in a row the last truncation was repeated in one leader epoch. Repeats happen
+    /// if a disk has changed a batch's leader epoch: the leader sends the batch, and then demands
+    /// its removal.
     pub(crate) fn truncation_repeats(&self) -> u32 {
         self.damage.lock().truncation_repeats
     }

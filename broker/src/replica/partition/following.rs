@@ -220,7 +220,9 @@ impl Partition {
         self.change_log(epoch, |log, now_ms| {
             log.truncate_fully_and_start_at(Offset(offset), now_ms)?;
             self.standing.started_over_at(offset);
-            self.damage.lock().is_cut_at(i64::MIN);
+            let mut damage = self.damage.lock();
+            damage.is_cut_at(i64::MIN);
+            damage.count_truncation(epoch, offset);
             Ok(())
         })
     }

@@ -31,8 +31,8 @@ use crate::{
 /// the catch-up lane, every fetch has this limit. A slower leader counts as dead or unreachable.
 const WAIT_ENDS_WITHIN: Duration = Duration::from_secs(5);
 
-/// A truncation that is repeated this often is logged. A leader that can hand over its damaged
-/// partition has done so by then.
+/// A WARN is logged after this number of repeats of one truncation. Usually another replica leads
+/// before that.
 const TRUNCATION_REPEATS_TO_REPORT: u32 = 8;
 
 /// At most this many idle partitions join the session with one request. After a failover there can
@@ -219,7 +219,7 @@ impl LaneTask<'_> {
     }
 
     /// Pauses a partition that was just truncated to the same offset again, and returns whether it
-    /// did. Otherwise the follower would fetch and remove the same batch without a pause.
+    /// did. Without the pause, the follower would fetch and remove the same batch in a busy loop.
     fn pause_if_stuck(&mut self, key: Key, now: Instant) -> bool {
         let Some(followed) = self.session.get(key) else {
             return false;
