@@ -186,8 +186,8 @@ async fn answers_that_do_not_fit_change_nothing() {
     assert_eq!(*images.borrow(), before);
 }
 
-/// The quorum's crate starts that thread. Without its feature `error-check`, no test of the broker
-/// would notice a voter that has stopped.
+/// `odradek-quorum` starts the voter's thread. Without that crate's feature `error-check`, no test
+/// of the broker would notice a voter that has stopped.
 #[tokio::test]
 async fn an_error_on_the_thread_of_the_voter_belongs_to_the_test() {
     let errors = ErrorCheck::begin();

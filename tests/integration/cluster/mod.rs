@@ -236,8 +236,8 @@ impl Cluster {
             .expect("the topic exists")
     }
 
-    /// The topic as this broker knows it. Only the broker that has answered a change is sure to
-    /// know that change.
+    /// The topic as this broker knows it. Other brokers may learn of a change later than the broker
+    /// that answered the request.
     async fn topic_on(&self, node: i32, name: &str) -> Topic {
         let admin = followers::admin_of(self.broker(node));
         describe(&admin, name).await.expect("the topic exists")
