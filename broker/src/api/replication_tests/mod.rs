@@ -159,6 +159,8 @@ async fn a_disk_that_hangs_leads_nothing_until_it_answers_again() {
     until(|| next.is_leader()).await;
     produce_soon(&next, "c").await;
     assert!(!in_sync(&cluster).contains(&1));
+    // Each broker applies the election in its own task.
+    until(|| !leader.is_leader()).await;
 
     cluster.disk(1).hold_syncs(false);
     assert!(hanging.await.unwrap().is_err(), "another one leads");
