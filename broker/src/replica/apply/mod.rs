@@ -464,6 +464,12 @@ impl Applier {
         match refused {
             None => {
                 self.assign(&state.image, place);
+                // Replication begins only now: doubtful records are marked, the throttles are set,
+                // and the check for slow followers finds the partition in the catalog.
+                let open = self.replicas.catalog.read().open(&topic.name, *index);
+                if let Some(partition) = open {
+                    partition.announce_role();
+                }
                 self.replace_damaged(state, place);
             }
             Some(slot) => {
@@ -551,8 +557,6 @@ fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recovery) {
             if replicas.logs.dir.previous_stop() == PreviousStop::SyncFailed {
                 partition.doubt_from(to_open.stored.recovery_point);
             }
-            // Replication begins after `doubt_from`, so that no fetch includes doubtful records.
-            partition.announce_role();
             (Slot::Online(partition), recovery)
         }
         Err(error) => {
