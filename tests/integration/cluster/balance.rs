@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, time::Instant};
 
 use odradek_client::{admin::topics::NewTopic, cluster::image::Partition};
+use odradek_tests::wait;
 
 use super::{
     Cluster,
@@ -114,6 +115,8 @@ async fn a_throttled_move_takes_its_time_and_no_write_waits_for_it() {
     let began = Instant::now();
     let started = reassign("--execute --throttle 1000000");
     assert!(started.contains("throttle limit was set to 1000000 B/s"));
+    // The move may have been sent to another broker than the one that `--verify` asks.
+    cluster.wait_for("slow", |it| it.replicas.len() == 3).await;
     let mut slowest = std::time::Duration::ZERO;
     while reassign("--verify --preserve-throttles").contains("still in progress") {
         let sent = Instant::now();
@@ -126,11 +129,10 @@ async fn a_throttled_move_takes_its_time_and_no_write_waits_for_it() {
     let verified = reassign("--verify");
     assert!(verified.contains("slow-0 is completed"), "{verified}");
     assert!(verified.contains("Clearing broker-level throttles on brokers 1,2,3"));
-    let configured = ok(
-        &cluster,
-        "configs --describe --entity-type topics --entity-name slow",
-    );
-    assert!(!configured.contains("throttled"), "{configured}");
+    let describe = "configs --describe --entity-type topics --entity-name slow";
+    wait::until("the topic has no throttle", || {
+        (!ok(&cluster, describe).contains("throttled")).then_some(())
+    });
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -201,6 +201,9 @@ async fn a_broker_that_stays_after_all_gets_its_vote_back() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_broker_that_has_not_heard_of_a_drain_ends_it_all_the_same() {
     let (cluster, follower) = followers::start();
+    for asked in [cluster.broker(1), &follower] {
+        wait::until("broker 3 is known", || state(asked, 3));
+    }
     // In each round, the request and the news of the drain reach the follower together.
     for _ in 0..5 {
         follower.signal(Signal::STOP);

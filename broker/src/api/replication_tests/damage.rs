@@ -161,7 +161,10 @@ async fn a_follower_in_sync_keeps_committed_records_that_its_leader_disputes() {
     // For the leader, epoch 0 ends before this record.
     let mut batch = BatchBuilder::new().record(0, None, None).build();
     batch.assign(1, 0);
+    // No response may arrive between the append and the new high watermark.
+    cluster.network.isolate(2, true);
     copy_as_committed(&follower, batch.to_bytes());
+    cluster.network.isolate(2, false);
 
     let attempts = async { while produce(&leader, "c").await.is_none() {} };
     timeout(SOON, attempts).await.expect("committed in time");

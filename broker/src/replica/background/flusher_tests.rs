@@ -155,11 +155,13 @@ async fn appends_that_wait_for_a_flush_that_fails_are_refused() {
     let broker = started("log.recovery.flush.bytes=100").await;
     let _running = broker.run();
     broker.disk.hold_syncs(true);
-    let mut replies: Vec<_> = (0..10)
+    // After so many bytes, every later append waits for the flush.
+    let large = enqueue(&broker.partition("t", 0), records(&[&"x".repeat(200)]));
+    large.await.unwrap().unwrap();
+    until(|| broker.disk.waiting_syncs() == 1).await;
+    let replies: Vec<_> = (0..10)
         .map(|_| enqueue(&broker.partition("t", 0), records(&["x"])))
         .collect();
-    until(|| broker.disk.waiting_syncs() == 1).await;
-    replies.extend((0..10).map(|_| enqueue(&broker.partition("t", 0), records(&["x"]))));
     broker.disk.fail_syncs();
     broker.disk.hold_syncs(false);
     let mut last = None;

@@ -1,7 +1,6 @@
 #![allow(clippy::unwrap_used)]
 
 use std::{
-    collections::HashMap,
     io,
     pin::pin,
     sync::atomic::{AtomicUsize, Ordering},
@@ -178,25 +177,19 @@ async fn a_partition_deleted_while_it_is_written_answers_every_append() {
     let writer = tokio::spawn({
         let partition = Arc::clone(&partition);
         async move {
-            let mut outcomes = HashMap::new();
-            for _ in 0..2000 {
-                let outcome = match enqueue(&partition, records(&["x"])).await.unwrap() {
-                    Ok(_) => "appended",
-                    Err(AppendError::Deleted) => "deleted",
+            let mut refusals = 0;
+            while refusals < 100 {
+                match enqueue(&partition, records(&["x"])).await.unwrap() {
+                    Ok(_) => assert_eq!(refusals, 0, "an append after the deletion"),
+                    Err(AppendError::Deleted) => refusals += 1,
                     Err(error) => panic!("{error}"),
-                };
-                *outcomes.entry(outcome).or_insert(0) += 1;
+                }
             }
-            outcomes
         }
     });
     until(|| 10 < partition.view().log_end_offset()).await;
     broker.delete("t").await;
-    let outcomes = writer.await.unwrap();
-    assert!(
-        outcomes.get("deleted").is_some_and(|count| 0 < *count),
-        "{outcomes:?}"
-    );
+    writer.await.unwrap();
     assert!(partition.is_deleted());
 }
 
