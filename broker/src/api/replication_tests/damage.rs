@@ -89,6 +89,23 @@ async fn a_leader_epoch_that_the_disk_has_lowered_does_not_stop_a_follower() {
     }
 }
 
+/// Broker 1 writes batches in epochs 0 and 2, while only the brokers of `isr` copy them. Then its
+/// disk changes the epoch of one batch from 0 to 1.
+async fn raise_epoch_of_a_batch(cluster: &Cluster, isr: &[i32]) {
+    let leader = cluster.replica(1, "t");
+    let position = leader.view().size_bytes();
+    produce_soon(&leader, "raised").await;
+    produce_soon(&leader, "d").await;
+    until(|| in_sync(cluster) == isr).await;
+    cluster.elect("t", 1);
+    cluster.elect("t", 1);
+    until(|| leader.leader_epoch().0 == 2).await;
+    produce_soon(&leader, "epoch 2").await;
+    let segment = Path::new("/data/t-0/00000000000000000000.log");
+    let disk = &cluster.disk(1).memory;
+    disk.corrupt(segment, position + 15, 1).unwrap();
+}
+
 /// Another replica may have uncommitted records of that epoch. They would look like these records.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_does_not_adopt_a_raised_epoch_that_its_leader_has_no_records_of() {
@@ -99,17 +116,7 @@ async fn a_follower_does_not_adopt_a_raised_epoch_that_its_leader_has_no_records
     cluster.agree("t", &ALL).await;
     cluster.network.isolate(3, true);
     produce_soon(&leader, "b").await;
-    let position = leader.view().size_bytes();
-    produce_soon(&leader, "raised").await;
-    produce_soon(&leader, "d").await;
-    until(|| in_sync(&cluster) == [1, 2]).await;
-    cluster.elect("t", 1);
-    cluster.elect("t", 1);
-    until(|| leader.leader_epoch().0 == 2).await;
-    produce_soon(&leader, "epoch 2").await;
-    let segment = Path::new("/data/t-0/00000000000000000000.log");
-    let disk = &cluster.disk(1).memory;
-    disk.corrupt(segment, position + 15, 1).unwrap();
+    raise_epoch_of_a_batch(&cluster, &[1, 2]).await;
 
     cluster.network.isolate(3, false);
     until(|| in_sync(&cluster).len() == 3 && !leader.is_leader()).await;
@@ -119,7 +126,8 @@ async fn a_follower_does_not_adopt_a_raised_epoch_that_its_leader_has_no_records
     assert_eq!(end.map(|end| end.end_offset), Some(4));
 }
 
-/// No other replica is in sync, so the damaged leader stays, and disputes the batch each time.
+/// No other replica is in sync, so the damaged leader stays. It sends the batch, and then demands
+/// its removal, again and again.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_pauses_before_it_fetches_a_disputed_batch_again() {
     logged_errors::allow("records are damaged");
@@ -129,17 +137,7 @@ async fn a_follower_pauses_before_it_fetches_a_disputed_batch_again() {
     produce_soon(&leader, "a").await;
     cluster.agree("t", &[1, 3]).await;
     cluster.network.isolate(3, true);
-    let position = leader.view().size_bytes();
-    produce_soon(&leader, "raised").await;
-    produce_soon(&leader, "d").await;
-    until(|| in_sync(&cluster) == [1]).await;
-    cluster.elect("t", 1);
-    cluster.elect("t", 1);
-    until(|| leader.leader_epoch().0 == 2).await;
-    produce_soon(&leader, "epoch 2").await;
-    let segment = Path::new("/data/t-0/00000000000000000000.log");
-    let disk = &cluster.disk(1).memory;
-    disk.corrupt(segment, position + 15, 1).unwrap();
+    raise_epoch_of_a_batch(&cluster, &[1]).await;
 
     let follower = cluster.replica(3, "t");
     let began = Instant::now();
