@@ -10,8 +10,8 @@ use odradek_tests::{
 use rdkafka::producer::Producer as _;
 
 use super::{
-    Bucket, TIERED, append, cluster_id, configure, numbers, problem, status, tier_when, tool,
-    wait_for_backup, wait_until_tiered,
+    Bucket, TIERED, append, cluster_id, configure, files_in, numbers, problem, status, tier_when,
+    tool, wait_for_backup, wait_until_tiered,
 };
 use crate::{
     client::{create_topic, producer, read_to_end, send_all, topic_id, values, watermarks},
@@ -109,9 +109,14 @@ async fn records_offsets_keys_users_and_acls_come_back_twice() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_compacted_topic_comes_back_without_its_deleted_keys() {
-    let bucket = Bucket::new();
+fn without_fillers(broker: &Broker) -> Vec<String> {
+    let mut values = read_to_end(broker, "t", 0, &[]);
+    values.retain(|it| it != "filler");
+    values
+}
+
+/// A broker whose topic `t` has changed and was compacted after the store went down.
+async fn compacted_during_an_outage(bucket: &Bucket) -> Broker {
     let setup = bucket.setup().set("log.cleaner.backoff.ms", "20");
     let broker = setup.set("tier.backup.fold.ms", "50").start();
     let keys = [
@@ -128,27 +133,57 @@ async fn a_compacted_topic_comes_back_without_its_deleted_keys() {
         writer.send(record, PATIENCE).await.unwrap();
     };
     put("kept", Some("good")).await;
+    put("changed", Some("first")).await;
     put("deleted", Some("old")).await;
     wait_for_backup(&broker);
     // The backup misses the tombstone, because compaction removes it while the store is down.
     bucket.fail();
+    put("added", Some("new")).await;
+    put("changed", Some("second")).await;
     put("deleted", None).await;
-    let others = |broker: &Broker| {
-        let mut values = read_to_end(broker, "t", 0, &[]);
-        values.retain(|it| it != "filler");
-        values
-    };
     let purge = async {
-        while others(&broker) != ["good"] {
+        while without_fillers(&broker) != ["good", "new", "second"] {
             put("filler", Some("filler")).await;
         }
     };
     tokio::time::timeout(PATIENCE, purge).await.unwrap();
+    broker
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_compacted_topic_comes_back_without_its_deleted_keys() {
+    let bucket = Bucket::new();
+    let broker = compacted_during_an_outage(&bucket).await;
     bucket.repair();
-    drop(writer);
 
     let broker = bucket.restoring(&destroy(broker)).start();
-    assert_eq!(others(&broker), ["good"]);
+    assert_eq!(without_fillers(&broker), ["good", "new", "second"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_damaged_compacted_log_does_not_replace_its_backup() {
+    let bucket = Bucket::new();
+    let mut broker = compacted_during_an_outage(&bucket).await;
+    broker.stop();
+    for file in files_in(&broker.log_dir().join("t-0")) {
+        let mut bytes = fs::read(&file).unwrap();
+        if let Some(at) = bytes.windows(6).position(|it| it == b"second") {
+            bytes[at] ^= 1;
+            fs::write(file, bytes).unwrap();
+        }
+    }
+    bucket.repair();
+    broker.set("log.cleaner.enable", "false");
+    broker.allow_error("damaged");
+    broker.start_again();
+    tier_when(&broker, "the upload is refused", |it| {
+        it["problem"].to_string().contains("keeps its old copy")
+    });
+    let id = cluster_id(&broker);
+    drop(broker);
+
+    let broker = bucket.restoring(&id).start();
+    assert_eq!(without_fillers(&broker), ["good", "first", "old"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

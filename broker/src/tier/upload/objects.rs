@@ -56,6 +56,9 @@ pub(super) async fn upload(tier: &Tier, led: &Led, due: Due) -> Result<(), TierE
     let is_compacted = is_new && led.partition.config().cleanup_compact;
     let cleanable_end = || view.closed_end().min(led.partition.last_stable());
     let end = || due.end.max(if is_compacted { cleanable_end() } else { 0 });
+    let replaces_copy = is_compacted && due.is_rewrite && 0 < pointer.backup_end();
+    let check_source = || check_sound(led, if replaces_copy { cleanable_end() } else { 0 });
+    check_source()?;
     while next < end() && (is_new || bytes < OBJECT_BYTES_MAX) {
         let Some(entry) = write_object(tier, led, next..end(), copied_from).await? else {
             break;
@@ -67,6 +70,7 @@ pub(super) async fn upload(tier: &Tier, led: &Led, due: Due) -> Result<(), TierE
         );
         manifest.objects.push(entry);
     }
+    check_source()?;
     let Some(last_epoch) = last else {
         return Ok(());
     };
@@ -86,6 +90,18 @@ pub(super) async fn upload(tier: &Tier, led: &Led, due: Due) -> Result<(), TierE
         ..led.change(UPLOAD, next)
     };
     tier.commit_changes(&[change]).await
+}
+
+/// Fails if the log is damaged below `end`. A copy ends at the damage, so it would lack each key
+/// whose newest value comes later. The old copy has a value for that key.
+fn check_sound(led: &Led, end: i64) -> Result<(), TierError> {
+    let (partition, offset) = (led.partition.identity(), led.partition.sound_end());
+    if offset < end {
+        return Err(TierError::Log(format!(
+            "{partition} is damaged at offset {offset}, so the bucket keeps its old copy"
+        )));
+    }
+    Ok(())
 }
 
 /// The id is made while this broker knows the topic, which tells the sweeper that the topic is
