@@ -180,7 +180,7 @@ impl Follower {
     /// had all records was complete until this moment, even if its last fetch was long ago: there
     /// was nothing to fetch.
     pub(super) fn outgrown(&mut self, log_end: i64, now: Instant) {
-        if self.log_end() == Some(log_end) {
+        if self.reaches(log_end) {
             self.complete_at = Some(now);
         }
     }
@@ -189,7 +189,12 @@ impl Follower {
     /// keep up.
     pub(super) fn check_lag(&mut self, log_end: i64, now: Instant, lag_max: Duration) {
         let is_recent = |at: Instant| now.saturating_duration_since(at) <= lag_max;
-        self.keeps_up = self.log_end() == Some(log_end) || self.complete_at.is_some_and(is_recent);
+        self.keeps_up = self.reaches(log_end) || self.complete_at.is_some_and(is_recent);
+    }
+
+    /// A follower may be beyond `log_end`: it can copy records while the leader still flushes them.
+    fn reaches(&self, log_end: i64) -> bool {
+        Some(log_end) <= self.log_end()
     }
 
     /// Whether the follower may join the in-sync set: its broker is alive, and the fetches come
@@ -298,6 +303,19 @@ mod tests {
         assert!(follower.keeps_up);
         follower.check_lag(8, later + LAG_MAX + seconds(1), LAG_MAX);
         assert!(!follower.keeps_up);
+    }
+
+    #[test]
+    fn a_follower_keeps_up_while_the_flush_of_its_leader_hangs() {
+        let start = Instant::now();
+        let mut follower = follower(true, start);
+        follower.fetched(to(8), None, 7, start);
+        let later = start + 2 * LAG_MAX;
+        follower.check_lag(7, later, LAG_MAX);
+        assert!(follower.keeps_up);
+        follower.outgrown(7, later);
+        follower.check_lag(9, later + LAG_MAX, LAG_MAX);
+        assert!(follower.keeps_up);
     }
 
     #[test]
