@@ -379,14 +379,18 @@ pub(crate) struct Running {
 }
 
 /// Waits for a condition.
-pub(crate) async fn until(mut condition: impl FnMut() -> bool) {
-    let deadline = Instant::now() + Duration::from_mins(1);
-    while !condition() {
-        assert!(
-            Instant::now() < deadline,
-            "the condition did not come true in time"
-        );
-        sleep(Duration::from_millis(1)).await;
+#[track_caller]
+pub(crate) fn until(mut condition: impl FnMut() -> bool) -> impl Future<Output = ()> {
+    let caller = std::panic::Location::caller();
+    async move {
+        let deadline = Instant::now() + Duration::from_mins(1);
+        while !condition() {
+            assert!(
+                Instant::now() < deadline,
+                "the condition at {caller} did not come true in time"
+            );
+            sleep(Duration::from_millis(1)).await;
+        }
     }
 }
 

@@ -154,10 +154,13 @@ async fn a_disk_that_hangs_leads_nothing_until_it_answers_again() {
     let cluster = Cluster::start("replica.lag.time.max.ms=1000").await;
     let synced = [("flush.messages", "1")];
     cluster.create("t", &ALL, &synced).await;
-    let (leader, next) = (cluster.replica(1, "t"), cluster.replica(2, "t"));
+    let leader = cluster.replica(1, "t");
     produce_soon(&leader, "a").await;
     cluster.disk(1).hold_syncs(true);
     let hanging = enqueue(&leader, records(&["b"]));
+    // On a busy machine, either follower may be out of sync at the election.
+    until(|| !in_sync(&cluster).contains(&1)).await;
+    let next = cluster.replica(cluster.partition("t").leader.unwrap().0, "t");
     until(|| next.is_leader()).await;
     produce_soon(&next, "c").await;
     assert!(!in_sync(&cluster).contains(&1));
