@@ -3,7 +3,7 @@
 //!
 //! A few voters agree on the log by Raft. A single voter uses the same code, with a majority of
 //! one. The library behind `raft` does the consensus. The files, the messages and the public
-//! interface belong to this crate. `docs/reference/metadata-format.md` draws the files.
+//! interface belong to this crate. `docs/internals/metadata-format.md` draws the files.
 //!
 //! # Layout, in the order of a proposal
 //! - `quorum`: one voter with its thread; `config`: its settings; `supervisor`: watches the library

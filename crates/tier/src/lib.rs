@@ -1,4 +1,4 @@
-//! The objects of a cluster in a bucket. `docs/reference/bucket-format.md` shows their layout.
+//! The objects of a cluster in a bucket. `docs/internals/bucket-format.md` shows their layout.
 //!
 //! The metadata decides which objects count. This crate reads and checks them, and finds those that
 //! no longer count. The broker decides when to write them.

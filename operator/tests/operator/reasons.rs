@@ -67,28 +67,20 @@ fn reasons(source: &str) -> BTreeSet<&str> {
 
 #[test]
 fn the_manual_has_every_reason() {
-    for (folder, pages) in [
-        ("cluster", "status.md"),
-        ("topic", ""),
-        ("user", ""),
-        ("run", ""),
-    ] {
+    let manual = text(&root().join("docs/reference/status.md"));
+    for folder in ["cluster", "topic", "user", "run"] {
         let source = text(&root().join("operator/src").join(folder));
-        let manual = text(&root().join("docs/kubernetes").join(pages));
         let mut missing = reasons(&source);
         assert!(!missing.is_empty(), "no reason was found in {folder}");
         missing.retain(|reason| !manual.contains(&format!("`{reason}`")));
-        assert!(
-            missing.is_empty(),
-            "docs/kubernetes/{pages} lacks {missing:?}"
-        );
+        assert!(missing.is_empty(), "status.md lacks {missing:?}");
     }
 }
 
 #[test]
 fn the_source_has_every_reason_of_the_manual() {
     let source = text(&root().join("operator/src"));
-    let manual = text(&root().join("docs/kubernetes/status.md"));
+    let manual = text(&root().join("docs/reference/status.md"));
     let rows = manual.lines().filter_map(|line| line.strip_prefix('|'));
     let words = rows.filter_map(|row| row.split('|').next());
     let words = words.flat_map(|cell| cell.split('`').skip(1).step_by(2));

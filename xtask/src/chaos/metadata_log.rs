@@ -1,6 +1,6 @@
 //! Reads the states of partitions from the metadata log of running voters.
 //!
-//! The reader follows docs/reference/metadata-format.md, and shares no code with the broker that it
+//! The reader follows docs/internals/metadata-format.md, and shares no code with the broker that it
 //! checks.
 
 use std::{

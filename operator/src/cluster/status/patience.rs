@@ -274,7 +274,7 @@ mod tests {
 
     #[test]
     fn the_manual_has_every_limit() {
-        let manual = include_str!("../../../../docs/kubernetes/status.md");
+        let manual = include_str!("../../../../docs/reference/status.md");
         for limit in LIMITS {
             let row = format!("| `{}` | {} |", limit.reason, limit.minutes);
             assert!(manual.contains(&row), "status.md lacks the row {row}");

@@ -1,5 +1,5 @@
 //! Measures what a bucket changes, with a small and a large history in a real S3 server. The method
-//! is in docs/measuring.md.
+//! is in docs/internals/measuring.md.
 //!
 //! - [`subject`]: one cluster with its history, and each measurement on it
 //! - [`report`]: the figures, and their ratios beside the targets
