@@ -18,10 +18,10 @@ const SCALING: &str = "docs/operations/scaling.md";
 const TASKS: [(&str, &str, &str); 10] = [
     ("readme", "README.md", "Start"),
     ("cluster", CLUSTER, "Create a cluster"),
-    ("votes", CLUSTER, "Who votes"),
-    ("move", SCALING, "Move partitions"),
+    ("votes", CLUSTER, "Controller quorum"),
+    ("move", SCALING, "Reassign partitions"),
     ("rebalance", SCALING, "Rebalance"),
-    ("grow", SCALING, "Grow a topic's replication"),
+    ("grow", SCALING, "Change the replication factor"),
     ("add", SCALING, "Add a broker"),
     ("drain", SCALING, "Drain a broker"),
     ("remove", SCALING, "Remove a broker"),

@@ -436,7 +436,7 @@ impl<'a> KeysOfListener<'a> {
     fn oauth(&self, problems: &mut Vec<Problem>) -> Option<ListenerOAuth> {
         const MECHANISM: Mechanism = Mechanism::OAuthBearer;
         let mut add = |key: &str, what: &str| {
-            let remedy = "see \"Tokens\" in docs/operations/security.md";
+            let remedy = "see \"OAuth\" in docs/operations/security.md";
             problems.push(self.problem(key, what, remedy));
         };
         // Without issuer and audience, a token for any other service of the provider would be
