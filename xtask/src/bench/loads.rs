@@ -28,8 +28,8 @@ pub(super) const IDLE: &str = "idle";
 pub(super) const LEADER_KILL: &str = "SIGKILL of a leader";
 pub(super) const NEW_CLUSTER: &str = "new cluster";
 
-pub(super) const CPU_PER_GB: &str = "processor time, s/GB";
-pub(super) const CPU_SHARE: &str = "processor time, % of a core";
+pub(super) const CPU_PER_GB: &str = "CPU time, s/GB";
+pub(super) const CPU_SHARE: &str = "CPU time, % of a core";
 pub(super) const LATENCY: &str = "acknowledgement p50, ms";
 pub(super) const PAUSE: &str = "pause of writes, ms";
 pub(super) const MEMORY: &str = "memory of an idle broker, MB";
@@ -119,7 +119,7 @@ impl Loads<'_> {
         ];
         if row == Row::LargeBatches {
             let cost = reading.brokers.cpu_seconds * 1e9 / number(&read, "bytes")?;
-            measured.push(("processor time to consume, s/GB", cost));
+            measured.push(("CPU time to consume, s/GB", cost));
         }
         measured.extend(conditions(
             &writing,

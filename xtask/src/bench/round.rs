@@ -154,7 +154,7 @@ impl Round<'_> {
         let cost = measured.iter().position(|(name, _)| *name == CPU_PER_GB);
         if let (Row::LargeBatches, Some(place), Some(limit)) = (row, cost, limit) {
             let ratio = measured[place].1 / limit;
-            measured.insert(place + 1, ("processor time ÷ the machine's limit", ratio));
+            measured.insert(place + 1, ("CPU time ÷ the machine's limit", ratio));
         }
         if row == Row::SingleRecords {
             let calls = loads.system_calls_per_record()?;
