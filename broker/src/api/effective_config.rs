@@ -251,7 +251,7 @@ fn places(setting: &Setting) -> impl Iterator<Item = Synonym> {
         value: value.map(str::to_owned),
         source: source_of(origin),
     });
-    let default = setting.key.default.map(|value| Synonym {
+    let default = setting.default_value().map(|value| Synonym {
         name: name.into(),
         value: Some(value.to_owned()),
         source: SOURCE_DEFAULT,

@@ -163,6 +163,7 @@ fn effective_row(out: &mut String, key: &Key) -> fmt::Result {
     };
     let separator = if range.is_empty() { "" } else { ", " };
     let default = match key.default {
+        None if super::sizing::is_derived(key.name) => "auto".to_owned(),
         None => "unset".to_owned(),
         Some("") => "empty".to_owned(),
         Some(value) => format!("`{value}`"),

@@ -26,6 +26,7 @@ use super::{
     raw, secrets,
     security::{self, ADMIN_LISTENER, Authorization, ListenerSecurity, Peers},
     settings::Settings,
+    sizing::{self, Memory},
     tier::TierConfig,
     topic::TopicDefaults,
     variables,
@@ -202,6 +203,7 @@ fn check_each(
             checked.apply(entry);
         }
     }
+    sizing::derive_defaults(&mut checked.settings, surroundings.machine);
     checked
 }
 
@@ -260,6 +262,7 @@ impl Config {
             admin_token_file: settings.text("admin.token.file").map(PathBuf::from),
             admin_bootstrap: settings.boolean("admin.bootstrap"),
             network: Network::new(&settings),
+            memory: Memory::new(&settings),
             topics: Topics::new(&settings),
             topic_defaults: TopicDefaults::new(&settings),
             storage: Storage::new(&settings, directory),

@@ -10,6 +10,7 @@
 //! - [`check`]: checks each key on its own, and collects [`problem`]s and warnings.
 //! - `unknown`: judges a key that is not in the table.
 //! - [`settings`]: the value of every key, and where it came from.
+//! - `sizing`: the defaults that depend on cores and memory; `machine_size` reads these.
 //! - [`load`]: reads the file, applies the rules between keys, and fills [`Config`].
 //! - `sections`: the parts of [`Config`] that need no rules.
 //! - [`listeners`]: the rules that tie the listener keys together.
@@ -34,6 +35,7 @@ pub(crate) mod dynamic;
 pub mod group;
 pub mod listeners;
 mod load;
+mod machine_size;
 pub mod mask;
 pub mod problem;
 pub mod quorum;
@@ -44,6 +46,7 @@ mod sections;
 pub mod security;
 pub mod security_protocol;
 pub mod settings;
+mod sizing;
 mod surroundings;
 pub mod table;
 pub mod tier;
@@ -52,6 +55,8 @@ mod unknown;
 mod variables;
 
 pub use load::{load, load_strictly};
+pub use machine_size::MachineSize;
+pub use sizing::Memory;
 pub use surroundings::Surroundings;
 pub use variables::FirstStart;
 
@@ -101,6 +106,8 @@ pub struct Config {
     pub tier: TierConfig,
     /// Sockets, threads, and memory for requests in flight.
     pub network: Network,
+    /// The memory budget and its shares.
+    pub memory: Memory,
     /// Creation and deletion of topics.
     pub topics: Topics,
     /// The default values of topic configs.
@@ -144,8 +151,8 @@ pub struct Network {
     pub newcomer_request_bytes_max: usize,
     /// `connection.failed.authentication.delay.ms`.
     pub failed_login_delay: Duration,
-    /// `queued.max.request.bytes`: bytes of requests in memory, over all connections; `None` for
-    /// no bound.
+    /// `queued.max.request.bytes`: bytes of clients' Produce requests in memory; `None` for no
+    /// bound.
     pub request_bytes_budget: Option<usize>,
     /// `socket.send.buffer.bytes`; `None` leaves it to the kernel.
     pub send_buffer_bytes: Option<u32>,

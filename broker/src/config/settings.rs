@@ -5,6 +5,7 @@ use std::{borrow::Cow, collections::BTreeMap, fmt, mem, str::FromStr, time::Dura
 use odradek_security::secret::Secret;
 
 use super::{
+    machine_size::MachineSize,
     mask::Mask,
     problem::{HIDDEN, Problem, place},
     raw::{Entry, Origin},
@@ -19,6 +20,8 @@ pub struct Setting {
     /// Where the value came from.
     pub origin: Origin,
     value: Option<Cow<'static, str>>,
+    /// The default, if it depends on the machine.
+    derived_default: Option<String>,
     /// The overridden values with their origins, highest priority first. The table's default is not
     /// included.
     beneath: Vec<(Origin, Option<Cow<'static, str>>)>,
@@ -37,6 +40,11 @@ impl Setting {
     /// The value as text; `None` when unset, and for secrets.
     pub fn shown_value(&self) -> Option<&str> {
         self.value.as_deref().filter(|_| !self.is_secret())
+    }
+
+    /// The value if the key is not set anywhere.
+    pub fn default_value(&self) -> Option<&str> {
+        self.derived_default.as_deref().or(self.key.default)
     }
 
     /// Each origin that sets the key, with its value, highest priority first. The table's default
@@ -76,6 +84,8 @@ pub struct Settings {
     mask: Mask,
     /// The host of a listener that names none.
     pub(super) host_name: String,
+    /// The machine from which some defaults are derived.
+    pub(super) machine: MachineSize,
 }
 
 impl Settings {
@@ -89,6 +99,7 @@ impl Settings {
                         key,
                         value,
                         origin: Origin::Default,
+                        derived_default: None,
                         beneath: Vec::new(),
                     },
                 )
@@ -100,6 +111,7 @@ impl Settings {
             provided: BTreeMap::new(),
             mask: Mask::default(),
             host_name: "localhost".to_owned(),
+            machine: MachineSize::default(),
         }
     }
 
@@ -168,9 +180,22 @@ impl Settings {
                 key,
                 value,
                 origin: entry.origin,
+                derived_default: None,
                 beneath: Vec::new(),
             },
         );
+    }
+
+    /// Gives a default to a key that has none in the table.
+    pub(super) fn set_default(&mut self, name: &str, default: usize) {
+        let setting = self
+            .by_name
+            .get_mut(name)
+            .expect("the code only names keys of its own table");
+        setting.derived_default = Some(default.to_string());
+        if setting.value.is_none() {
+            (setting.value, setting.origin) = (Some(default.to_string().into()), Origin::Default);
+        }
     }
 
     /// Overrides a key with a dynamic value. The value is ignored if the key is not dynamic or the

@@ -1,4 +1,4 @@
-//! Reads the environment variables and the host name, on which a configuration depends.
+//! Reads the environment variables, the host name and the size of the machine.
 
 use std::{
     collections::BTreeMap,
@@ -11,6 +11,8 @@ use std::{
 
 use odradek_security::secret::Secret;
 
+use super::machine_size::{MachineSize, REQUEST_VARIABLE};
+
 /// The environment and the machine of the broker. The default has no variables.
 #[derive(Debug, Clone, Default)]
 pub struct Surroundings {
@@ -22,6 +24,8 @@ pub struct Surroundings {
     pub variables: BTreeMap<String, Secret>,
     /// The full name of this machine. `None` stands for `localhost`.
     pub host_name: Option<String>,
+    /// The cores and the memory.
+    pub machine: MachineSize,
 }
 
 impl Surroundings {
@@ -38,6 +42,7 @@ impl Surroundings {
             home: env::var_os("HOME"),
             variables: variables.collect(),
             host_name: name.map(|name| full_name(name, &hosts).to_owned()),
+            machine: MachineSize::read(Path::new("/"), env::var(REQUEST_VARIABLE).ok().as_deref()),
         }
     }
 

@@ -53,9 +53,6 @@ use crate::{
     random::Random, replica::Replicas, threads::Threads,
 };
 
-/// Memory for manifests and indexes.
-const INDEX_CACHE_BYTES: usize = 8 << 20;
-
 /// The longest time between two looks at the partitions.
 const TICK_MAX: Duration = Duration::from_secs(2);
 
@@ -95,7 +92,7 @@ impl Tier {
         let bucket = machine
             .store
             .clone()
-            .map(|it| Bucket::new(it, INDEX_CACHE_BYTES));
+            .map(|it| Bucket::new(it, config.memory.tier_transfers / 16));
         let (searches, search_queue) = mpsc::channel(search::QUEUE_MAX);
         Arc::new(Self {
             config: Arc::clone(config),
@@ -150,6 +147,11 @@ impl Tier {
     /// The bucket, or the problem of a broker that lacks `tier.url`.
     fn bucket(&self) -> Result<&Bucket, TierError> {
         self.bucket.as_ref().ok_or(TierError::NoUrl)
+    }
+
+    /// How many transfers of `bytes` each may run at the same time.
+    fn transfers_max(&self, bytes: usize) -> usize {
+        (self.config.memory.tier_transfers / bytes).max(1)
     }
 
     /// The time between two looks at the partitions, and between two attempts after a failure.

@@ -195,18 +195,28 @@ const LISTENERS: &[Key] = &[
 
 const RESOURCES: &[Key] = &[
     key(
+        "memory.budget.bytes",
+        Kind::Long(64 << 20, i64::MAX),
+        None,
+        "Odradek only: the memory from which the broker sizes all its buffers and caches. By \
+         default the container's memory limit, or else its request (`ODRADEK_MEMORY_REQUEST`), or \
+         else a quarter of the machine's RAM.",
+    ),
+    key(
         "num.network.threads",
         Kind::Int(1, 256),
-        Some("2"),
+        None,
         "The number of threads that handle connections and requests. They never block on a disk. \
-         On one or two cores, `1` needs less processor time. Kafka's default is `3`.",
+         Half as many more serve other brokers. By default three quarters of the cores, from 2 to \
+         64. On one or two cores, `1` needs less CPU. Kafka's default is `3`.",
     ),
     key(
         "num.io.threads",
         Kind::Int(1, 256),
-        Some("4"),
+        None,
         "The number of threads that may block on the disk: for appends, flushes and reads outside \
-         the page cache. At most as many more threads copy other brokers. Kafka's default is `8`.",
+         the page cache. At most as many more threads copy other brokers. Kafka's default is `8`. \
+         Here it is one for each core, from 4 to 64.",
     ),
     key(
         "socket.request.max.bytes",
@@ -218,12 +228,12 @@ const RESOURCES: &[Key] = &[
     key(
         "queued.max.request.bytes",
         Kind::Long(-1, i64::MAX),
-        Some("16777216"),
-        "The memory limit for the requests of all connections, in bytes. At the limit, the broker \
-         stops reading from sockets until some requests are answered. It still reads one request \
-         at a time, so a request larger than the limit is served too. Requests and responses \
-         together use about twice the limit, plus one request of `socket.request.max.bytes`. \
-         `-1` means no limit. Kafka's default is `-1`.",
+        None,
+        "The memory for the Produce requests of all clients, in bytes. At the limit, requests \
+         wait in their sockets. A larger request is served too, one at a time. Other requests and \
+         other brokers have memory of their own. By default 3/32 of `memory.budget.bytes`, at \
+         most 256 MiB. `-1`, which is Kafka's default, removes the limits on all requests of \
+         clients.",
     ),
     key(
         "socket.send.buffer.bytes",
@@ -250,9 +260,10 @@ const RESOURCES: &[Key] = &[
         "max.connections",
         POSITIVE,
         Some("2147483647"),
-        "The maximum number of open connections on all listeners together. Further connections are \
-         closed at once. Unlike in Kafka, `0` is not allowed, because nobody could then connect to \
-         change it back.",
+        "The maximum number of open connections of clients on all listeners together. Further \
+         connections are closed. Other brokers do not count. In a cluster, the inter-broker \
+         listener is exempt if clients have another one. Unlike in Kafka, `0` is not allowed, \
+         because nobody could then connect to change it back.",
     )
     .while_running(),
     key(

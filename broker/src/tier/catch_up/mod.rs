@@ -29,8 +29,8 @@ use super::{
     problems::{TierError, Work},
 };
 
-/// The most partitions that read their segment objects at the same time.
-const PARTITIONS_MAX: usize = 8;
+/// The memory that a partition needs while it reads its segment objects.
+const PARTITION_BYTES: usize = 16 << 20;
 
 /// The state that the two stages share.
 #[derive(Default)]
@@ -54,7 +54,7 @@ impl Stages {
         let mut ticks = interval(tier.tick());
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
-            while running.len() < PARTITIONS_MAX
+            while running.len() < tier.transfers_max(PARTITION_BYTES)
                 && let Some(led) = waiting.pop_front()
             {
                 let folder = led.folder();

@@ -29,8 +29,8 @@ use crate::tier::{
     problems::{TierError, Work},
 };
 
-/// The most uploads at the same time. Each needs about 30 MiB of memory.
-const UPLOADS_MAX: usize = 4;
+/// The memory that one upload needs.
+const UPLOAD_BYTES: usize = 30 << 20;
 
 /// A partition with a failure of its own waits this many ticks.
 const TICKS_AFTER_FAILURE: u32 = 10;
@@ -155,7 +155,7 @@ impl Queue {
     async fn work(&self, tier: &Tier) {
         let mut running = FuturesUnordered::new();
         loop {
-            while running.len() < UPLOADS_MAX
+            while running.len() < tier.transfers_max(UPLOAD_BYTES)
                 && let Some((led, due)) = self.begin_next(tier)
             {
                 running.push(async move {

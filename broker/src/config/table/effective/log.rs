@@ -146,10 +146,11 @@ pub(super) const KEYS: &[Key] = &[
     key(
         "log.cleaner.dedupe.buffer.size",
         Kind::Long(1024 * 1024, i64::MAX),
-        Some("134217728"),
+        None,
         "The memory for record keys during compaction, in bytes, for all threads together. Each \
          key needs 24 bytes, and the broker allocates only as much as the keys need. If the keys \
-         of a log do not fit, it is compacted in several passes.",
+         of a log do not fit, it is compacted in several passes. By default 3/64 of \
+         `memory.budget.bytes`, at most 128 MiB.",
     )
     .while_running(),
     key(
@@ -294,9 +295,10 @@ pub(super) const KEYS: &[Key] = &[
     key(
         "num.recovery.threads.per.data.dir",
         POSITIVE,
-        Some("2"),
+        None,
         "How many logs the broker opens and recovers at a time when it starts. It also limits how \
-         many logs are created, deleted or reconfigured at a time.",
+         many logs are created, deleted or reconfigured at a time. By default one for each core, \
+         from 2 to 32.",
     )
     .while_running(),
     key(

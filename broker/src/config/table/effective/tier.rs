@@ -103,9 +103,9 @@ pub(super) const KEYS: &[Key] = &[
     key(
         "tier.cache.bytes",
         Kind::Long(8 << 20, i64::MAX),
-        Some("134217728"),
+        None,
         "Odradek only: the most memory for records that consumers read from the bucket. It is \
-         used only during such reads.",
+         used only during such reads. By default 1/16 of `memory.budget.bytes`, at most 128 MiB.",
     ),
     key(
         "tier.restore.cluster.id",
