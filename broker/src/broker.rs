@@ -35,12 +35,9 @@ use crate::{
     clock::Clock,
     config::{Config, quorum::QuorumRole},
     console::ConsoleService,
-    descriptors,
+    descriptors, heap,
     machine::Machine,
-    network::{
-        Network,
-        listener::{ConnectionLimits, Listener},
-    },
+    network::{Network, listener::Listener},
     node::Node,
     observation::{ListenerAddress, Observed},
     peer::admission,
@@ -63,6 +60,8 @@ pub struct Broker {
     /// This field is first, because it must end before the runtime.
     console: ConsoleService,
     runtime: Runtime,
+    /// Serves followers and other brokers, and changes the roles of partitions.
+    replication: Runtime,
     signals: StopSignals,
     node: Node,
     readiness: Arc<Readiness>,
@@ -97,7 +96,10 @@ impl Broker {
         let (config, descriptors) = (Arc::new(config), descriptors::raise_limit());
         let files_max = file_cache::capacity_for(descriptors);
         let connections_max = descriptors::connections_max(descriptors, files_max);
-        let runtime = start_runtime(&config)?;
+        heap::configure(config.memory.budget);
+        let threads = config.network.worker_threads;
+        let runtime = start_runtime("network", threads)?;
+        let replication = start_runtime("replication", threads.div_ceil(2))?;
         let in_runtime = runtime.enter();
         let mut signals =
             StopSignals::listen().map_err(StartError::system("listen for signals"))?;
@@ -120,7 +122,17 @@ impl Broker {
         );
         let node = runtime.block_on(opened)?;
         let (services, connections) = (&node.services, Tasks::default());
-        let ports = client_ports(services, &connections, connections_max, &addresses);
+        let ports = client_ports(
+            services,
+            &connections,
+            connections_max,
+            &addresses,
+            &replication,
+        );
+        runtime.spawn(heap::trim_regularly(
+            config.memory.budget,
+            Arc::clone(&services.disk),
+        ));
         let readiness = Arc::new(Readiness::default());
         let observed = observed(&node, &ports, &readiness, began);
         let admin = admin
@@ -134,7 +146,13 @@ impl Broker {
         let apart = control
             .as_ref()
             .map_or(&runtime, |control| &control.runtime);
-        let joining = join(&node, &addresses, &controller_address, &readiness, apart);
+        let joining = join(
+            &node,
+            &addresses,
+            &controller_address,
+            &readiness,
+            [apart, &replication],
+        );
         let joined = node.unless_disk_fails(joining);
         runtime.block_on(unless_stopped(joined, &mut signals))?;
         let (open, entrances) = (ports.addresses.subscribe(), ports.entrances.subscribe());
@@ -150,6 +168,7 @@ impl Broker {
         Ok(Self {
             console,
             runtime,
+            replication,
             signals,
             node,
             readiness,
@@ -205,6 +224,7 @@ impl Broker {
         let Self {
             console,
             runtime,
+            replication,
             mut signals,
             node,
             readiness,
@@ -243,6 +263,7 @@ impl Broker {
         }
         disk.stop();
         runtime.shutdown_timeout(STOP_RUNTIME_MAX);
+        replication.shutdown_timeout(STOP_RUNTIME_MAX);
         drop(admin);
         tracing::info!("stopped in {} ms", began.elapsed().as_millis());
     }
@@ -265,12 +286,10 @@ impl Control {
             .build()?;
         let tasks = Tasks::default();
         if let Some(port) = port {
-            let config = &services.config.network;
-            let network = Network::new(config, Arc::clone(services), tasks.stop.clone());
+            let network = Network::new(services, connections_max, None, tasks.stop.clone());
             let _inside = runtime.enter();
-            let limits = limits(services, connections_max);
             let (port, Tasks { tracker, stop }) = (port.move_here()?, tasks.clone());
-            tracker.spawn(port.accept(Arc::clone(&network), limits, tracker.clone(), stop));
+            tracker.spawn(port.accept(Arc::clone(&network), tracker.clone(), stop));
             tracker.spawn(async move { network.trim_memory().await });
         }
         Ok(Some(Self { runtime, tasks }))
@@ -282,12 +301,17 @@ fn client_ports(
     tasks: &Tasks,
     connections_max: usize,
     addresses: &[ListenerAddress],
+    replication: &Runtime,
 ) -> ClientPorts {
-    let config = &services.config.network;
+    let broker_threads = Some(replication.handle().clone());
     ClientPorts {
         services: Arc::clone(services),
-        network: Network::new(config, Arc::clone(services), tasks.stop.clone()),
-        limits: limits(services, connections_max),
+        network: Network::new(
+            services,
+            connections_max,
+            broker_threads,
+            tasks.stop.clone(),
+        ),
         tasks: tasks.clone(),
         addresses: watch::Sender::new(addresses.to_vec()),
         entrances: watch::Sender::default(),
@@ -304,10 +328,10 @@ fn machine(config: &Config, store: Option<Arc<dyn Store>>) -> Machine {
     }
 }
 
-fn start_runtime(config: &Config) -> Result<Runtime, StartError> {
+fn start_runtime(name: &str, threads: usize) -> Result<Runtime, StartError> {
     tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(config.network.worker_threads)
-        .thread_name("network")
+        .worker_threads(threads)
+        .thread_name(name)
         .enable_all()
         .build()
         .map_err(StartError::system("start the network threads"))
@@ -377,7 +401,7 @@ async fn join(
     addresses: &[ListenerAddress],
     controller_address: &str,
     readiness: &Readiness,
-    apart: &Runtime,
+    [apart, replication]: [&Runtime; 2],
 ) -> Result<(), StartError> {
     node.watch_over_others(apart.handle());
     node.enter_static_quorum(apart.handle()).await;
@@ -395,7 +419,7 @@ async fn join(
         }
     }
     readiness.starting("opening the logs");
-    node.join(addresses).await?;
+    node.join(addresses, replication.handle()).await?;
     // The operator takes the word "unfences" as the sign that this process has registered.
     readiness.starting("waiting until the controller unfences this broker");
     node.live(apart.handle());
@@ -425,14 +449,6 @@ fn observed(
         console: Mutex::default(),
         began,
     })
-}
-
-fn limits(services: &Services, connections_max: usize) -> Arc<ConnectionLimits> {
-    ConnectionLimits::new(
-        Arc::clone(services.replicas.live_config()),
-        connections_max,
-        Arc::clone(&services.metrics),
-    )
 }
 
 /// The address for other controllers; empty if there is no listener for them.

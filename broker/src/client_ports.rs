@@ -17,11 +17,7 @@ use crate::{
     config::{Config, listeners::Listener as Configured},
     error_chain::ErrorChain,
     metadata::registration,
-    network::{
-        Network,
-        gate::Gate,
-        listener::{ConnectionLimits, Listener},
-    },
+    network::{Network, gate::Gate, listener::Listener},
     observation::ListenerAddress,
     preflight,
     tasks::Tasks,
@@ -38,7 +34,6 @@ const REOPEN_PAUSE: Duration = Duration::from_secs(10);
 pub(crate) struct ClientPorts {
     pub(crate) services: Arc<Services>,
     pub(crate) network: Arc<Network>,
-    pub(crate) limits: Arc<ConnectionLimits>,
     pub(crate) tasks: Tasks,
     /// The addresses of the open listeners. At first these are the listeners in the file.
     pub(crate) addresses: watch::Sender<Vec<ListenerAddress>>,
@@ -218,10 +213,10 @@ impl ClientPorts {
         listener: Listener,
         bound: SocketAddr,
     ) -> Open {
-        let (network, limits) = (Arc::clone(&self.network), Arc::clone(&self.limits));
+        let network = Arc::clone(&self.network);
         let (tracker, closing) = (&self.tasks.tracker, self.tasks.stop.child_token());
         let gate = Arc::clone(&listener.gate);
-        let accepting = listener.accept(network, limits, tracker.clone(), closing.clone());
+        let accepting = listener.accept(network, tracker.clone(), closing.clone());
         Open {
             configured,
             gate,

@@ -30,6 +30,7 @@
 //! - [`clock`]: the time of day.
 //! - [`random`]: random ids.
 //! - [`descriptors`]: limits of open files and connections.
+//! - [`heap`]: returns freed memory to the system.
 //! - [`newcomers`]: limits of connections that are not authenticated.
 //! - [`certificates`]: reads certificate files again when they change.
 //! - [`token_keys`]: keeps the public keys of an identity provider up to date.
@@ -60,6 +61,8 @@ mod error_chain;
 mod fetch;
 pub mod format;
 mod gauge;
+#[cfg(feature = "process")]
+mod heap;
 pub mod initial_users;
 mod liveness;
 mod machine;

@@ -60,9 +60,6 @@ use crate::{
     voters::InitialVoters,
 };
 
-/// Memory for the positions of batches: enough for the newest 32 GiB of records.
-const POSITIONS_BYTES_MAX: usize = 4 * 1024 * 1024;
-
 /// The time limit for a client's request that is forwarded to the active controller.
 const FORWARDED_TIME_MAX: Duration = Duration::from_mins(1);
 
@@ -202,7 +199,12 @@ impl Node {
     }
 
     /// Registers this broker with its `addresses`, opens the logs, and starts the background work.
-    pub(crate) async fn join(&self, addresses: &[ListenerAddress]) -> Result<(), StartError> {
+    /// Role changes and ISR changes run in `replication`, which clients must not delay.
+    pub(crate) async fn join(
+        &self,
+        addresses: &[ListenerAddress],
+        replication: &Handle,
+    ) -> Result<(), StartError> {
         let (services, background) = (&self.services, &self.background);
         open_logs(services, &self.replicas, &self.dir, addresses).await?;
         if let Some(authorizer) = &services.authorizer {
@@ -219,7 +221,7 @@ impl Node {
             endpoints,
             background.stop.clone(),
         );
-        background.tracker.spawn(following);
+        background.tracker.spawn_on(following, replication);
         let tiering = Arc::clone(&services.tier).run(background.stop.clone());
         background.tracker.spawn(tiering);
         background.tracker.spawn(initial_users::add(
@@ -371,7 +373,7 @@ fn logs(config: &Config, machine: &Machine, dir: &Arc<LogDir>, files_max: usize)
 fn log_context(config: &Config, dir: &LogDir, files_max: usize) -> LogContext {
     LogContext {
         files: FileCache::new(Arc::clone(dir.disk()), files_max),
-        positions: Arc::new(PositionBudget::new(POSITIONS_BYTES_MAX)),
+        positions: Arc::new(PositionBudget::new(config.memory.batch_positions)),
         producers: ProducerLimits {
             expiration_ms: config.storage.producer_expiration.as_millis() as i64,
             ..ProducerLimits::default()
@@ -446,7 +448,7 @@ fn start_services(
         quotas: Quotas::new(metadata.watch(), config.quotas, &machine.random, registry),
         metadata,
         documents: OnceLock::new(),
-        fetch_sessions: SessionCache::new(config.fetch.sessions_max, machine.random.clone()),
+        fetch_sessions: fetch_sessions(config, machine),
         authorizer: config.authorization.as_ref().map(Authorizer::new),
         failed_logins: LogLimiter::default(),
         refused_transactions: KeyedLogLimiter::default(),
@@ -457,6 +459,11 @@ fn start_services(
         random: machine.random.clone(),
     });
     Ok((services, manager))
+}
+
+fn fetch_sessions(config: &Config, machine: &Machine) -> SessionCache {
+    SessionCache::new(config.fetch.sessions_max, machine.random.clone())
+        .within(config.memory.fetch_sessions)
 }
 
 fn forwarding(metadata: &MetadataHandle, dialler: Dialler) -> ActiveController {

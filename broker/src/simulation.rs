@@ -35,7 +35,7 @@ use crate::{
     config::{Config, listeners::Listener},
     format::{self, FormatError, FormatOptions},
     machine::Machine,
-    network::in_memory,
+    network::{self, in_memory},
     node::Node,
     observation::ListenerAddress,
     random::Random,
@@ -183,7 +183,7 @@ impl SimulatedBroker {
                 node.wait_until_admitted().await;
             }
             node.watch_over_others(&Handle::current());
-            node.join(&addresses).await?;
+            node.join(&addresses, &Handle::current()).await?;
             node.live(&Handle::current());
             node.may_serve().await?;
             node.services.tier.wait_until_open().await;
@@ -353,8 +353,8 @@ fn accept(
     listener: &str,
     mut port: mpsc::Receiver<DuplexStream>,
 ) {
-    let (services, listener) = (Arc::clone(services), Arc::from(listener));
-    let Tasks { tracker, stop } = connections;
+    let (Tasks { tracker, stop }, listener) = (connections, Arc::from(listener));
+    let network = network::Network::new(services, usize::MAX, None, stop.clone());
     let (each, stop) = (tracker.clone(), stop.clone());
     tracker.spawn(async move {
         let mut id = 0;
@@ -362,10 +362,10 @@ fn accept(
             id += 1;
             let peer = SocketAddr::from((Ipv4Addr::LOCALHOST, 1));
             let info = ConnectionInfo::new(id, peer, Arc::clone(&listener), None, None);
-            let (services, stop) = (Arc::clone(&services), stop.clone());
+            let (network, stop) = (Arc::clone(&network), stop.clone());
             // Requests to the metadata quorum may need random numbers.
             each.spawn(seeded(id, async move {
-                let serving = in_memory::serve(services, info, stream);
+                let serving = in_memory::serve(network, info, stream);
                 stop.run_until_cancelled(serving).await;
             }));
         }

@@ -232,7 +232,7 @@ async fn connect_from(address: Ipv4Addr, port: u16) -> TcpStream {
 /// More bytes of requests at once than the broker will hold: they wait in their sockets.
 #[tokio::test(flavor = "multi_thread")]
 async fn more_produce_requests_than_memory_wait_their_turn() {
-    let broker = Broker::start();
+    let broker = Broker::start_with(&[("memory.budget.bytes", "134217728")]);
     create_topic(&broker, "crowd", 8, &[]).await;
     let mut wire = Wire::connect(&broker);
     let id = topic_id(&mut wire, "crowd");

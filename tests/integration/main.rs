@@ -4,6 +4,7 @@
 mod admin;
 mod administration;
 mod administration_views;
+mod backpressure;
 mod bad_input;
 mod bucket;
 mod cli;

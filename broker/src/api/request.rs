@@ -22,9 +22,6 @@ const SYNC_GROUP_BYTES_MAX: usize = 16 * 1024 * 1024;
 const STRUCTURE_BYTES_MAX: usize =
     STRUCTURED_REQUEST_BYTES_MAX * Decoder::ELEMENT_BYTES_PER_FRAME_BYTE;
 
-/// A request up to this size needs less memory than its connection.
-const SMALL_REQUEST_BYTES: usize = 4 * 1024;
-
 /// The size limit in bytes for a request with this API key.
 pub(crate) fn request_bytes_max(api_key: i16, configured_max: usize) -> usize {
     if [ApiKey::Produce, ApiKey::QuorumMessage]
@@ -65,6 +62,18 @@ pub(crate) enum Kind {
     Membership,
     /// Everything else.
     Other,
+}
+
+impl Kind {
+    /// The kind of a request with this API key.
+    pub(crate) fn of(api_key: i16) -> Self {
+        match ApiKey::try_from(api_key) {
+            Ok(ApiKey::Produce) => Self::Produce,
+            Ok(ApiKey::Fetch | ApiKey::ShareFetch) => Self::Fetch,
+            Ok(ApiKey::JoinGroup | ApiKey::SyncGroup) => Self::Membership,
+            _ => Self::Other,
+        }
+    }
 }
 
 impl Request {
@@ -119,12 +128,7 @@ impl Request {
 
     /// How the connection schedules this request. See [`Kind`].
     pub(crate) fn kind(&self) -> Kind {
-        match self.header.api_key {
-            ApiKey::Produce => Kind::Produce,
-            ApiKey::Fetch | ApiKey::ShareFetch => Kind::Fetch,
-            ApiKey::JoinGroup | ApiKey::SyncGroup => Kind::Membership,
-            _ => Kind::Other,
-        }
+        Kind::of(self.header.api_key.number())
     }
 
     /// The size of the request body in bytes.
@@ -132,15 +136,39 @@ impl Request {
         self.frame.len() - self.body_at
     }
 
-    /// The memory that the decoded request may use while it is in flight. It is 0 for Produce,
-    /// whose records were counted on arrival. It is also 0 for Fetch and JoinGroup, which drop the
-    /// request before they wait.
-    pub(crate) fn structure_bytes(&self) -> usize {
-        if self.kind() == Kind::Other && SMALL_REQUEST_BYTES < self.bytes() {
-            self.bytes() * Decoder::ELEMENT_BYTES_PER_FRAME_BYTE
-        } else {
-            0
-        }
+    /// Whether the response may be far larger than the request, and running the request again does
+    /// no harm. Such a response need not be kept while there is no memory for it.
+    pub(crate) fn is_repeatable(&self) -> bool {
+        matches!(
+            self.header.api_key,
+            ApiKey::Metadata
+                | ApiKey::OffsetFetch
+                | ApiKey::ListGroups
+                | ApiKey::ListTransactions
+                | ApiKey::ListConfigResources
+                | ApiKey::ListPartitionReassignments
+                | ApiKey::DescribeAcls
+                | ApiKey::DescribeClientQuotas
+                | ApiKey::DescribeConfigs
+                | ApiKey::DescribeGroups
+                | ApiKey::DescribeLogDirs
+                | ApiKey::DescribeProducers
+                | ApiKey::DescribeShareGroupOffsets
+                | ApiKey::DescribeTopicPartitions
+                | ApiKey::DescribeTransactions
+                | ApiKey::DescribeUserScramCredentials
+                | ApiKey::ConsumerGroupDescribe
+                | ApiKey::ShareGroupDescribe
+        )
+    }
+
+    /// Whether a broker would send this request to open a connection. The client id proves nothing.
+    /// It only lets a client be refused at its first request.
+    pub(crate) fn may_introduce_broker(&self) -> bool {
+        use ApiKey::{ApiVersions, PeerHello, SaslAuthenticate, SaslHandshake};
+        let client_id = self.header.client_id.as_deref().unwrap_or_default();
+        client_id.starts_with("broker-")
+            && [ApiVersions, SaslHandshake, SaslAuthenticate, PeerHello].contains(&self.api_key())
     }
 
     /// Decodes the body. Trailing bytes are ignored, as in Kafka.

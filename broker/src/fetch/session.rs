@@ -3,7 +3,7 @@
 //!
 //! **Invariants:** a session's epoch counts its requests, 1, 2, …, `i32::MAX`, 1, …; a request with
 //! any other epoch changes nothing. A session's lock is never taken while the cache's lock is held.
-//! All sessions together have at most [`PARTITIONS_MAX`] partitions, whatever clients request.
+//! All sessions together stay within their share of the memory budget, whatever clients request.
 //!
 //! A follower always gets a session. The limits on slots and partitions apply only to clients,
 //! because the cluster decides the number of followers and their partitions. A follower can end the
@@ -27,9 +27,8 @@ use crate::{gauge::Gauge, random::Random};
 /// Kafka's `min.incremental.fetch.session.eviction.ms`.
 const EVICTION_IDLE_MS_MIN: i64 = 120_000;
 
-/// The maximum number of partitions in all sessions: about 60 MB. A session that would exceed it is
-/// closed. Its client then sends full fetch requests, which are still served.
-const PARTITIONS_MAX: usize = 100_000;
+/// The memory for one partition of a session.
+const PARTITION_BYTES: usize = 600;
 
 /// In a request: "no session", or with an id "end this session and answer in full".
 pub(crate) const FINAL_EPOCH: i32 = -1;
@@ -106,6 +105,7 @@ pub(crate) struct Opened {
 pub(crate) struct SessionCache {
     sessions: Mutex<Sessions>,
     slots: usize,
+    partitions_max: usize,
     random: Random,
     /// The number of fetches that wait for records, with or without a session.
     waiting: AtomicUsize,
@@ -174,8 +174,18 @@ impl SessionCache {
         Self {
             sessions: Mutex::default(),
             slots,
+            partitions_max: usize::MAX,
             random,
             waiting: AtomicUsize::new(0),
+        }
+    }
+
+    /// Limits the memory of the clients' sessions. A session that would exceed it is closed. Its
+    /// client then sends full fetch requests, which are still served.
+    pub(crate) fn within(self, bytes_max: usize) -> Self {
+        Self {
+            partitions_max: bytes_max / PARTITION_BYTES,
+            ..self
         }
     }
 
@@ -264,7 +274,7 @@ impl SessionCache {
         }
         let before = session.partitions.load(Ordering::Relaxed);
         let after = sessions.partitions - before + partitions;
-        let removed = if PARTITIONS_MAX < after {
+        let removed = if self.partitions_max < after {
             sessions.remove(session.id)
         } else {
             sessions.partitions = after;
@@ -424,7 +434,8 @@ mod tests {
 
     #[test]
     fn sessions_that_follow_too_much_together_are_ended_one_by_one() {
-        let cache = SessionCache::new(10, Random::System);
+        const PARTITIONS_MAX: usize = 1000;
+        let cache = SessionCache::new(10, Random::System).within(PARTITIONS_MAX * PARTITION_BYTES);
         let open = || {
             cache
                 .open(SessionId(0), INITIAL_EPOCH, true, None, 0)

@@ -1,11 +1,7 @@
 //! A pool of reusable buffers for incoming requests.
 //!
 //! A new large buffer costs a page fault for each 4 KiB; a reused one costs nothing. So buffers
-//! return here on drop, up to [`RETAINED_BYTES_MAX`]. Buffers that stay unused for a while are
-//! returned to the operating system.
-//!
-//! Small sizes grow in big steps, because a small buffer is soon outgrown. Large sizes grow in
-//! small steps, because their unused space is expensive.
+//! return here on drop, up to a limit. Buffers that stay unused for a while are freed.
 
 use std::{
     sync::{Arc, Weak},
@@ -15,27 +11,16 @@ use std::{
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// The buffer sizes in the pool. A connection that has begun a request needs at least the smallest.
-/// The largest are for producers that send a megabyte per partition in one request.
-const SIZES: [usize; 9] = {
-    const KIB: usize = 1 << 10;
-    const MIB: usize = 1 << 20;
-    [
-        4 * KIB,
-        16 * KIB,
-        64 * KIB,
-        256 * KIB,
-        MIB,
-        2 * MIB,
-        4 * MIB,
-        8 * MIB,
-        16 * MIB,
-    ]
+/// The buffer sizes in the pool: 1 KiB, 1.5 KiB, 2 KiB, 3 KiB and so on, so that at most a third of
+/// a buffer is unused. 16 MiB is for producers that send a megabyte per partition in one request.
+const SIZES: [usize; 29] = {
+    let (mut sizes, mut number) = ([0; 29], 0);
+    while number < sizes.len() {
+        sizes[number] = (2 + number % 2) << (9 + number / 2);
+        number += 1;
+    }
+    sizes
 };
-
-/// The maximum total size of unused buffers: enough for the in-flight requests of a few busy
-/// producers. An idle broker keeps none.
-const RETAINED_BYTES_MAX: usize = 24 << 20;
 
 /// How long a buffer may stay unused.
 const UNUSED_MAX: Duration = Duration::from_secs(10);
@@ -44,6 +29,7 @@ const UNUSED_MAX: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 pub(crate) struct BufferPool {
     shelves: Mutex<Shelves>,
+    retained_bytes_max: usize,
     /// Notified when a buffer enters an empty pool, to start the timer of [`BufferPool::trim`].
     filled: Notify,
     myself: Weak<Self>,
@@ -71,10 +57,11 @@ pub(crate) struct Buffer {
 }
 
 impl BufferPool {
-    /// An empty pool.
-    pub(crate) fn new() -> Arc<Self> {
+    /// An empty pool that keeps at most `retained_bytes_max` of unused buffers.
+    pub(crate) fn new(retained_bytes_max: usize) -> Arc<Self> {
         Arc::new_cyclic(|myself| Self {
             shelves: Mutex::default(),
+            retained_bytes_max,
             filled: Notify::new(),
             myself: Weak::clone(myself),
         })
@@ -98,6 +85,13 @@ impl BufferPool {
             filled: 0,
             pool,
         }
+    }
+
+    /// The smallest buffer that holds `bytes`, filled with them.
+    pub(crate) fn copy(&self, bytes: &[u8]) -> Buffer {
+        let mut buffer = self.take(bytes.len());
+        buffer.append(bytes);
+        buffer
     }
 
     /// Frees buffers that were unused for [`UNUSED_MAX`], in an endless loop. Sleeps without a
@@ -124,7 +118,7 @@ impl BufferPool {
             return;
         };
         let mut shelves = self.shelves.lock();
-        if RETAINED_BYTES_MAX < shelves.retained_bytes + bytes.len() {
+        if self.retained_bytes_max < shelves.retained_bytes + bytes.len() {
             return;
         }
         let was_empty = shelves.retained_bytes == 0;
@@ -210,12 +204,15 @@ impl Drop for Buffer {
     }
 }
 
+/// The capacity of the buffer that [`BufferPool::take`] returns for `size`.
+pub(crate) fn capacity_for(size: usize) -> usize {
+    shelf_for(size).map_or(size, |(_, rounded)| rounded)
+}
+
 /// The shelf with the smallest buffers of at least `size` bytes, and their size.
 fn shelf_for(size: usize) -> Option<(usize, usize)> {
-    SIZES
-        .into_iter()
-        .enumerate()
-        .find(|&(_, kept)| size <= kept)
+    let number = SIZES.partition_point(|kept| *kept < size);
+    Some((number, *SIZES.get(number)?))
 }
 
 fn zeroed(size: usize) -> Box<[u8]> {
@@ -226,19 +223,20 @@ fn zeroed(size: usize) -> Box<[u8]> {
 mod tests {
     use std::sync::Arc;
 
-    use super::{BufferPool, RETAINED_BYTES_MAX, SIZES, UNUSED_MAX};
+    use super::{BufferPool, SIZES, UNUSED_MAX};
 
+    const RETAINED_BYTES_MAX: usize = 24 << 20;
     const SMALLEST: usize = SIZES[0];
 
     #[test]
     fn sizes_are_rounded_up_and_huge_ones_are_exact() {
-        let pool = BufferPool::new();
+        let pool = BufferPool::new(RETAINED_BYTES_MAX);
         for (asked, given) in [
             (1, SMALLEST),
             (SMALLEST, SMALLEST),
-            (SMALLEST + 1, 4 * SMALLEST),
+            (SMALLEST + 1, SMALLEST / 2 * 3),
             (1 << 20, 1 << 20),
-            (5 << 20, 8 << 20),
+            (5 << 20, 6 << 20),
             (17 << 20, 17 << 20),
         ] {
             assert_eq!(pool.take(asked).capacity(), given);
@@ -247,7 +245,7 @@ mod tests {
 
     #[test]
     fn a_dropped_buffer_is_used_again_and_what_is_kept_is_bounded() {
-        let pool = BufferPool::new();
+        let pool = BufferPool::new(RETAINED_BYTES_MAX);
         let mut buffer = pool.take(SMALLEST);
         buffer.append(b"abc");
         assert_eq!(buffer.filled(), b"abc");
@@ -264,7 +262,7 @@ mod tests {
 
     #[test]
     fn appending_stops_at_the_end_of_the_buffer() {
-        let mut buffer = BufferPool::new().take(SMALLEST);
+        let mut buffer = BufferPool::new(RETAINED_BYTES_MAX).take(SMALLEST);
         buffer.append(&vec![7; SMALLEST + 100]);
         assert_eq!(buffer.filled(), vec![7; SMALLEST]);
         assert!(buffer.unfilled(1).is_empty());
@@ -272,7 +270,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn unused_buffers_are_freed_after_a_while() {
-        let pool = BufferPool::new();
+        let pool = BufferPool::new(RETAINED_BYTES_MAX);
         let trimmer = tokio::spawn({
             let pool = Arc::clone(&pool);
             async move { pool.trim().await }

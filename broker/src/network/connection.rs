@@ -5,10 +5,10 @@
 //! flight, so that a long poll ends when its client disconnects.
 //!
 //! **Invariants:** an idle connection holds no buffer, and one timer that fires once per
-//! `connections.max.idle.ms`. A connection reads ahead by at most one request that must wait.
+//! `connections.max.idle.ms`. Once its peer has shown to be a broker, a connection uses the memory
+//! of brokers, and their threads as soon as there are many clients.
 
 use std::{
-    convert::Infallible,
     future::pending,
     io,
     pin::pin,
@@ -18,18 +18,20 @@ use std::{
 
 use odradek_protocol::frame::FrameError;
 use tokio::{
+    runtime::Handle,
     task::coop,
     time::{Instant, sleep_until, timeout_at},
 };
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    api::{self, Answer, CloseConnection, Request, context::ConnectionInfo},
+    api::{self, CloseConnection, EncodedResponse, Request, context::ConnectionInfo},
     error_chain::ErrorChain,
     network::{
-        Network,
-        frame_reader::FrameReader,
-        memory_budget::Charge,
+        Network, Resources,
+        budgets::FREE_RESPONSE_BYTES,
+        connection_limits::{Admission, Limit},
+        frame_reader::{FrameReader, Input},
         pipeline::{Answered, Pipeline},
         response_writer::{ResponseWriter, WriteError},
         transport::Transport,
@@ -50,6 +52,9 @@ pub(crate) struct Connection {
     transport: Arc<Transport>,
     /// The slot of an unauthenticated client. `None` after login, or if no login is needed.
     place: Option<Place>,
+    admission: Admission,
+    /// Whether the connection runs on the threads for brokers.
+    has_moved: bool,
     reader: FrameReader,
     pipeline: Pipeline,
     writer: ResponseWriter,
@@ -70,6 +75,8 @@ enum Closed {
     Idle,
     #[error("the client took too long to log in")]
     NotLoggedIn,
+    #[error("{} is reached", .0.name)]
+    OverLimit(Limit),
     #[error("the client could not log in")]
     LoginFailed,
     #[error("a request stopped arriving, or came too slowly")]
@@ -91,13 +98,19 @@ impl Connection {
         info: ConnectionInfo,
         transport: Transport,
         place: Option<Place>,
+        admission: Admission,
     ) -> Self {
+        if let Some(bytes) = network.unsent_bytes_max() {
+            transport.limit_unsent(bytes);
+        }
         let transport = Arc::new(transport);
         let bytes_max = place.as_ref().map(|_| network.newcomer_request_bytes_max);
         Self {
             network,
             info: Arc::new(info),
             place,
+            admission,
+            has_moved: false,
             reader: FrameReader::new(bytes_max),
             pipeline: Pipeline::default(),
             writer: ResponseWriter::new(Arc::clone(&transport)),
@@ -108,53 +121,87 @@ impl Connection {
     }
 
     /// Serves the connection until it ends, or until `closing` is cancelled.
-    pub(crate) async fn serve(mut self, closing: &CancellationToken) {
-        let Err(closed) = self.exchange(closing).await;
-        self.transport.say_goodbye();
-        self.log(&closed);
+    pub(crate) async fn serve(mut self: Box<Self>, closing: CancellationToken) {
+        let threads = match self.exchange(&closing).await {
+            Ok(threads) => threads,
+            Err(closed) => return self.close(&closed),
+        };
+        let moved = threads.spawn(async move {
+            match self.move_here() {
+                Ok(mut moved) => {
+                    let ended = moved.exchange(&closing).await;
+                    moved.close(&ended.expect_err("a connection moves only once"));
+                }
+                Err(error) => tracing::warn!("move a connection of a broker: {error}"),
+            }
+        });
+        // The runtime has reported a panic already.
+        let _ = moved.await;
     }
 
-    async fn exchange(&mut self, closing: &CancellationToken) -> Result<Infallible, Closed> {
+    /// Moves an idle connection to the current runtime.
+    fn move_here(self) -> io::Result<Self> {
+        drop(self.writer);
+        let transport = Arc::into_inner(self.transport).ok_or(io::ErrorKind::ResourceBusy)?;
+        let transport = Arc::new(transport.move_here()?);
+        Ok(Self {
+            writer: ResponseWriter::new(Arc::clone(&transport)),
+            transport,
+            has_moved: true,
+            ..self
+        })
+    }
+
+    /// Runs until the connection ends, or has to go on in the runtime that it returns.
+    async fn exchange(&mut self, closing: &CancellationToken) -> Result<Handle, Closed> {
         let network = Arc::clone(&self.network);
-        let (resources, budget) = (&network.resources, &network.resources.budget);
         let mut stopping = pin!(closing.cancelled());
         let mut alarm = pin!(sleep_until(self.last_active + NEVER));
         loop {
-            self.start_requests()?;
-            let shortage = budget.shortage();
-            let is_short = budget.is_short();
-            let deadline = self.deadline(is_short);
+            let is_broker = matches!(self.admission, Admission::Broker);
+            if is_broker
+                && !self.has_moved
+                && self.pipeline.is_empty()
+                && let Some(threads) = network.threads_for_brokers()
+            {
+                return Ok(threads.clone());
+            }
+            let resources = if is_broker {
+                &network.brokers
+            } else {
+                &network.clients
+            };
+            self.start_requests(resources)?;
+            let deadline = self.deadline(resources);
             if deadline < alarm.deadline() {
                 alarm.as_mut().reset(deadline);
             }
-            let has_room = self.has_room();
             // A peer may have sent records with acks=0 before it closed its side. So the close of a
             // muted or busy connection counts only after everything before it was read.
-            let is_watched =
-                self.muted_until.is_none() && (has_room || self.pipeline.may_be_abandoned());
+            let is_watched = self.muted_until.is_none()
+                && (!self.reader.is_behind() || self.pipeline.may_be_abandoned());
             tokio::select! {
                 biased; // Stop first, then make room by answering before taking more in.
-                () = &mut stopping => return self.drain(Closed::Stopping).await,
-                answered = self.pipeline.next() => self.answer(answered?).await?,
-                () = budget.no_longer_overdrawn(), if self.pipeline.waits_for_memory() => {}
+                () = &mut stopping => return self.drain(resources).await.and(Err(Closed::Stopping)),
+                answered = self.pipeline.next() => self.answer(answered?, resources).await?,
                 () = lost(self.place.as_ref()) => return Err(Closed::NotLoggedIn),
+                limit = self.admission.expired() => return Err(Closed::OverLimit(limit)),
                 () = unmuted(self.muted_until) => self.last_active = Instant::now(),
-                read = self.reader.fill(&self.transport, resources, has_room),
-                    if is_watched => match read? {
-                    0 => return self.drain(Closed::ByPeer).await,
-                    _ => self.last_active = Instant::now(),
-                },
+                input = self.reader.fill(&self.transport, resources), if is_watched => {
+                    if input? == Input::Ended {
+                        return self.drain(resources).await.and(Err(Closed::ByPeer));
+                    }
+                    self.last_active = Instant::now();
+                }
                 () = &mut alarm => {
                     // The deadline may have moved since the timer was set.
-                    let deadline = self.deadline(budget.is_short());
+                    let deadline = self.deadline(resources);
                     if deadline <= Instant::now() {
                         let amid_frame = self.reader.is_amid_frame();
                         return Err(if amid_frame { Closed::RequestStalled } else { Closed::Idle });
                     }
                     alarm.as_mut().reset(deadline);
                 }
-                // A memory shortage shortens the deadline of an arriving frame.
-                () = shortage, if !is_short && self.reader.is_amid_frame() => {}
             }
             // A burst of small requests must not starve other tasks.
             coop::consume_budget().await;
@@ -162,61 +209,72 @@ impl Connection {
     }
 
     /// Starts the requests that have arrived, as many as may run concurrently.
-    fn start_requests(&mut self) -> Result<(), Closed> {
+    fn start_requests(&mut self, resources: &Resources) -> Result<(), Closed> {
+        let (services, budgets) = (&self.network.services, &resources.budgets);
         loop {
-            let overdrawn = self.network.resources.budget.is_overdrawn();
-            self.pipeline.start(overdrawn, |request| {
-                let answer = api::start(&self.network.services, &self.info, request)?;
-                Ok(match request.structure_bytes() {
-                    0 => answer,
-                    bytes => charged(answer, self.network.resources.budget.charge(bytes)),
-                })
-            })?;
-            let has_waiting = &self.info.has_waiting_request;
-            has_waiting.store(self.pipeline.has_waiting(), Ordering::Relaxed);
             // A request that has begun to arrive is read to its end, to free its memory.
             let is_amid_frame = self.reader.is_amid_frame();
             self.muted_until = self.info.mute.until().filter(|_| !is_amid_frame);
-            if self.muted_until.is_some() || !self.has_room() {
+            if self.muted_until.is_some() {
                 return Ok(());
             }
-            let Some(frame) = self.reader.take_frame(&self.network.resources)? else {
+            let may_start = |kind| self.pipeline.may_start(kind, budgets);
+            let frame = self.reader.take_frame(resources, may_start)?;
+            let has_waiting = &self.info.has_waiting_request;
+            has_waiting.store(self.reader.is_behind(), Ordering::Relaxed);
+            let Some(frame) = frame else {
                 return Ok(());
             };
             let request = match &self.info.sasl {
                 Some(sasl) if sasl.expects_bare_message() => Request::bare_sasl(frame.bytes),
                 _ => Request::parse(&frame.bytes)?,
             };
-            self.network
-                .services
-                .metrics
-                .request(request.api_key())
-                .received();
-            self.pipeline.push(request, frame.turn);
+            if let Admission::Probation(_, limit) = self.admission
+                && !request.may_introduce_broker()
+            {
+                return Err(Closed::OverLimit(limit));
+            }
+            services.metrics.request(request.api_key()).received();
+            let start = |request: &_| api::start(services, &self.info, request);
+            self.pipeline
+                .start(request, frame.reservation, budgets, start)?;
         }
     }
 
     /// Sends a response, together with the following responses that are ready.
-    async fn answer(&mut self, first: Answered) -> Result<(), Closed> {
+    async fn answer(&mut self, first: Answered, resources: &Resources) -> Result<(), Closed> {
         let mut next = Some(Ok(first));
         while let Some(answered) = next {
             let Answered {
                 api_key,
                 began,
-                response,
-                turn,
+                mut response,
+                reservation,
+                repeatable,
             } = answered?;
+            if let Some(large) = response.take_if(|it| FREE_RESPONSE_BYTES < it.frame.bytes.len()) {
+                response = Box::pin(self.reserve_for(large, repeatable, resources)).await?;
+            }
             let metrics = &self.network.services.metrics;
             metrics.request(api_key).answered(began.elapsed());
             if let Some(response) = response {
                 for error in &response.frame.errors {
                     metrics.error(api_key, *error);
                 }
-                self.writer.queue(response, turn, &self.network.resources)?;
+                self.writer.queue(response)?;
+            }
+            if let Some(reservation) = reservation {
+                self.writer.hold(reservation);
             }
             next = self.pipeline.next_if_ready();
         }
-        self.writer.flush(&self.network.resources).await?;
+        self.writer
+            .flush(resources, self.reader.holds_up_others())
+            .await?;
+        if self.info.broker.get().is_some() && !matches!(self.admission, Admission::Broker) {
+            self.admission = Admission::Broker;
+            self.transport.limit_unsent(0);
+        }
         self.last_active = Instant::now();
         if let Some(sasl) = &self.info.sasl {
             if sasl.has_failed() {
@@ -230,34 +288,52 @@ impl Connection {
         Ok(())
     }
 
-    /// Briefly waits for the in-flight requests that still matter, responds, and closes.
+    /// Reserves the memory of a large response. If that needs a wait, the response is dropped, and
+    /// built again afterwards. A response that cannot be built again is only counted: the size of
+    /// its request, its session or its group bounds it.
+    async fn reserve_for(
+        &mut self,
+        response: EncodedResponse,
+        repeatable: Option<Request>,
+        resources: &Resources,
+    ) -> Result<Option<EncodedResponse>, Closed> {
+        let (budget, bytes) = (&resources.budgets.responses, response.frame.bytes.len());
+        let Some(request) = repeatable else {
+            self.writer.hold(budget.charge(bytes));
+            return Ok(Some(response));
+        };
+        let priority = self.writer.priority(bytes);
+        if let Some(reservation) = budget.try_reserve(bytes, priority) {
+            self.writer.hold(reservation);
+            return Ok(Some(response));
+        }
+        drop(response);
+        let reserving = Arc::clone(budget).reserve(bytes, priority);
+        let reserved = self.network.stopping.run_until_cancelled(reserving).await;
+        self.writer.hold(reserved.ok_or(Closed::Stopping)?);
+        Ok(api::start(&self.network.services, &self.info, &request)?.await?)
+    }
+
+    /// Briefly waits for the in-flight requests that still matter, and responds.
     ///
     /// A peer that closed its side may still read, so it gets its responses. But waiting fetches
     /// are dropped, because most such peers are gone.
-    async fn drain(&mut self, closed: Closed) -> Result<Infallible, Closed> {
+    async fn drain(&mut self, resources: &Resources) -> Result<(), Closed> {
         let deadline = Instant::now() + DRAIN_MAX;
         while !self.pipeline.may_be_abandoned() {
             let Ok(answered) = timeout_at(deadline, self.pipeline.next()).await else {
                 break;
             };
-            self.answer(answered?).await?;
-            if matches!(closed, Closed::ByPeer) {
-                self.start_requests()?;
-            }
+            self.answer(answered?, resources).await?;
         }
-        Err(closed)
-    }
-
-    /// One connection may have half of the memory budget in flight.
-    fn has_room(&self) -> bool {
-        self.pipeline
-            .has_room(self.network.resources.budget.bytes_max() / 2)
+        Ok(())
     }
 
     /// The time at which the connection times out: as idle, or because its request has stalled.
-    fn deadline(&self, memory_is_short: bool) -> Instant {
+    fn deadline(&self, resources: &Resources) -> Instant {
         let idle_timeout = if let Some(pace) = self.reader.pace() {
-            return pace.deadline(self.network.resources.stall_timeout, memory_is_short);
+            let others_wait = self.reader.holds_up_others();
+            return pace.deadline(Instant::now(), resources.stall_timeout, others_wait);
         } else if self.pipeline.is_empty() && !self.reader.is_amid_frame() {
             self.network.idle_timeout
         } else {
@@ -266,9 +342,11 @@ impl Connection {
         self.muted_until.unwrap_or(self.last_active) + idle_timeout.unwrap_or(NEVER)
     }
 
-    fn log(&self, closed: &Closed) {
+    fn close(&self, closed: &Closed) {
+        self.transport.say_goodbye();
         let (peer, connection) = (self.info.peer, self.info.id);
         match closed {
+            Closed::OverLimit(limit) => self.network.refuse(peer, *limit),
             Closed::Write(error) if error.is_peer_gone() => {
                 tracing::debug!(%peer, connection, "the client left before its answer");
             }
@@ -301,13 +379,4 @@ async fn unmuted(muted_until: Option<Instant>) {
         Some(until) => sleep_until(until).await,
         None => pending().await,
     }
-}
-
-/// Holds the charge on the memory budget until the response is ready.
-fn charged(answer: Answer, charge: Charge) -> Answer {
-    Box::pin(async move {
-        let response = answer.await;
-        drop(charge);
-        response
-    })
 }

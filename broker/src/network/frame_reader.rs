@@ -1,37 +1,33 @@
 //! Reads a socket's bytes and splits them into request frames.
 //!
-//! **Invariants:**
-//! - Memory depends on the bytes received, never on a declared length. A partial request holds at
-//!   most four times its received bytes, or 4 KiB; sixteen times after 64 KiB have arrived.
-//! - A connection between two requests holds no buffer.
-//! - A byte is copied at most once on average: small requests into a buffer of their size, large
-//!   ones when they outgrow a buffer.
+//! The head of a frame tells its length and its API. The rest stays in the socket until the request
+//! may start and has reserved [all the memory that it needs](super::budgets).
 //!
-//! The reader looks only at a frame's API key, which decides the frame's maximum length.
+//! **Invariants:**
+//! - A declared length reserves nothing before [`FREE_REQUEST_BYTES`] have arrived.
+//! - A request that waits, for earlier requests or for memory, holds no reservation.
+//! - A connection between two requests holds no buffer.
 
-use std::{io, mem};
+use std::{io, mem, sync::Arc};
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use odradek_protocol::frame::{self, FrameError, LENGTH_PREFIX_LEN};
 use tokio::{io::Interest, net::TcpStream, task::yield_now, time::Instant};
 
 use crate::{
-    api,
+    api::{self, Kind},
     network::{
         Resources,
-        buffer_pool::Buffer,
-        memory_budget::{Charge, Turn},
-        pace::Pace,
+        budgets::{FREE_REQUEST_BYTES, Until},
+        buffer_pool::{self, Buffer},
+        memory_budget::{Priority, Reservation},
+        pace::{Pace, Rating},
         transport::Transport,
     },
 };
 
-/// This many bytes of a request are read even while the memory budget is used up, so that small
-/// requests always get through. Each connection with a partial request costs this much.
-pub(crate) const FREE_BYTES: usize = 4 * 1024;
-
-/// The buffer size for the first read of a request. If the buffer is less than a quarter full after
-/// the read, the bytes move to a smaller buffer.
+/// The size of a request's first read, while there is memory to read ahead.
 const FIRST_READ_BYTES: usize = 64 * 1024;
 
 /// One request as it arrived, without the length prefix.
@@ -39,46 +35,113 @@ const FIRST_READ_BYTES: usize = 64 * 1024;
 pub(crate) struct Frame {
     /// The bytes; they return to the pool when the last slice of them is dropped.
     pub(crate) bytes: Bytes,
-    /// The right to exceed the memory budget, if the request needed it. Kept until the response is
-    /// sent.
-    pub(crate) turn: Option<Turn>,
+    /// To be kept until the response is sent.
+    pub(crate) reservation: Option<Reservation>,
+}
+
+impl Frame {
+    /// A frame of `bytes`, which begin with the length prefix.
+    pub(crate) fn new<B>(bytes: B, reserved: Option<(Reservation, Until)>) -> Self
+    where
+        B: AsRef<[u8]> + Send + 'static,
+    {
+        struct Owner<B> {
+            bytes: B,
+            _reservation: Option<Reservation>,
+        }
+        impl<B: AsRef<[u8]>> AsRef<[u8]> for Owner<B> {
+            fn as_ref(&self) -> &[u8] {
+                self.bytes
+                    .as_ref()
+                    .get(LENGTH_PREFIX_LEN..)
+                    .unwrap_or_default()
+            }
+        }
+        let (of_bytes, reservation) = match reserved {
+            Some((reservation, Until::FrameIsDropped)) => (Some(reservation), None),
+            Some((reservation, Until::ResponseIsSent)) => (None, Some(reservation)),
+            None => (None, None),
+        };
+        Self {
+            bytes: Bytes::from_owner(Owner {
+                bytes,
+                _reservation: of_bytes,
+            }),
+            reservation,
+        }
+    }
+}
+
+/// What [`FrameReader::fill`] has found.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Input {
+    /// Bytes have arrived, or memory for them.
+    More,
+    /// The peer has closed its side.
+    Ended,
 }
 
 /// Collects the frames of one connection.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct FrameReader {
     /// A temporary limit on the request size, in addition to the usual one.
     bytes_max: Option<usize>,
-    /// Bytes that were read but not yet split into frames.
-    arrived: Bytes,
-    /// A frame whose end has not arrived; then `arrived` is empty.
-    partial: Option<Box<Partial>>,
-    /// The right to exceed the memory budget, for the frame that is being read.
-    turn: Option<Turn>,
+    ahead: Option<ReadAhead>,
+    stage: Stage,
+    rating: Rating,
     /// A readiness event may have been consumed without a read. So read before waiting again.
     unread_edge: bool,
 }
 
-/// A frame that is arriving, its length prefix included.
-#[derive(Debug)]
-struct Partial {
+/// How far the next frame has come.
+#[derive(Default)]
+enum Stage {
+    /// It has not been looked at.
+    #[default]
+    Unseen,
+    /// Its head is arriving.
+    Head(Pace),
+    /// It waits for earlier requests of the connection.
+    Behind,
+    /// It waits for memory.
+    Queued {
+        reserving: BoxFuture<'static, Reservation>,
+        until: Until,
+        len: usize,
+    },
+    /// It has its memory.
+    Body(Body),
+}
+
+struct Body {
     buffer: Buffer,
-    charge: Charge,
+    /// The length of the frame, with its prefix.
+    len: usize,
+    reserved: Option<(Reservation, Until)>,
     pace: Pace,
-    /// Reading is paused for lack of memory. This time does not count against the peer.
-    paused: bool,
+    was_queued: bool,
 }
 
-/// The buffer that backs a `Bytes`.
-struct Arrived {
+/// Bytes that were read, and belong to no [`Body`] yet.
+struct ReadAhead {
     buffer: Buffer,
-    /// Released with the buffer.
-    _charge: Charge,
+    /// The bytes before this position are consumed.
+    start: usize,
+    _charge: Reservation,
 }
 
-impl AsRef<[u8]> for Arrived {
-    fn as_ref(&self) -> &[u8] {
-        self.buffer.filled()
+impl ReadAhead {
+    fn new(buffer: Buffer, resources: &Resources) -> Self {
+        let charge = resources.budgets.read_ahead.charge(buffer.capacity());
+        Self {
+            buffer,
+            start: 0,
+            _charge: charge,
+        }
+    }
+
+    fn bytes(&self) -> &[u8] {
+        self.buffer.filled().get(self.start..).unwrap_or_default()
     }
 }
 
@@ -97,69 +160,125 @@ impl FrameReader {
         self.bytes_max = None;
     }
 
-    fn frame_bytes_max(&self, resources: &Resources) -> usize {
-        let configured = resources.request_bytes_max;
-        self.bytes_max.map_or(configured, |max| max.min(configured))
-    }
-
-    /// The next frame, if all its bytes have arrived.
+    /// The next frame, if all its bytes have arrived. `may_start` tells whether a request of that
+    /// kind could start now. Once it has agreed, the frame no longer depends on it.
     pub(crate) fn take_frame(
         &mut self,
         resources: &Resources,
+        may_start: impl FnOnce(Kind) -> bool,
     ) -> Result<Option<Frame>, FrameError> {
-        let frame_bytes_max = self.frame_bytes_max(resources);
-        if let Some(partial) = &self.partial {
-            let wanted = wanted_bytes(partial.buffer.filled(), frame_bytes_max)?;
-            if partial.buffer.filled().len() < wanted {
-                return Ok(None);
+        if matches!(self.stage, Stage::Unseen | Stage::Head(_) | Stage::Behind) {
+            self.stage = self.admit(resources, may_start)?;
+        }
+        match mem::take(&mut self.stage) {
+            Stage::Body(body) if body.buffer.filled().len() == body.len => {
+                self.rating
+                    .note(body.len, body.pace.duration(), body.was_queued);
+                return Ok(Some(Frame::new(body.buffer, body.reserved)));
             }
-            self.arrived = self
-                .partial
-                .take()
-                .map(|partial| partial.freeze())
-                .unwrap_or_default();
+            stage => self.stage = stage,
         }
-        if self.arrived.is_empty() {
-            return Ok(None);
+        // The wait may be long, so a few bytes must not keep a large buffer.
+        if let Some(ahead) = &mut self.ahead
+            && buffer_pool::capacity_for(ahead.bytes().len()) <= ahead.buffer.capacity() / 2
+        {
+            *ahead = ReadAhead::new(resources.pool.copy(ahead.bytes()), resources);
         }
-        let wanted = wanted_bytes(&self.arrived, frame_bytes_max)?;
-        if wanted <= self.arrived.len() {
-            let bytes = self.arrived.split_to(wanted).slice(LENGTH_PREFIX_LEN..);
-            if self.arrived.is_empty() {
-                // An empty slice would still keep the buffer alive.
-                self.arrived = Bytes::new();
-            }
-            return Ok(Some(Frame {
-                bytes,
-                turn: self.turn.take(),
-            }));
-        }
-        let tail = mem::take(&mut self.arrived);
-        self.partial = Some(Box::new(Partial::begin(&tail, wanted, resources)));
         Ok(None)
     }
 
-    /// Waits for bytes and reads once. Returns 0 if the peer has closed its side.
+    /// Looks at the head of the next frame, and returns the stage that the frame can reach now.
+    fn admit(
+        &mut self,
+        resources: &Resources,
+        may_start: impl FnOnce(Kind) -> bool,
+    ) -> Result<Stage, FrameError> {
+        let Some(head) = self.ahead.as_ref().map(ReadAhead::bytes) else {
+            return Ok(Stage::Unseen);
+        };
+        let bytes_max = resources
+            .request_bytes_max
+            .min(self.bytes_max.unwrap_or(usize::MAX));
+        let (len, kind) = parse_head(head, bytes_max)?;
+        if head.len() < len.min(FREE_REQUEST_BYTES) {
+            return Ok(Stage::Head(
+                self.pace().unwrap_or_else(|| Pace::begin(Instant::now())),
+            ));
+        }
+        if !may_start(kind) {
+            return Ok(Stage::Behind);
+        }
+        let Some(need) = resources.budgets.need(kind, len) else {
+            return Ok(self.begin_body(len, None, resources));
+        };
+        let priority = if len <= head.len() && need.until == Until::FrameIsDropped {
+            Priority::Small
+        } else {
+            self.rating.priority(need.bytes)
+        };
+        Ok(match need.budget.try_reserve(need.bytes, priority) {
+            Some(reservation) => self.begin_body(len, Some((reservation, need.until)), resources),
+            None => Stage::Queued {
+                reserving: Box::pin(Arc::clone(need.budget).reserve(need.bytes, priority)),
+                until: need.until,
+                len,
+            },
+        })
+    }
+
+    /// Moves what has arrived of the frame into a buffer for all of it.
+    fn begin_body(
+        &mut self,
+        len: usize,
+        reserved: Option<(Reservation, Until)>,
+        resources: &Resources,
+    ) -> Stage {
+        let mut buffer = resources.pool.take(len);
+        if let Some(ahead) = &mut self.ahead {
+            let arrived = ahead.bytes();
+            buffer.append(arrived.get(..len).unwrap_or(arrived));
+            ahead.start += buffer.filled().len();
+        }
+        self.ahead.take_if(|ahead| ahead.bytes().is_empty());
+        Stage::Body(Body {
+            buffer,
+            len,
+            reserved,
+            pace: Pace::begin(Instant::now()),
+            was_queued: matches!(self.stage, Stage::Queued { .. }),
+        })
+    }
+
+    /// Waits for what the next frame lacks: bytes or memory. If the frame
+    /// [is behind](Self::is_behind), it only waits for the peer to close its side.
     ///
-    /// Call it when [`FrameReader::take_frame`] found no frame. If `may_read` is false, it only
-    /// waits for the peer to close its side. Cancellation safe: the bytes read are kept in `self`.
+    /// Call it when [`FrameReader::take_frame`] found no frame. Cancellation safe: the bytes read
+    /// and the place in the queue are kept in `self`.
     pub(crate) async fn fill(
         &mut self,
         transport: &Transport,
         resources: &Resources,
-        may_read: bool,
-    ) -> io::Result<usize> {
+    ) -> io::Result<Input> {
         let socket = transport.socket();
-        if !may_read {
-            return self.peer_closed(socket).await.map(|()| 0);
+        match &mut self.stage {
+            Stage::Behind => return self.peer_closed(socket).await.map(|()| Input::Ended),
+            Stage::Queued {
+                reserving,
+                until,
+                len,
+            } => {
+                let (reserved, len) = ((reserving.await, *until), *len);
+                self.stage = self.begin_body(len, Some(reserved), resources);
+                return Ok(Input::More);
+            }
+            Stage::Unseen | Stage::Head(_) | Stage::Body(_) => {}
         }
-        let bytes_max = self.wait_for_room(resources).await;
         loop {
             let told = !mem::take(&mut self.unread_edge) && !transport.holds_bytes();
             if told {
                 socket.readable().await?;
             }
-            match self.read(transport, resources, bytes_max, told) {
+            match self.read(transport, resources, told) {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {
                     self.unread_edge = true;
@@ -169,7 +288,11 @@ impl FrameReader {
                     // After a read without a readiness event, more bytes may be there and no event
                     // will report them.
                     self.unread_edge |= !told;
-                    return result;
+                    return Ok(if result? == 0 {
+                        Input::Ended
+                    } else {
+                        Input::More
+                    });
                 }
             }
         }
@@ -189,157 +312,88 @@ impl FrameReader {
         }
     }
 
-    /// Whether a frame has begun to arrive.
-    pub(crate) fn is_amid_frame(&self) -> bool {
-        self.partial.is_some()
-    }
-
-    /// The pace of the arriving frame. `None` while the broker has paused reading.
-    pub(crate) fn pace(&self) -> Option<Pace> {
-        self.partial
-            .as_ref()
-            .filter(|partial| !partial.paused)
-            .map(|partial| partial.pace)
-    }
-
-    /// Waits as the memory budget requires. Returns how many bytes of the frame may be in memory.
-    async fn wait_for_room(&mut self, resources: &Resources) -> usize {
-        if self.turn.is_some() || !resources.budget.is_used_up() {
-            return usize::MAX;
-        }
-        let Some(partial) = &mut self.partial else {
-            return FREE_BYTES;
-        };
-        if partial.buffer.filled().len() < FREE_BYTES {
-            return FREE_BYTES;
-        }
-        // `take_frame` ran before this, and has reported an illegal length.
-        let wanted = wanted_bytes(partial.buffer.filled(), resources.request_bytes_max);
-        partial.paused = true;
-        self.turn = resources
-            .budget
-            .room_or_turn(wanted.unwrap_or_default())
-            .await;
-        usize::MAX
-    }
-
     fn read(
         &mut self,
         transport: &Transport,
         resources: &Resources,
-        bytes_max: usize,
         told: bool,
     ) -> io::Result<usize> {
-        let Some(partial) = &mut self.partial else {
-            let mut buffer = resources.pool.take(FIRST_READ_BYTES);
-            let read = transport.receive(buffer.unfilled(bytes_max), told, &resources.pool)?;
+        let receive = |buffer: &mut Buffer, len: usize| {
+            let room = buffer.unfilled(len - buffer.filled().len());
+            let read = transport.receive(room, told, &resources.pool)?;
             buffer.advance(read);
-            self.keep(buffer, resources);
-            return Ok(read);
+            io::Result::Ok(read)
         };
-        if mem::take(&mut partial.paused) {
-            partial.pace = Pace::begin(Instant::now());
+        let read = if let Stage::Body(body) = &mut self.stage {
+            receive(&mut body.buffer, body.len)?
+        } else {
+            let is_short = resources.budgets.read_ahead.is_used_up();
+            let len = if is_short {
+                FREE_REQUEST_BYTES
+            } else {
+                FIRST_READ_BYTES
+            };
+            let mut buffer = resources.pool.take(len);
+            buffer.append(self.ahead.as_ref().map_or(&[], ReadAhead::bytes));
+            let read = receive(&mut buffer, len)?;
+            if 0 < read {
+                self.ahead = Some(ReadAhead::new(buffer, resources));
+            }
+            read
+        };
+        if let Stage::Head(pace) | Stage::Body(Body { pace, .. }) = &mut self.stage {
+            pace.progress(Instant::now(), read);
         }
-        let wanted = wanted_bytes(partial.buffer.filled(), resources.request_bytes_max)
-            .map_err(io::Error::other)?;
-        partial.grow_towards(wanted, resources);
-        let missing = wanted
-            .min(bytes_max)
-            .saturating_sub(partial.buffer.filled().len());
-        let room = partial.buffer.unfilled(missing);
-        let read = transport.receive(room, told, &resources.pool)?;
-        partial.buffer.advance(read);
-        partial.pace.progress(Instant::now(), read);
         Ok(read)
     }
 
-    /// Keeps the bytes of a frame's first read, in a buffer of about their size.
-    fn keep(&mut self, buffer: Buffer, resources: &Resources) {
-        let filled = buffer.filled().len();
-        if filled < buffer.capacity() / 4 {
-            let mut fitting = resources.pool.take(filled);
-            fitting.append(buffer.filled());
-            let charge = resources.budget.charge(filled);
-            self.arrived = Bytes::from_owner(Arrived {
-                buffer: fitting,
-                _charge: charge,
-            });
-            return;
+    /// Whether the next request waits for earlier requests of the connection.
+    pub(crate) fn is_behind(&self) -> bool {
+        matches!(self.stage, Stage::Behind)
+    }
+
+    /// Whether a frame is arriving, or waits for memory.
+    pub(crate) fn is_amid_frame(&self) -> bool {
+        !matches!(self.stage, Stage::Unseen | Stage::Behind)
+    }
+
+    /// Whether others may wait for memory that the next frame has, or may get at any moment.
+    pub(crate) fn holds_up_others(&self) -> bool {
+        match &self.stage {
+            Stage::Body(body) => body.reserved.as_ref().is_some_and(|(it, _)| it.is_wanted()),
+            stage => matches!(stage, Stage::Queued { .. }),
         }
-        let charge = resources.budget.charge(buffer.capacity());
-        // An illegal length is reported by `take_frame`.
-        let wanted = wanted_bytes(buffer.filled(), resources.request_bytes_max).unwrap_or_default();
-        if filled < wanted {
-            let pace = Pace::begin(Instant::now());
-            self.partial = Some(Box::new(Partial {
-                buffer,
-                charge,
-                pace,
-                paused: false,
-            }));
-        } else {
-            self.arrived = Bytes::from_owner(Arrived {
-                buffer,
-                _charge: charge,
-            });
+    }
+
+    /// The pace of the arriving frame. `None` while the broker makes it wait.
+    pub(crate) fn pace(&self) -> Option<Pace> {
+        match self.stage {
+            Stage::Head(pace) | Stage::Body(Body { pace, .. }) => Some(pace),
+            _ => None,
         }
     }
 }
 
-impl Partial {
-    /// Starts from the first bytes of a frame whose full length is `wanted`.
-    fn begin(beginning: &[u8], wanted: usize, resources: &Resources) -> Self {
-        // The buffer grows at the next read, which checks the memory budget first.
-        let mut buffer = resources.pool.take(beginning.len());
-        buffer.append(beginning);
-        let charge = resources.budget.charge(buffer.capacity().min(wanted));
-        Self {
-            buffer,
-            charge,
-            pace: Pace::begin(Instant::now()),
-            paused: false,
-        }
-    }
-
-    /// Moves to a larger buffer if this one is full and the frame is incomplete.
-    fn grow_towards(&mut self, wanted: usize, resources: &Resources) {
-        let filled = self.buffer.filled().len();
-        if self.buffer.capacity() <= filled {
-            let mut larger = resources.pool.take(affordable(filled).min(wanted));
-            larger.append(self.buffer.filled());
-            self.buffer = larger;
-        }
-        self.charge.resize(self.buffer.capacity().min(wanted));
-    }
-
-    fn freeze(self) -> Bytes {
-        Bytes::from_owner(Arrived {
-            buffer: self.buffer,
-            _charge: self.charge,
-        })
-    }
-}
-
-/// The buffer size that is allowed after `filled` bytes of a frame have arrived.
-///
-/// After [`FIRST_READ_BYTES`] the request is probably large. The next buffer fits most requests, so
-/// only these first bytes are copied.
-fn affordable(filled: usize) -> usize {
-    let factor = if filled < FIRST_READ_BYTES { 4 } else { 16 };
-    filled.saturating_mul(factor).max(FREE_BYTES)
-}
-
-/// The length of the frame that starts with `beginning`, including its prefix. While the prefix is
-/// incomplete, the length of the prefix.
-fn wanted_bytes(beginning: &[u8], request_bytes_max: usize) -> Result<usize, FrameError> {
-    let Some((prefix, rest)) = beginning.split_first_chunk() else {
-        return Ok(LENGTH_PREFIX_LEN);
+/// The length of the frame that starts with `head`, including its prefix, and its kind. While the
+/// prefix is incomplete, the length of the prefix.
+pub(crate) fn parse_head(
+    head: &[u8],
+    request_bytes_max: usize,
+) -> Result<(usize, Kind), FrameError> {
+    let Some((prefix, rest)) = head.split_first_chunk() else {
+        return Ok((LENGTH_PREFIX_LEN, Kind::Other));
     };
-    let len_max = match rest.first_chunk() {
-        Some(api_key) => api::request_bytes_max(i16::from_be_bytes(*api_key), request_bytes_max),
-        None => request_bytes_max,
+    let (len_max, kind) = match rest.first_chunk().copied().map(i16::from_be_bytes) {
+        Some(api_key) => (
+            api::request_bytes_max(api_key, request_bytes_max),
+            Kind::of(api_key),
+        ),
+        None => (request_bytes_max, Kind::Other),
     };
-    Ok(LENGTH_PREFIX_LEN + frame::frame_len(*prefix, len_max)?)
+    Ok((
+        LENGTH_PREFIX_LEN + frame::frame_len(*prefix, len_max)?,
+        kind,
+    ))
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use tokio::{io::AsyncWriteExt, net::TcpListener, time::timeout};
 use super::*;
 use crate::{
     disk::pool::DiskPool,
-    network::{buffer_pool::BufferPool, memory_budget::MemoryBudget},
+    network::{budgets::Budgets, buffer_pool::BufferPool},
     threads::Threads,
 };
 
@@ -29,8 +29,8 @@ fn produce_frame(len: usize) -> Vec<u8> {
 
 fn resources(budget_bytes: usize) -> Resources {
     Resources {
-        budget: MemoryBudget::new(budget_bytes),
-        pool: BufferPool::new(),
+        budgets: Budgets::for_test(budget_bytes),
+        pool: BufferPool::new(1 << 24),
         disk: DiskPool::start(NonZeroUsize::MIN, Threads::System).unwrap(),
         request_bytes_max: REQUEST_BYTES_MAX,
         stall_timeout: Duration::from_secs(30),
@@ -53,17 +53,39 @@ async fn next_frame(
     resources: &Resources,
 ) -> Option<Frame> {
     loop {
-        if let Some(frame) = reader.take_frame(resources).unwrap() {
+        if let Some(frame) = reader.take_frame(resources, |_| true).unwrap() {
             return Some(frame);
         }
-        if timeout(LONG, reader.fill(socket, resources, true))
+        if timeout(LONG, reader.fill(socket, resources))
             .await
             .unwrap()
             .unwrap()
-            == 0
+            == Input::Ended
         {
             return None;
         }
+    }
+}
+
+/// Reads an incomplete frame until the reader `is_there`.
+async fn read_until(
+    reader: &mut FrameReader,
+    socket: &Transport,
+    resources: &Resources,
+    may_start: bool,
+    is_there: fn(&FrameReader) -> bool,
+) {
+    while !is_there(reader) {
+        timeout(LONG, reader.fill(socket, resources))
+            .await
+            .unwrap()
+            .unwrap();
+        assert!(
+            reader
+                .take_frame(resources, |_| may_start)
+                .unwrap()
+                .is_none()
+        );
     }
 }
 
@@ -95,7 +117,7 @@ async fn frames_of_all_sizes_arrive_whole_and_in_order_however_they_are_split() 
     }
     sender.await.unwrap();
     assert!(next_frame(&mut reader, &server, &resources).await.is_none());
-    assert_eq!(resources.budget.used_bytes(), 0, "every buffer went back");
+    assert_eq!(resources.budgets.used_bytes(), 0, "every buffer went back");
 }
 
 #[tokio::test]
@@ -104,12 +126,17 @@ async fn bytes_that_come_one_at_a_time_make_a_frame() {
     let resources = resources(usize::MAX);
     let mut reader = FrameReader::default();
     for byte in produce_frame(40) {
-        assert!(reader.take_frame(&resources).unwrap().is_none());
+        assert!(reader.take_frame(&resources, |_| true).unwrap().is_none());
         client.write_all(&[byte]).await.unwrap();
-        assert_eq!(reader.fill(&server, &resources, true).await.unwrap(), 1);
+        assert_eq!(reader.fill(&server, &resources).await.unwrap(), Input::More);
     }
     assert_eq!(
-        reader.take_frame(&resources).unwrap().unwrap().bytes.len(),
+        reader
+            .take_frame(&resources, |_| true)
+            .unwrap()
+            .unwrap()
+            .bytes
+            .len(),
         40
     );
 }
@@ -119,20 +146,17 @@ async fn a_declared_length_reserves_nothing() {
     let (mut client, server) = connected().await;
     let resources = resources(usize::MAX);
     let mut reader = FrameReader::default();
-    client
-        .write_all(&(60i32 << 20).to_be_bytes())
-        .await
-        .unwrap();
-    client.write_all(&[0; 6]).await.unwrap();
-    while reader
-        .partial
-        .as_ref()
-        .is_none_or(|partial| partial.buffer.filled().len() < 10)
-    {
-        reader.fill(&server, &resources, true).await.unwrap();
-        assert!(reader.take_frame(&resources).unwrap().is_none());
-    }
-    assert!(resources.budget.used_bytes() <= FREE_BYTES);
+    let head = [&(60i32 << 20).to_be_bytes()[..], &[0; 6]].concat();
+    client.write_all(&head).await.unwrap();
+    read_until(
+        &mut reader,
+        &server,
+        &resources,
+        true,
+        FrameReader::is_amid_frame,
+    )
+    .await;
+    assert!(resources.budgets.used_bytes() <= FREE_REQUEST_BYTES);
 }
 
 #[tokio::test]
@@ -146,11 +170,11 @@ async fn illegal_lengths_are_refused_as_soon_as_they_are_known() {
         let mut reader = FrameReader::default();
         client.write_all(&sent).await.unwrap();
         let refused = loop {
-            match reader.take_frame(&resources) {
+            match reader.take_frame(&resources, |_| true) {
                 Ok(frame) => assert!(frame.is_none()),
                 Err(error) => break error,
             }
-            timeout(LONG, reader.fill(&server, &resources, true))
+            timeout(LONG, reader.fill(&server, &resources))
                 .await
                 .unwrap()
                 .unwrap();
@@ -163,31 +187,43 @@ async fn illegal_lengths_are_refused_as_soon_as_they_are_known() {
 }
 
 #[tokio::test]
-async fn small_requests_pass_while_the_budget_is_used_up_and_large_ones_wait() {
-    let resources = resources(1_000_000);
-    let full = resources.budget.charge(1_000_000);
-    let turn = resources.budget.room_or_turn(100_000).await;
+async fn small_requests_pass_while_large_ones_wait_without_memory() {
+    let resources = resources(1 << 20);
+    let budget = &resources.budgets.produce;
+    let full: Vec<_> = std::iter::from_fn(|| budget.try_reserve(1024, Priority::Fast)).collect();
 
     let (mut client, server) = connected().await;
     let mut reader = FrameReader::default();
-    client.write_all(&produce_frame(500)).await.unwrap();
+    client.write_all(&produce_frame(20_000)).await.unwrap();
     assert!(next_frame(&mut reader, &server, &resources).await.is_some());
 
     client.write_all(&produce_frame(100_000)).await.unwrap();
-    let waits = timeout(SHORT, next_frame(&mut reader, &server, &resources)).await;
-    assert!(waits.is_err(), "a large request is not read");
-    assert!(resources.budget.used_bytes() <= 1_000_000 + FREE_BYTES);
+    read_until(
+        &mut reader,
+        &server,
+        &resources,
+        true,
+        FrameReader::holds_up_others,
+    )
+    .await;
+    assert!(
+        timeout(SHORT, reader.fill(&server, &resources))
+            .await
+            .is_err()
+    );
+    assert_eq!(
+        (budget.used_bytes(), budget.waiting()),
+        (full.len() * 1024, 1)
+    );
     assert!(reader.pace().is_none(), "the peer is not blamed for it");
 
     drop(full);
     let frame = next_frame(&mut reader, &server, &resources).await.unwrap();
     assert_eq!(frame.bytes.len(), 100_000);
-    assert!(frame.turn.is_none());
-    drop(turn);
 }
 
 #[tokio::test]
-async fn one_request_larger_than_the_budget_passes_and_takes_the_turn_with_it() {
+async fn a_produce_larger_than_the_budget_passes_and_holds_memory_only_until_its_append() {
     let resources = resources(10_000);
     let (mut client, server) = connected().await;
     let mut reader = FrameReader::default();
@@ -196,53 +232,45 @@ async fn one_request_larger_than_the_budget_passes_and_takes_the_turn_with_it() 
         client
     });
     let frame = next_frame(&mut reader, &server, &resources).await.unwrap();
-    assert_eq!(frame.bytes.len(), 1_000_000);
-    assert!(frame.turn.is_some());
-    assert!(
-        timeout(SHORT, resources.budget.room_or_turn(100_000))
-            .await
-            .is_err()
-    );
-    drop(frame);
-    assert!(resources.budget.room_or_turn(100_000).await.is_none());
+    assert_eq!(resources.budgets.produce.used_bytes(), 1 << 20);
+    drop(frame.bytes);
+    assert_eq!(resources.budgets.used_bytes(), 0);
     sender.await.unwrap();
 }
 
+/// The kernel reports bytes that arrive during a pause only once.
 #[tokio::test]
-async fn who_may_not_read_still_learns_that_the_peer_left_and_loses_no_bytes() {
+async fn a_request_behind_another_reserves_nothing_loses_no_bytes_and_notices_a_close() {
     let (mut client, server) = connected().await;
-    let resources = resources(usize::MAX);
-    let mut reader = FrameReader::default();
-    client.write_all(&produce_frame(300)).await.unwrap();
-    let watching = timeout(SHORT, reader.fill(&server, &resources, false)).await;
-    assert!(watching.is_err(), "bytes alone are no news");
-    let frame = next_frame(&mut reader, &server, &resources).await.unwrap();
-    assert_eq!(frame.bytes.len(), 300);
-
-    client.write_all(&produce_frame(300)).await.unwrap();
-    drop(client);
-    let ended = timeout(LONG, reader.fill(&server, &resources, false))
-        .await
-        .unwrap();
-    assert_eq!(ended.unwrap(), 0);
-}
-
-/// The first read after a pause may not take all bytes. The kernel reported the rest during the
-/// pause, and does not report it again.
-#[tokio::test]
-async fn what_piled_up_while_nobody_read_is_read_to_its_end() {
-    let (mut client, server) = connected().await;
-    let resources = resources(10);
-    let used_up = resources.budget.charge(10);
+    let resources = resources(0);
     let mut reader = FrameReader::default();
     client.write_all(&produce_frame(20_000)).await.unwrap();
-    let watching = timeout(SHORT, reader.fill(&server, &resources, false)).await;
+    read_until(
+        &mut reader,
+        &server,
+        &resources,
+        false,
+        FrameReader::is_behind,
+    )
+    .await;
+    let watching = timeout(SHORT, reader.fill(&server, &resources)).await;
     assert!(watching.is_err(), "bytes alone are no news");
-    let first = reader.fill(&server, &resources, true).await.unwrap();
-    assert_eq!(first, FREE_BYTES);
-    drop(used_up);
+    assert_eq!(resources.budgets.used_bytes(), FREE_REQUEST_BYTES);
     let frame = next_frame(&mut reader, &server, &resources).await.unwrap();
     assert_eq!(frame.bytes.len(), 20_000);
+
+    client.write_all(&produce_frame(20_000)).await.unwrap();
+    drop(client);
+    read_until(
+        &mut reader,
+        &server,
+        &resources,
+        false,
+        FrameReader::is_behind,
+    )
+    .await;
+    let ended = timeout(LONG, reader.fill(&server, &resources)).await;
+    assert_eq!(ended.unwrap().unwrap(), Input::Ended);
 }
 
 #[tokio::test]
@@ -258,9 +286,9 @@ async fn between_two_requests_no_buffer_is_held() {
         });
         drop(next_frame(&mut reader, &server, &resources).await.unwrap());
         client = sender.await.unwrap();
-        assert!(reader.take_frame(&resources).unwrap().is_none());
+        assert!(reader.take_frame(&resources, |_| true).unwrap().is_none());
         assert!(!reader.is_amid_frame());
-        assert_eq!(resources.budget.used_bytes(), 0);
+        assert_eq!(resources.budgets.used_bytes(), 0);
     }
     assert_eq!(Arc::strong_count(&resources.pool), 1);
 }

@@ -110,6 +110,11 @@ impl Gate {
         Ok(())
     }
 
+    /// Whether the listener uses TLS.
+    pub(crate) const fn is_encrypted(&self) -> bool {
+        self.tls.is_some()
+    }
+
     /// The principal that a login with this token would get. `None` if the token is refused.
     pub(crate) fn principal_of_token(&self, token: &str, now_ms: i64) -> Option<Principal> {
         let rules = Arc::clone(&self.sasl.as_ref()?.borrow());

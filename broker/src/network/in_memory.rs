@@ -1,27 +1,34 @@
 //! A connection in memory, for simulations.
 //!
 //! It runs the same code as a real connection, except for the socket: the [`Pipeline`] decides
-//! which requests may start, and [`api::start`] starts them.
+//! which requests may start, they reserve memory as [`Budgets`] demands, and [`api::start`] starts
+//! them.
 
 use std::{io, sync::Arc};
 
-use bytes::{Buf, Bytes, BytesMut};
-use odradek_protocol::frame::{EncodedFrame, LENGTH_PREFIX_LEN};
+use bytes::{Bytes, BytesMut};
+use futures_util::future::{BoxFuture, OptionFuture};
+use odradek_protocol::frame::{EncodedFrame, FrameError};
 use odradek_storage::read::LogSlice;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 
-use super::pipeline::Pipeline;
+use super::{
+    Network,
+    budgets::Budgets,
+    frame_reader::{Frame, parse_head},
+    pace::Rating,
+    pipeline::Pipeline,
+};
 use crate::{
-    api::{
-        self, CloseConnection, EncodedResponse, Request,
-        context::{ConnectionInfo, Services},
-    },
+    api::{self, CloseConnection, EncodedResponse, Kind, Request, context::ConnectionInfo},
     disk::{DiskPool, pool::JobLost},
 };
 
 /// Why a connection ended before its client left.
 #[derive(Debug, thiserror::Error)]
 enum Closed {
+    #[error(transparent)]
+    Frame(#[from] FrameError),
     #[error(transparent)]
     Request(#[from] CloseConnection),
     #[error("read a log file, or write an answer")]
@@ -31,36 +38,46 @@ enum Closed {
 }
 
 /// Answers requests until the client closes its end.
-pub(crate) async fn serve(services: Arc<Services>, info: ConnectionInfo, stream: DuplexStream) {
+pub(crate) async fn serve(network: Arc<Network>, info: ConnectionInfo, stream: DuplexStream) {
     let info = Arc::new(info);
-    if let Err(closed) = exchange(&services, &info, stream).await {
+    if let Err(closed) = exchange(&network, &info, stream).await {
         tracing::warn!(connection = info.id, "closed a connection: {closed}");
     }
 }
 
 async fn exchange(
-    services: &Arc<Services>,
+    network: &Network,
     info: &Arc<ConnectionInfo>,
     stream: DuplexStream,
 ) -> Result<(), Closed> {
     let (mut reader, mut writer) = tokio::io::split(stream);
     let (mut pipeline, mut received) = (Pipeline::default(), BytesMut::new());
+    let (services, mut next) = (&network.services, None::<BoxFuture<'_, Frame>>);
     loop {
-        pipeline.start(false, |request| api::start(services, info, request))?;
-        if pipeline.has_room(usize::MAX)
-            && let Some(frame) = take_frame(&mut received)
-        {
-            pipeline.push(Request::parse(&frame)?, None);
-            continue;
+        let resources = info
+            .broker
+            .get()
+            .map_or(&network.clients, |_| &network.brokers);
+        let budgets = &resources.budgets;
+        let (len, kind) = parse_head(&received, resources.request_bytes_max)?;
+        let is_complete = len <= received.len();
+        if is_complete && next.is_none() && pipeline.may_start(kind, budgets) {
+            next = Some(Box::pin(reserve(received.split_to(len), kind, budgets)));
         }
+        let may_read = !is_complete && next.is_none();
         tokio::select! {
-            biased; // Answer before taking more in.
+            biased; // Start what has arrived, and answer before taking more in.
+            Some(frame) = OptionFuture::from(next.as_mut()) => {
+                next = None;
+                let start = |request: &_| api::start(services, info, request);
+                pipeline.start(Request::parse(&frame.bytes)?, frame.reservation, budgets, start)?;
+            }
             answered = pipeline.next() => {
                 if let Some(response) = answered?.response {
                     writer.write_all(&whole_frame(response, &services.disk).await?).await?;
                 }
             }
-            read = reader.read_buf(&mut received), if pipeline.has_room(usize::MAX) => {
+            read = reader.read_buf(&mut received), if may_read => {
                 if read? == 0 {
                     return Ok(());
                 }
@@ -69,15 +86,17 @@ async fn exchange(
     }
 }
 
-/// The next frame without its length prefix, if it is complete.
-fn take_frame(received: &mut BytesMut) -> Option<Bytes> {
-    let prefix = received.first_chunk::<LENGTH_PREFIX_LEN>()?;
-    let len = u32::from_be_bytes(*prefix) as usize;
-    if received.len() < LENGTH_PREFIX_LEN + len {
-        return None;
-    }
-    received.advance(LENGTH_PREFIX_LEN);
-    Some(received.split_to(len).freeze())
+/// Waits until a request has its memory.
+async fn reserve(bytes: BytesMut, kind: Kind, budgets: &Budgets) -> Frame {
+    let Some(need) = budgets.need(kind, bytes.len()) else {
+        return Frame::new(bytes, None);
+    };
+    let priority = Rating::default().priority(need.bytes);
+    let reservation = match need.budget.try_reserve(need.bytes, priority) {
+        Some(reservation) => reservation,
+        None => Arc::clone(need.budget).reserve(need.bytes, priority).await,
+    };
+    Frame::new(bytes, Some((reservation, need.until)))
 }
 
 /// The response's bytes, with the records copied into its gaps.

@@ -6,33 +6,26 @@
 //! it runs out of descriptors, and closes new connections above the connection limits.
 
 use std::{
-    collections::HashMap,
     io,
-    net::{IpAddr, SocketAddr},
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
+    net::SocketAddr,
+    sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 
-use parking_lot::Mutex;
 use rustix::io::Errno;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
     api::context::ConnectionInfo,
-    config::{self, dynamic::LiveConfig},
+    config,
     network::{
         Network,
         connection::Connection,
+        connection_limits::Arrival,
         gate::{Admitted, Gate},
     },
-    telemetry::{
-        log_limiter::LogLimiter,
-        metrics::{Metrics, Refusal},
-    },
+    telemetry::metrics::Refusal,
 };
 
 /// How long accepting pauses when the process or the machine is out of descriptors or memory.
@@ -46,33 +39,6 @@ pub(crate) struct Listener {
     socket: TcpListener,
     send_buffer_bytes: Option<u32>,
     receive_buffer_bytes: Option<u32>,
-}
-
-/// Counts connections, over all listeners and by address.
-#[derive(Debug)]
-pub(crate) struct ConnectionLimits {
-    /// `max.connections` and `max.connections.per.ip`, which may change.
-    config: Arc<LiveConfig>,
-    /// The number of connections that the process has descriptors for.
-    descriptors: usize,
-    open: Mutex<Open>,
-    next_id: AtomicU64,
-    metrics: Arc<Metrics>,
-    /// Limits the log lines about refused connections and about running out of descriptors.
-    complaints: LogLimiter,
-}
-
-#[derive(Debug, Default)]
-struct Open {
-    total: usize,
-    by_ip: HashMap<IpAddr, usize>,
-}
-
-/// One connection's slot within the connection limits. Dropping it frees the slot.
-#[derive(Debug)]
-struct Slot {
-    limits: Arc<ConnectionLimits>,
-    ip: IpAddr,
 }
 
 impl Listener {
@@ -119,17 +85,16 @@ impl Listener {
     pub(crate) async fn accept(
         self,
         network: Arc<Network>,
-        limits: Arc<ConnectionLimits>,
         tasks: TaskTracker,
         closing: CancellationToken,
     ) {
         tasks.spawn(Arc::clone(&self.gate).follow_files(
             Arc::clone(&self.name),
-            Arc::clone(&network.resources.disk),
-            Arc::clone(&limits.metrics),
+            Arc::clone(&network.services.disk),
+            Arc::clone(&network.services.metrics),
             closing.clone(),
         ));
-        let disk = Arc::clone(&network.resources.disk);
+        let disk = Arc::clone(&network.services.disk);
         tasks.spawn(Arc::clone(&self.gate).follow_token_keys(disk, closing.clone()));
         let next = || async {
             let accepted = self.socket.accept().await?;
@@ -139,8 +104,8 @@ impl Listener {
         };
         while let Some(accepted) = closing.run_until_cancelled(next()).await {
             match accepted {
-                Ok(client) => self.admit(client, &network, &limits, &tasks, closing.clone()),
-                Err(error) => limits.survive(&error).await,
+                Ok(client) => self.admit(client, &network, &tasks, closing.clone()),
+                Err(error) => survive(&network, &error).await,
             }
         }
     }
@@ -149,18 +114,24 @@ impl Listener {
         &self,
         (socket, peer): (TcpStream, SocketAddr),
         network: &Arc<Network>,
-        limits: &Arc<ConnectionLimits>,
         tasks: &TaskTracker,
         closing: CancellationToken,
     ) {
-        let Some(slot) = limits.admit(peer.ip().to_canonical()) else {
-            return;
+        let config = network.services.replicas.live_config().now();
+        let arrival = Arrival {
+            ip: peer.ip().to_canonical(),
+            audience: network.audience(&self.name),
+            is_encrypted: self.gate.is_encrypted(),
+        };
+        let admission = match network.limits.admit(arrival, &config) {
+            Ok(admission) => admission,
+            Err(limit) => return network.refuse(peer, limit),
         };
         if let Err(error) = self.set_options(&socket) {
             tracing::debug!(%peer, "set socket options: {error}");
         }
-        let id = limits.next_id.fetch_add(1, Ordering::Relaxed);
-        let open = limits.metrics.connections(&self.name);
+        let id = network.next_id.fetch_add(1, Ordering::Relaxed);
+        let open = network.services.metrics.connections(&self.name);
         open.inc();
         let (gate, listener) = (Arc::clone(&self.gate), Arc::clone(&self.name));
         let network = Arc::clone(network);
@@ -175,6 +146,10 @@ impl Listener {
                 biased; // First of all, stop.
                 () = closing.cancelled() => None,
                 admitted = admitting => admitted,
+                limit = admission.expired() => {
+                    network.refuse(peer, limit);
+                    None
+                }
             };
             match admitted {
                 Some(Ok(admitted)) => {
@@ -185,15 +160,13 @@ impl Listener {
                         place,
                     } = admitted;
                     let info = ConnectionInfo::new(id, peer, listener, principal, sasl);
-                    Connection::new(network, info, transport, place)
-                        .serve(&closing)
-                        .await;
+                    let connection = Connection::new(network, info, transport, place, admission);
+                    Box::new(connection).serve(closing).await;
                 }
                 Some(Err(error)) => network.not_admitted(&error, peer, &listener),
                 None => {}
             }
             open.dec();
-            drop(slot);
         });
     }
 
@@ -209,86 +182,25 @@ impl Listener {
     }
 }
 
-impl ConnectionLimits {
-    /// Starts without connections. The process has descriptors for `descriptors` connections.
-    pub(crate) fn new(
-        config: Arc<LiveConfig>,
-        descriptors: usize,
-        metrics: Arc<Metrics>,
-    ) -> Arc<Self> {
-        Arc::new(Self {
-            config,
-            descriptors,
-            open: Mutex::default(),
-            next_id: AtomicU64::new(0),
-            metrics,
-            complaints: LogLimiter::default(),
-        })
-    }
-
-    fn admit(self: &Arc<Self>, ip: IpAddr) -> Option<Slot> {
-        let config = self.config.now();
-        let mut open = self.open.lock();
-        let from_ip = open.by_ip.get(&ip).copied().unwrap_or_default();
-        let connections_max = config.network.connections_max.min(self.descriptors);
-        let (limit, refusal) = if connections_max <= open.total {
-            (
-                "max.connections, or the limit on open files,",
-                Refusal::TooMany,
-            )
-        } else if config.network.connections_per_ip_max <= from_ip {
-            ("max.connections.per.ip", Refusal::TooManyFromOneAddress)
-        } else {
-            open.total += 1;
-            open.by_ip.insert(ip, from_ip + 1);
-            return Some(Slot {
-                limits: Arc::clone(self),
-                ip,
-            });
-        };
-        let total = open.total;
-        drop(open);
-        self.metrics.connection_refused(refusal);
-        if let Some(left_out) = self.complaints.permit() {
-            tracing::warn!(
-                %ip,
-                open = total,
-                "refused a connection: {limit} is reached{left_out}"
-            );
+/// Deals with an error of `accept`. An aborted connection needs nothing. Other errors could
+/// come again at once, so they get a pause.
+async fn survive(network: &Network, error: &io::Error) {
+    const EXHAUSTED: [Errno; 4] = [Errno::MFILE, Errno::NFILE, Errno::NOBUFS, Errno::NOMEM];
+    if !Errno::from_io_error(error).is_some_and(|errno| EXHAUSTED.contains(&errno)) {
+        tracing::debug!("accept a connection: {error}");
+        if error.kind() != io::ErrorKind::ConnectionAborted {
+            tokio::time::sleep(PAUSE).await;
         }
-        None
+        return;
     }
-
-    /// Deals with an error of `accept`. An aborted connection needs nothing. Other errors could
-    /// come again at once, so they get a pause.
-    async fn survive(&self, error: &io::Error) {
-        const EXHAUSTED: [Errno; 4] = [Errno::MFILE, Errno::NFILE, Errno::NOBUFS, Errno::NOMEM];
-        if !Errno::from_io_error(error).is_some_and(|errno| EXHAUSTED.contains(&errno)) {
-            tracing::debug!("accept a connection: {error}");
-            if error.kind() != io::ErrorKind::ConnectionAborted {
-                tokio::time::sleep(PAUSE).await;
-            }
-            return;
-        }
-        self.metrics.connection_refused(Refusal::NoDescriptor);
-        if let Some(left_out) = self.complaints.permit() {
-            tracing::error!(
-                "cannot accept connections: {error}; raise the limit on open files{left_out}"
-            );
-        }
-        tokio::time::sleep(PAUSE).await;
+    network
+        .services
+        .metrics
+        .connection_refused(Refusal::NoDescriptor);
+    if let Some(left_out) = network.refusals.permit() {
+        tracing::error!(
+            "cannot accept connections: {error}; raise the limit on open files{left_out}"
+        );
     }
-}
-
-impl Drop for Slot {
-    fn drop(&mut self) {
-        let mut open = self.limits.open.lock();
-        open.total -= 1;
-        if let Some(from_ip) = open.by_ip.get_mut(&self.ip) {
-            *from_ip -= 1;
-            if *from_ip == 0 {
-                open.by_ip.remove(&self.ip);
-            }
-        }
-    }
+    tokio::time::sleep(PAUSE).await;
 }

@@ -1,60 +1,71 @@
-//! Limits the memory for requests and responses, over all connections.
+//! A number of bytes that many connections share, so that slow and large transfers cannot keep fast
+//! and small ones waiting.
 //!
-//! Memory is charged when it is taken, and released by dropping the [`Charge`]. Charging never
-//! fails and never waits; *reading* waits instead. `frame_reader`, `pipeline` and `response_writer`
-//! follow these rules:
+//! The budget consists of one pool for each [`Priority`]. A transfer may use the pool of its
+//! priority and all lower pools. Each pool serves in the order of arrival, and a connection waits
+//! for one reservation at a time, so connections take turns and none starves.
 //!
-//! 1. While the budget is used up, a request is read no further than its first
-//!    [`FREE_BYTES`](super::frame_reader::FREE_BYTES).
-//! 2. The holders of the two [`Turn`]s may be read anyway: one request of usual size
-//!    ([`USUAL_BYTES_MAX`]) and one larger one. So requests cannot deadlock on each other's memory.
-//!    A request larger than the whole budget passes, alone. Huge requests do not block usual ones.
-//!    A request keeps its turn until it is answered.
-//! 3. While twice the budget is used, only requests that hold a turn are started.
-//! 4. While any task waits under rules 1 to 3, peers that hold memory must keep a minimum speed:
-//!    see [`MemoryBudget::shortage`]. So a few slow peers cannot block the others.
+//! **Invariant:** a transfer reserves all its bytes at once, so no holder waits for more.
 //!
-//! **Bound:** twice the budget, plus one request of `socket.request.max.bytes` and one of usual
-//! size, plus `FREE_BYTES` for each connection, plus one response for each runtime thread. File
-//! ranges are not in memory and do not count.
+//! **Bound:** the budget, plus one oversized transfer. A pool that is smaller than
+//! [`USUAL_BYTES_MAX`] still admits one transfer of that size.
 
 use std::sync::{
     Arc,
-    atomic::{AtomicUsize, Ordering},
+    atomic::{AtomicU64, AtomicUsize, Ordering},
 };
 
-use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, futures::Notified};
+use futures_util::future::select_all;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The upper bound for a producer's request with default settings: 1 MB in librdkafka and Java,
 /// plus overhead.
-const USUAL_BYTES_MAX: usize = 2 * 1024 * 1024;
+const USUAL_BYTES_MAX: usize = 2 << 20;
+
+/// The size of each priority's pool, in eighths of the budget.
+const EIGHTHS: [usize; 4] = [4, 1, 2, 1];
+
+/// A semaphore counts in 32 bits, so each permit stands for this many bytes.
+const PERMIT_BYTES: usize = 1024;
+
+/// How soon a transfer will probably return its memory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Priority {
+    /// The peer is known to be slow.
+    Slow,
+    /// The peer's speed is not known yet.
+    Unrated,
+    /// The peer is known to be fast.
+    Fast,
+    /// The transfer is short.
+    Small,
+}
 
 /// See the module's documentation.
 #[derive(Debug)]
 pub(crate) struct MemoryBudget {
     bytes_max: usize,
+    pools: [Pool; EIGHTHS.len()],
+    /// Admits one oversized transfer at a time.
+    oversized: Pool,
     used_bytes: AtomicUsize,
-    /// The number of tasks inside [`MemoryBudget::wait_below`].
     waiting: AtomicUsize,
-    /// Notified when the used bytes fall below a threshold that tasks may wait for.
-    released: Notify,
-    /// Notified when the first task begins to wait.
-    shortage: Notify,
-    usual_turn: Arc<Semaphore>,
-    large_turn: Arc<Semaphore>,
+    /// The number of waits that have ended with a reservation.
+    served: AtomicU64,
 }
 
-/// A right to exceed the budget.
 #[derive(Debug)]
-pub(crate) struct Turn {
-    _permit: OwnedSemaphorePermit,
+struct Pool {
+    permits: Arc<Semaphore>,
+    capacity: u32,
 }
 
-/// Bytes charged to the budget. Dropping it releases them.
+/// Bytes of a budget. Dropping it returns them.
 #[derive(Debug)]
-pub(crate) struct Charge {
+pub(crate) struct Reservation {
     budget: Arc<MemoryBudget>,
     bytes: usize,
+    permit: Option<OwnedSemaphorePermit>,
 }
 
 impl MemoryBudget {
@@ -62,26 +73,47 @@ impl MemoryBudget {
     pub(crate) fn new(bytes_max: usize) -> Arc<Self> {
         Arc::new(Self {
             bytes_max,
+            pools: EIGHTHS.map(|eighths| Pool::new(bytes_max / 8 * eighths)),
+            oversized: Pool::new(1),
             used_bytes: AtomicUsize::new(0),
             waiting: AtomicUsize::new(0),
-            released: Notify::new(),
-            shortage: Notify::new(),
-            usual_turn: Arc::new(Semaphore::new(1)),
-            large_turn: Arc::new(Semaphore::new(1)),
+            served: AtomicU64::new(0),
         })
     }
 
-    /// Charges `bytes`, even if that exceeds the budget.
-    pub(crate) fn charge(self: &Arc<Self>, bytes: usize) -> Charge {
-        let mut charge = Charge {
-            budget: Arc::clone(self),
-            bytes: 0,
-        };
-        charge.resize(bytes);
-        charge
+    /// Reserves `bytes`, if that needs no wait.
+    pub(crate) fn try_reserve(
+        self: &Arc<Self>,
+        bytes: usize,
+        priority: Priority,
+    ) -> Option<Reservation> {
+        let permit = self.pools_for(bytes, priority).find_map(|pool| {
+            let permits = Arc::clone(&pool.permits);
+            permits.try_acquire_many_owned(pool.permits_for(bytes)).ok()
+        })?;
+        Some(self.reservation(bytes, Some(permit)))
     }
 
-    /// The bytes that are charged now.
+    /// Waits until one of the pools has room. Cancelling it loses the place in the queues.
+    pub(crate) async fn reserve(self: Arc<Self>, bytes: usize, priority: Priority) -> Reservation {
+        let _waiting = Waiting::begin(&self.waiting);
+        let queues = self.pools_for(bytes, priority).map(|pool| {
+            Box::pin(Arc::clone(&pool.permits).acquire_many_owned(pool.permits_for(bytes)))
+        });
+        let (permit, ..) = select_all(queues).await;
+        self.served.fetch_add(1, Ordering::Relaxed);
+        self.reservation(
+            bytes,
+            Some(permit.expect("the semaphores are never closed")),
+        )
+    }
+
+    /// Counts `bytes` that are in memory already. They take no room from reservations.
+    pub(crate) fn charge(self: &Arc<Self>, bytes: usize) -> Reservation {
+        self.reservation(bytes, None)
+    }
+
+    /// The bytes that are reserved or charged.
     pub(crate) fn used_bytes(&self) -> usize {
         self.used_bytes.load(Ordering::Relaxed)
     }
@@ -91,169 +123,149 @@ impl MemoryBudget {
         self.bytes_max
     }
 
-    /// Rule 1: whether reading has to wait.
+    /// Whether the reserved and the charged bytes have reached the budget.
     pub(crate) fn is_used_up(&self) -> bool {
         self.bytes_max <= self.used_bytes()
     }
 
-    /// Rule 3: whether starting requests has to wait.
-    pub(crate) fn is_overdrawn(&self) -> bool {
-        self.overdrawn_bytes() <= self.used_bytes()
+    /// The number of transfers that wait for a reservation.
+    pub(crate) fn waiting(&self) -> usize {
+        self.waiting.load(Ordering::Relaxed)
     }
 
-    /// Waits until the budget has room (`None`), or until a request of `wanted` bytes gets its
-    /// turn. Cancellation safe.
-    pub(crate) async fn room_or_turn(&self, wanted: usize) -> Option<Turn> {
-        let usual = wanted <= USUAL_BYTES_MAX;
-        let turn = if usual {
-            &self.usual_turn
+    /// The number of waits that have ended with a reservation.
+    #[cfg(test)]
+    pub(crate) fn served(&self) -> u64 {
+        self.served.load(Ordering::Relaxed)
+    }
+
+    /// The lowest pool comes first, which keeps the others free for as long as possible.
+    fn pools_for(&self, bytes: usize, priority: Priority) -> impl Iterator<Item = &Pool> {
+        let is_oversized = USUAL_BYTES_MAX.max(self.bytes_max / 8) < bytes;
+        let count = if is_oversized {
+            usize::from(bytes <= self.bytes_max / 2)
         } else {
-            &self.large_turn
+            priority as usize + 1
         };
-        tokio::select! {
-            biased; // The turn is for those who find no room.
-            () = self.wait_below(self.bytes_max) => None,
-            permit = Arc::clone(turn).acquire_owned() => {
-                // The semaphore is never closed, so there always is a permit.
-                permit.ok().map(|permit| Turn { _permit: permit })
-            }
-        }
+        let alone = is_oversized.then_some(&self.oversized);
+        self.pools.iter().take(count).chain(alone)
     }
 
-    /// Waits until requests may be started again. Cancellation safe.
-    pub(crate) async fn no_longer_overdrawn(&self) {
-        self.wait_below(self.overdrawn_bytes()).await;
-    }
-
-    /// Whether any task is waiting for memory.
-    pub(crate) fn is_short(&self) -> bool {
-        0 < self.waiting.load(Ordering::Relaxed)
-    }
-
-    /// Resolves when a task begins to wait for memory after this call. To miss no shortage, call
-    /// this first and then [`MemoryBudget::is_short`].
-    pub(crate) fn shortage(&self) -> Notified<'_> {
-        self.shortage.notified()
-    }
-
-    fn overdrawn_bytes(&self) -> usize {
-        self.bytes_max.saturating_mul(2)
-    }
-
-    async fn wait_below(&self, threshold_bytes: usize) {
-        if self.used_bytes() < threshold_bytes {
-            return;
-        }
-        let _waiting = Waiting::begin(self);
-        loop {
-            // Subscribe before the check, so that a release in between is not missed.
-            let released = self.released.notified();
-            if self.used_bytes() < threshold_bytes {
-                return;
-            }
-            released.await;
-        }
-    }
-
-    fn release(&self, bytes: usize) {
-        let before = self.used_bytes.fetch_sub(bytes, Ordering::Relaxed);
-        debug_assert!(bytes <= before, "released more than was charged");
-        let after = before - bytes;
-        let passes = |threshold: usize| after < threshold && threshold <= before;
-        if passes(self.bytes_max) || passes(self.overdrawn_bytes()) {
-            self.released.notify_waiters();
+    fn reservation(
+        self: &Arc<Self>,
+        bytes: usize,
+        permit: Option<OwnedSemaphorePermit>,
+    ) -> Reservation {
+        self.used_bytes.fetch_add(bytes, Ordering::Relaxed);
+        Reservation {
+            budget: Arc::clone(self),
+            bytes,
+            permit,
         }
     }
 }
 
-impl Charge {
-    /// Changes the number of charged bytes.
-    pub(crate) fn resize(&mut self, bytes: usize) {
-        if self.bytes < bytes {
-            self.budget
-                .used_bytes
-                .fetch_add(bytes - self.bytes, Ordering::Relaxed);
-        } else if bytes < self.bytes {
-            self.budget.release(self.bytes - bytes);
+impl Pool {
+    fn new(bytes: usize) -> Self {
+        let capacity = (bytes / PERMIT_BYTES).clamp(1, u32::MAX as usize >> 3);
+        Self {
+            permits: Arc::new(Semaphore::new(capacity)),
+            capacity: capacity as u32,
         }
-        self.bytes = bytes;
+    }
+
+    /// A transfer that is larger than the pool takes all of it.
+    fn permits_for(&self, bytes: usize) -> u32 {
+        bytes.div_ceil(PERMIT_BYTES).min(self.capacity as usize) as u32
     }
 }
 
-impl Drop for Charge {
+impl Reservation {
+    /// Whether others wait for this memory. Its holder must then keep up a
+    /// [minimum speed](super::pace).
+    pub(crate) fn is_wanted(&self) -> bool {
+        self.permit.is_some() && 0 < self.budget.waiting()
+    }
+}
+
+impl Drop for Reservation {
     fn drop(&mut self) {
-        self.resize(0);
+        self.budget
+            .used_bytes
+            .fetch_sub(self.bytes, Ordering::Relaxed);
     }
 }
 
 /// Counts a task as waiting until it is dropped, which includes cancellation.
-struct Waiting<'a> {
-    budget: &'a MemoryBudget,
-}
+struct Waiting<'a>(&'a AtomicUsize);
 
 impl<'a> Waiting<'a> {
-    fn begin(budget: &'a MemoryBudget) -> Self {
-        if budget.waiting.fetch_add(1, Ordering::Relaxed) == 0 {
-            budget.shortage.notify_waiters();
-        }
-        Self { budget }
+    fn begin(count: &'a AtomicUsize) -> Self {
+        count.fetch_add(1, Ordering::Relaxed);
+        Self(count)
     }
 }
 
 impl Drop for Waiting<'_> {
     fn drop(&mut self) {
-        self.budget.waiting.fetch_sub(1, Ordering::Relaxed);
+        self.0.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::{sync::Arc, time::Duration};
+    use std::{iter, pin::pin};
 
-    use tokio::time::timeout;
+    use futures_util::FutureExt as _;
 
-    use super::{MemoryBudget, USUAL_BYTES_MAX};
+    use super::{Priority::*, *};
 
-    const SOON: Duration = Duration::from_millis(1);
+    const MIB: usize = 1 << 20;
 
-    #[tokio::test(start_paused = true)]
-    async fn who_waits_goes_on_when_enough_is_released() {
-        let budget = MemoryBudget::new(100);
-        let large = budget.charge(150);
-        let small = budget.charge(50);
-        let waiter = tokio::spawn({
-            let budget = Arc::clone(&budget);
-            async move { budget.no_longer_overdrawn().await }
-        });
-        assert!(timeout(SOON, budget.no_longer_overdrawn()).await.is_err());
-        assert!(budget.is_short());
-        drop(small);
-        waiter.await.expect("the waiter does not panic");
-        assert!(!budget.is_short());
-        assert!(budget.is_used_up());
-        drop(large);
+    fn exhaust(budget: &Arc<MemoryBudget>, bytes: usize, priority: Priority) -> Vec<Reservation> {
+        iter::from_fn(|| budget.try_reserve(bytes, priority)).collect()
+    }
+
+    #[test]
+    fn no_priority_can_take_the_room_of_a_higher_one() {
+        let budget = MemoryBudget::new(16 * MIB);
+        let held = [Slow, Unrated, Fast, Small].map(|it| exhaust(&budget, MIB, it));
+        assert_eq!(held.each_ref().map(Vec::len), [8, 2, 4, 2]);
+        assert_eq!(budget.used_bytes(), 16 * MIB);
+        drop(held);
+        assert_eq!(exhaust(&budget, MIB, Small).len(), 16);
         assert_eq!(budget.used_bytes(), 0);
     }
 
-    #[tokio::test(start_paused = true)]
-    async fn one_of_each_kind_may_exceed_the_budget_and_the_next_waits_for_its_turn() {
-        let budget = MemoryBudget::new(100);
-        let _full = budget.charge(100);
-        let turn = budget.room_or_turn(USUAL_BYTES_MAX).await;
-        assert!(turn.is_some());
-        assert!(budget.room_or_turn(USUAL_BYTES_MAX + 1).await.is_some());
-        assert!(timeout(SOON, budget.room_or_turn(1)).await.is_err());
-        drop(turn);
-        assert!(budget.room_or_turn(1).await.is_some());
+    #[test]
+    fn a_stream_of_small_transfers_does_not_starve_a_slow_one() {
+        let budget = MemoryBudget::new(16 * MIB);
+        let mut held = exhaust(&budget, MIB, Small);
+        let mut slow = pin!(Arc::clone(&budget).reserve(2 * MIB, Slow));
+        for _ in 0..2 {
+            assert!(slow.as_mut().now_or_never().is_none());
+            assert!(held.remove(0).is_wanted());
+            assert!(budget.try_reserve(MIB, Small).is_none());
+        }
+        assert!(slow.now_or_never().is_some());
+        assert_eq!((budget.waiting(), budget.served()), (0, 1));
     }
 
-    #[tokio::test(start_paused = true)]
-    async fn a_shortage_is_told_when_it_begins() {
-        let budget = MemoryBudget::new(100);
-        let shortage = budget.shortage();
-        let _full = budget.charge(200);
-        assert!(!budget.is_short());
-        assert!(timeout(SOON, budget.no_longer_overdrawn()).await.is_err());
-        assert!(timeout(SOON, shortage).await.is_ok());
+    #[test]
+    fn transfers_beyond_the_budget_pass_one_at_a_time_and_delay_no_others() {
+        let budget = MemoryBudget::new(16 * MIB);
+        let huge = exhaust(&budget, 100 * MIB, Fast);
+        assert_eq!(huge.len(), 1);
+        assert_eq!(exhaust(&budget, MIB, Slow).len(), 8);
+    }
+
+    #[test]
+    fn an_empty_budget_makes_progress_and_an_unlimited_one_refuses_nothing() {
+        assert_eq!(exhaust(&MemoryBudget::new(0), MIB, Slow).len(), 1);
+        let unlimited = MemoryBudget::new(usize::MAX);
+        let held: Option<Vec<_>> = (0..1000)
+            .map(|_| unlimited.try_reserve(100 * MIB, Slow))
+            .collect();
+        assert!(held.is_some());
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! In the order bytes flow:
 //!
-//! - [`listener`]: binds, accepts, limits.
+//! - [`listener`]: binds and accepts.
 //! - [`gate`]: the TLS handshake and the client's certificate.
 //! - [`connection`]: one socket, one task: the loop that ties the rest together.
 //! - [`frame_reader`]: bytes to frames.
@@ -13,14 +13,17 @@
 //!
 //! Their limits:
 //!
-//! - [`memory_budget`], [`buffer_pool`]: bytes in memory.
+//! - [`connection_limits`]: the number of connections.
+//! - [`budgets`], [`memory_budget`], [`buffer_pool`]: bytes in memory.
 //! - [`pace`]: how slow a peer may be.
 //!
 //! **Invariant:** nothing here blocks a runtime thread on a disk, and no peer, however slow or
-//! hostile, makes the broker hold more memory than [`memory_budget`] says.
+//! hostile, makes the broker hold more memory than [`budgets`] says.
 
+mod budgets;
 mod buffer_pool;
 mod connection;
+mod connection_limits;
 mod frame_reader;
 pub(crate) mod gate;
 #[cfg(feature = "simulation")]
@@ -32,25 +35,42 @@ mod pipeline;
 mod response_writer;
 mod transport;
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{
+    net::SocketAddr,
+    sync::{Arc, atomic::AtomicU64},
+    time::Duration,
+};
 
+use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     api::context::Services,
-    config,
+    config::quorum::QuorumRole,
     disk::pool::DiskPool,
     error_chain::ErrorChain,
     gauge::Gauge,
     newcomers::Newcomers,
     telemetry::{log_limiter::LogLimiter, metrics::Refusal},
 };
+use budgets::Budgets;
 use buffer_pool::BufferPool;
+use connection_limits::{Audience, ConnectionLimits, Limit};
 use gate::NotAdmitted;
-use memory_budget::MemoryBudget;
 
-/// The most connections that are in their TLS handshake or their login, over all listeners.
-const NEWCOMERS_MAX: usize = 1000;
+/// One connection may be in its TLS handshake or its login for this much of the memory budget, so
+/// that all clients of a restarted broker can come back at once.
+const BYTES_PER_NEWCOMER: usize = 96 << 10;
+const NEWCOMERS_MIN: usize = 1000;
+const NEWCOMERS_MAX: usize = 16_000;
+
+/// A request waits for a network thread behind at most one turn of each other connection. With
+/// fewer clients than this, that costs a broker less than the hand-overs between two runtimes.
+const CROWD: usize = 32;
+
+/// The range of the limit on a client's unsent bytes. Linux itself keeps at most the upper end.
+const UNSENT_BYTES_MIN: usize = 16 << 10;
+const UNSENT_BYTES_MAX: usize = 4 << 20;
 
 /// The time limit for the TLS handshake and the login together.
 const NEWCOMER_TIME_MAX: Duration = Duration::from_secs(30);
@@ -59,7 +79,13 @@ const NEWCOMER_TIME_MAX: Duration = Duration::from_secs(30);
 #[derive(Debug)]
 pub(crate) struct Network {
     services: Arc<Services>,
-    resources: Resources,
+    clients: Resources,
+    /// The reserve for connections that have shown to be a broker's.
+    brokers: Resources,
+    /// The runtime for these connections, if clients share the listeners' runtime.
+    broker_threads: Option<Handle>,
+    limits: Arc<ConnectionLimits>,
+    next_id: AtomicU64,
     /// `connections.max.idle.ms`.
     idle_timeout: Option<Duration>,
     /// Cancelled when the broker stops.
@@ -70,12 +96,14 @@ pub(crate) struct Network {
     newcomers: Arc<Newcomers>,
     /// Limits the log lines about misbehaving peers.
     complaints: LogLimiter,
+    /// Limits the log lines about refused connections and about running out of descriptors.
+    refusals: LogLimiter,
 }
 
 /// The resources for reading requests and sending responses.
 #[derive(Debug)]
 struct Resources {
-    budget: Arc<MemoryBudget>,
+    budgets: Budgets,
     pool: Arc<BufferPool>,
     /// Reads the file ranges that may not be in the page cache.
     disk: Arc<DiskPool>,
@@ -86,28 +114,84 @@ struct Resources {
 }
 
 impl Network {
-    /// The shared parts of all connections, which end when `stopping` is cancelled.
+    /// The shared parts of all connections, which end when `stopping` is cancelled. The process has
+    /// descriptors for `connections_max` of them.
     pub(crate) fn new(
-        config: &config::Network,
-        services: Arc<Services>,
+        services: &Arc<Services>,
+        connections_max: usize,
+        broker_threads: Option<Handle>,
         stopping: CancellationToken,
     ) -> Arc<Self> {
-        let resources = Resources {
-            budget: MemoryBudget::new(config.request_bytes_budget.unwrap_or(usize::MAX)),
-            pool: BufferPool::new(),
+        let (config, memory) = (&services.config.network, &services.config.memory);
+        let pool = BufferPool::new(memory.idle_buffers);
+        let resources = |budgets| Resources {
+            budgets,
+            pool: Arc::clone(&pool),
             disk: Arc::clone(&services.disk),
             request_bytes_max: config.request_bytes_max,
             stall_timeout: config.stall_timeout,
         };
+        // Unfinished handshakes must leave descriptors for clients that finish theirs.
+        let newcomers_max = (memory.budget / BYTES_PER_NEWCOMER).min(connections_max / 2);
         Arc::new(Self {
-            services,
-            resources,
+            services: Arc::clone(services),
+            clients: resources(Budgets::of_clients(&services.config)),
+            brokers: resources(Budgets::of_brokers(&services.config)),
+            broker_threads,
+            limits: ConnectionLimits::new(connections_max),
+            next_id: AtomicU64::new(0),
             idle_timeout: config.idle_timeout,
             stopping,
             newcomer_request_bytes_max: config.newcomer_request_bytes_max,
-            newcomers: Newcomers::new(NEWCOMERS_MAX, NEWCOMER_TIME_MAX),
+            newcomers: Newcomers::new(
+                newcomers_max.clamp(NEWCOMERS_MIN, NEWCOMERS_MAX),
+                NEWCOMER_TIME_MAX,
+            ),
             complaints: LogLimiter::default(),
+            refusals: LogLimiter::default(),
         })
+    }
+
+    /// Who connects to this listener.
+    fn audience(&self, listener: &str) -> Audience {
+        let (config, image) = (&self.services.config, self.services.metadata.image());
+        let is_alone = config.quorum == QuorumRole::Alone && image.brokers.len() <= 1;
+        if !config.listeners.is_for_clients(listener) {
+            Audience::Brokers
+        } else if is_alone || listener != config.listeners.inter_broker {
+            Audience::Clients
+        } else if image
+            .brokers
+            .get(&config.node_id)
+            .is_some_and(|me| 1 < me.endpoints.len())
+        {
+            Audience::Brokers
+        } else {
+            Audience::ClientsAndBrokers
+        }
+    }
+
+    /// The runtime to which the connections of brokers have to move now, if any.
+    fn threads_for_brokers(&self) -> Option<&Handle> {
+        self.broker_threads
+            .as_ref()
+            .filter(|_| CROWD <= self.limits.clients())
+    }
+
+    /// How many unsent bytes the kernel may keep for a new client: the fewer, the more clients there
+    /// are. `None` leaves it to the kernel.
+    fn unsent_bytes_max(&self) -> Option<u32> {
+        let share = self.services.config.memory.budget / 64 / self.limits.clients().max(1);
+        (share < UNSENT_BYTES_MAX).then(|| share.max(UNSENT_BYTES_MIN) as u32)
+    }
+
+    /// Counts and logs a connection above a limit.
+    fn refuse(&self, peer: SocketAddr, Limit { name, refusal }: Limit) {
+        self.services.metrics.connection_refused(refusal);
+        if let Some(left_out) = self.refusals.permit() {
+            let (ip, open) = (peer.ip().to_canonical(), self.limits.clients());
+            tracing::warn!(%ip, open, "refused a connection: {name} is reached{left_out}");
+        }
     }
 
     /// Delays a new connection as `connection_creation_rate` demands; false if it has to be closed.
@@ -156,12 +240,26 @@ impl Network {
     }
 
     /// The values for `/metrics`.
-    pub(crate) fn gauges(&self) -> [Gauge; 1] {
-        [Gauge {
-            name: "odradek_request_memory_bytes",
-            help: "Bytes of requests and responses in memory",
-            value: self.resources.budget.used_bytes() as u64,
-        }]
+    pub(crate) fn gauges(&self) -> [Gauge; 3] {
+        let both = [&self.clients.budgets, &self.brokers.budgets];
+        let budgets = both.into_iter().flat_map(Budgets::all);
+        [
+            Gauge {
+                name: "odradek_memory_budget_bytes",
+                help: "The memory from which the broker sizes its buffers and caches",
+                value: self.services.config.memory.budget as u64,
+            },
+            Gauge {
+                name: "odradek_request_memory_bytes",
+                help: "Bytes of requests and responses in memory",
+                value: both.iter().map(|it| it.used_bytes() as u64).sum(),
+            },
+            Gauge {
+                name: "odradek_requests_waiting_for_memory",
+                help: "Requests that wait in their sockets until there is memory for them",
+                value: budgets.map(|it| it.waiting() as u64).sum(),
+            },
+        ]
     }
 
     /// Frees unused buffers, until the broker stops.
@@ -169,7 +267,7 @@ impl Network {
         tokio::select! {
             biased; // First of all, stop.
             () = self.stopping.cancelled() => {}
-            () = self.resources.pool.trim() => {}
+            () = self.clients.pool.trim() => {}
         }
     }
 }

@@ -7,7 +7,7 @@
 //!
 //! **Invariants:** responses have the order of the requests. A request other than Produce runs
 //! alone: it starts after all earlier requests are answered, and later requests wait for its
-//! response. At most one request waits to start, and while it waits no more are accepted.
+//! response.
 
 use std::{
     collections::VecDeque,
@@ -20,18 +20,23 @@ use tokio::time::Instant;
 
 use crate::{
     api::{Answer, CloseConnection, EncodedResponse, Kind, Request},
-    network::memory_budget::Turn,
+    network::{budgets::Budgets, memory_budget::Reservation},
 };
 
 /// The maximum in-flight requests per connection. Most producers send five, some twenty.
 const REQUESTS_MAX: usize = 64;
 
+/// A connection may have this many bytes in flight, or a 32nd of a large budget.
+const BYTES_IN_FLIGHT: usize = 8 << 20;
+
+/// While a Produce request waits for its commit, it keeps some state for each partition. Its size
+/// is an estimate of that state, up to this size.
+const STATE_BYTES_MAX: usize = 16 << 10;
+
 /// The queue. See the module's documentation.
 #[derive(Default)]
 pub(crate) struct Pipeline {
     under_way: VecDeque<UnderWay>,
-    /// The request that waits to start.
-    waiting: Option<(Request, Option<Turn>)>,
     /// The bytes of the in-flight requests.
     bytes: usize,
 }
@@ -41,8 +46,9 @@ struct UnderWay {
     api_key: ApiKey,
     began: Instant,
     bytes: usize,
-    turn: Option<Turn>,
     kind: Kind,
+    reservation: Option<Reservation>,
+    repeatable: Option<Request>,
 }
 
 /// The next response to send. `response` is `None` if the request expects no response.
@@ -51,68 +57,52 @@ pub(crate) struct Answered {
     /// When the request was started.
     pub(crate) began: Instant,
     pub(crate) response: Option<EncodedResponse>,
-    pub(crate) turn: Option<Turn>,
+    /// To be kept until the response is sent.
+    pub(crate) reservation: Option<Reservation>,
+    /// The request, if it [can run again](Request::is_repeatable).
+    pub(crate) repeatable: Option<Request>,
 }
 
 impl Pipeline {
-    /// Whether another request may be pushed. `bytes_max` limits the bytes in flight, but one
-    /// request is always allowed.
-    pub(crate) fn has_room(&self, bytes_max: usize) -> bool {
-        self.waiting.is_none()
-            && self.under_way.len() < REQUESTS_MAX
-            && (self.under_way.is_empty() || self.bytes < bytes_max)
+    /// Whether a request of this kind may start now. The first request always may.
+    pub(crate) fn may_start(&self, kind: Kind, budgets: &Budgets) -> bool {
+        // A request other than Produce runs alone, so it is enough to check the first.
+        self.under_way.front().is_none_or(|front| {
+            (front.kind, kind) == (Kind::Produce, Kind::Produce)
+                && self.under_way.len() < REQUESTS_MAX
+                && self.bytes < BYTES_IN_FLIGHT.max(budgets.produce.bytes_max() / 32)
+                && !budgets.read_ahead.is_used_up()
+        })
     }
 
-    /// Adds the next request. Call it only while there is room; then call `start`.
-    pub(crate) fn push(&mut self, request: Request, turn: Option<Turn>) {
-        debug_assert!(
-            self.waiting.is_none(),
-            "requests are handed in one at a time"
-        );
-        self.waiting = Some((request, turn));
-    }
-
-    /// Starts the waiting request if it may start. If `memory_is_overdrawn`, only a request that
-    /// holds a turn may start.
+    /// Starts a request to which [`Pipeline::may_start`] has agreed.
     pub(crate) fn start(
         &mut self,
-        memory_is_overdrawn: bool,
+        request: Request,
+        mut reservation: Option<Reservation>,
+        budgets: &Budgets,
         start: impl FnOnce(&Request) -> Result<Answer, CloseConnection>,
     ) -> Result<(), CloseConnection> {
-        let Some((request, turn)) = self.waiting.take() else {
-            return Ok(());
-        };
-        if !self.may_start(request.kind()) || (memory_is_overdrawn && turn.is_none()) {
-            self.waiting = Some((request, turn));
-            return Ok(());
-        }
         let (api_key, bytes, kind) = (request.api_key(), request.bytes(), request.kind());
         let (began, answer) = (Instant::now(), start(&request)?);
+        if !self.is_empty() {
+            reservation = Some(
+                budgets
+                    .read_ahead
+                    .charge(bytes.clamp(1024, STATE_BYTES_MAX)),
+            );
+        }
         self.bytes += bytes;
-        // A membership request waits for other clients, whose requests may need the turn to be
-        // read.
-        let turn = turn.filter(|_| kind != Kind::Membership);
         self.under_way.push_back(UnderWay {
             answer,
             api_key,
             began,
             bytes,
-            turn,
             kind,
+            reservation,
+            repeatable: request.is_repeatable().then_some(request),
         });
         Ok(())
-    }
-
-    /// Whether a request waits to start.
-    pub(crate) fn has_waiting(&self) -> bool {
-        self.waiting.is_some()
-    }
-
-    /// Whether the waiting request waits only for memory.
-    pub(crate) fn waits_for_memory(&self) -> bool {
-        self.waiting
-            .as_ref()
-            .is_some_and(|(request, _)| self.may_start(request.kind()))
     }
 
     /// Whether no request is in flight.
@@ -150,24 +140,15 @@ impl Pipeline {
         let Poll::Ready(response) = next.answer.as_mut().poll(context) else {
             return Poll::Pending;
         };
-        let (api_key, began, turn) = (next.api_key, next.began, next.turn.take());
-        self.bytes -= next.bytes;
-        self.under_way.pop_front();
-        let answered = |response| Answered {
-            api_key,
-            began,
+        let done = self.under_way.pop_front().expect("it was just polled");
+        self.bytes -= done.bytes;
+        Poll::Ready(response.map(|response| Answered {
+            api_key: done.api_key,
+            began: done.began,
             response,
-            turn,
-        };
-        Poll::Ready(response.map(answered))
-    }
-
-    fn may_start(&self, kind: Kind) -> bool {
-        match self.under_way.front() {
-            None => true,
-            // A request other than Produce runs alone, so it is enough to check the first.
-            Some(front) => front.kind == Kind::Produce && kind == Kind::Produce,
-        }
+            reservation: done.reservation,
+            repeatable: done.repeatable,
+        }))
     }
 }
 

@@ -30,10 +30,13 @@ fn metadata() -> Request {
     request(3, 8)
 }
 
-/// Starts the waiting request, and returns a sender for its response. `None` if it did not start.
-fn start(pipeline: &mut Pipeline, overdrawn: bool) -> Option<oneshot::Sender<u8>> {
-    let mut sender = None;
-    let started = pipeline.start(overdrawn, |_| {
+/// Starts a request if it may start, and returns a sender for its response.
+fn start(pipeline: &mut Pipeline, request: Request) -> Option<oneshot::Sender<u8>> {
+    let (mut sender, budgets) = (None, Budgets::for_test(usize::MAX));
+    if !pipeline.may_start(request.kind(), &budgets) {
+        return None;
+    }
+    let started = pipeline.start(request, None, &budgets, |_| {
         let (give, given) = oneshot::channel();
         sender = Some(give);
         Ok(Box::pin(async move {
@@ -51,12 +54,6 @@ fn start(pipeline: &mut Pipeline, overdrawn: bool) -> Option<oneshot::Sender<u8>
     sender
 }
 
-fn push_and_start(pipeline: &mut Pipeline, request: Request) -> Option<oneshot::Sender<u8>> {
-    assert!(pipeline.has_room(usize::MAX));
-    pipeline.push(request, None);
-    start(pipeline, false)
-}
-
 async fn next(pipeline: &mut Pipeline) -> u8 {
     pipeline.next().await.unwrap().response.unwrap().frame.bytes[0]
 }
@@ -64,8 +61,8 @@ async fn next(pipeline: &mut Pipeline) -> u8 {
 #[tokio::test]
 async fn produces_are_under_way_together_and_answered_in_their_order() {
     let mut pipeline = Pipeline::default();
-    let first = push_and_start(&mut pipeline, produce()).unwrap();
-    let second = push_and_start(&mut pipeline, produce()).unwrap();
+    let first = start(&mut pipeline, produce()).unwrap();
+    let second = start(&mut pipeline, produce()).unwrap();
     second.send(2).unwrap();
     assert!(
         pipeline.next_if_ready().is_none(),
@@ -86,41 +83,39 @@ async fn anything_else_is_under_way_alone() {
         (fetch, produce),
     ] {
         let mut pipeline = Pipeline::default();
-        let answer = push_and_start(&mut pipeline, earlier()).unwrap();
-        assert!(push_and_start(&mut pipeline, later()).is_none());
-        assert!(!pipeline.has_room(usize::MAX), "one may wait, no more");
-        assert!(!pipeline.waits_for_memory());
+        let answer = start(&mut pipeline, earlier()).unwrap();
+        assert!(start(&mut pipeline, later()).is_none());
         answer.send(1).unwrap();
         assert_eq!(next(&mut pipeline).await, 1);
-        start(&mut pipeline, false).unwrap().send(2).unwrap();
+        start(&mut pipeline, later()).unwrap().send(2).unwrap();
         assert_eq!(next(&mut pipeline).await, 2);
     }
 }
 
 #[tokio::test]
-async fn requests_and_bytes_under_way_are_bounded_but_one_always_passes() {
+async fn requests_and_bytes_under_way_are_bounded() {
     let mut pipeline = Pipeline::default();
-    assert!(pipeline.has_room(0));
-    let mut answers = vec![push_and_start(&mut pipeline, produce()).unwrap()];
-    assert!(!pipeline.has_room(100));
-    assert!(pipeline.has_room(101));
-    while pipeline.has_room(usize::MAX) {
-        answers.push(push_and_start(&mut pipeline, produce()).unwrap());
-    }
+    let mut answers: Vec<_> = std::iter::from_fn(|| start(&mut pipeline, produce())).collect();
     assert_eq!(answers.len(), REQUESTS_MAX);
     answers.remove(0).send(1).unwrap();
     next(&mut pipeline).await;
-    assert!(pipeline.has_room(usize::MAX));
+    let budgets = Budgets::for_test(1 << 20);
+    assert!(pipeline.may_start(Kind::Produce, &budgets));
+    let mut large = vec![0; BYTES_IN_FLIGHT];
+    large[3] = 8;
+    let mut pipeline = Pipeline::default();
+    for request in [produce(), Request::parse(&large.into()).unwrap()] {
+        start(&mut pipeline, request).unwrap();
+    }
+    assert!(!pipeline.may_start(Kind::Produce, &budgets));
 }
 
-#[tokio::test]
-async fn nothing_starts_while_memory_is_overdrawn() {
-    let mut pipeline = Pipeline::default();
-    pipeline.push(metadata(), None);
-    assert!(start(&mut pipeline, true).is_none());
-    assert!(pipeline.waits_for_memory());
-    assert!(start(&mut pipeline, false).is_some());
-    assert!(!pipeline.waits_for_memory());
+#[test]
+fn without_memory_to_read_ahead_requests_run_one_at_a_time() {
+    let (mut pipeline, budgets) = (Pipeline::default(), Budgets::for_test(0));
+    assert!(pipeline.may_start(Kind::Produce, &budgets));
+    start(&mut pipeline, produce()).unwrap();
+    assert!(!pipeline.may_start(Kind::Produce, &budgets));
 }
 
 #[tokio::test]
@@ -128,7 +123,7 @@ async fn only_a_fetch_is_not_worth_answering_to_a_peer_that_left() {
     for (request, abandoned) in [(produce(), false), (metadata(), false), (fetch(), true)] {
         let mut pipeline = Pipeline::default();
         assert!(pipeline.may_be_abandoned(), "nothing to answer");
-        let _answer = push_and_start(&mut pipeline, request);
+        let _answer = start(&mut pipeline, request);
         assert_eq!(pipeline.may_be_abandoned(), abandoned);
     }
 }

@@ -6,6 +6,7 @@
 //! - A range that may not be in the page cache is sent from the disk pool, so that a slow disk
 //!   never holds up a runtime thread.
 //! - A long range is sent in steps, so that other connections can run in between.
+//! - Records are in memory only within a reservation, or one TLS record at a time.
 //! - A peer that does not read its responses is disconnected, see [`pace`](super::pace).
 //!
 //! Responses are sent in the order in which they were queued. The writer does not interpret them.
@@ -13,23 +14,28 @@
 use std::{
     collections::VecDeque,
     io::{self, IoSlice},
+    mem,
     sync::Arc,
 };
 
 use bytes::{Buf, Bytes};
 use odradek_storage::{disk::DiskFile, read::LogSlice};
 use smallvec::SmallVec;
-use tokio::{io::Interest, net::TcpStream, time::Instant};
+use tokio::{
+    io::Interest,
+    net::TcpStream,
+    time::{Instant, timeout_at},
+};
 
 use crate::{
     api::EncodedResponse,
     disk::pool::JobLost,
     network::{
         Resources,
+        budgets::FREE_RESPONSE_BYTES,
         buffer_pool::BufferPool,
-        frame_reader::FREE_BYTES,
-        memory_budget::{Charge, Turn},
-        pace::Pace,
+        memory_budget::{Priority, Reservation},
+        pace::{Pace, Rating},
         transport::Transport,
     },
 };
@@ -39,6 +45,9 @@ const STEP_BYTES: usize = 512 * 1024;
 
 /// The read size when `sendfile` cannot be used.
 const READ_BYTES: usize = 256 * 1024;
+
+/// The most bytes that are encrypted at once.
+const ENCRYPTED_BYTES_MAX: usize = 64 * 1024;
 
 /// A range in the page cache of at most this size is copied, and sent with the bytes around it.
 const COPIED_RANGE_BYTES_MAX: usize = 16 * 1024;
@@ -54,8 +63,15 @@ const PIECES_MAX: usize = 64;
 pub(crate) struct ResponseWriter {
     transport: Arc<Transport>,
     parts: VecDeque<Part>,
-    /// Bytes of memory that the queued responses hold.
-    held_bytes: usize,
+    /// The size of the queued responses, with their ranges.
+    queued_bytes: usize,
+    /// The memory of the queued responses and of their requests.
+    held: SmallVec<[Reservation; 2]>,
+    /// Memory to copy and to encrypt in large steps.
+    buffers: Option<Reservation>,
+    /// Whether the connection's next request has memory that others wait for.
+    holds_up_others: bool,
+    rating: Rating,
     /// Bytes of ranges that were sent since other tasks could last run.
     unyielded_bytes: usize,
 }
@@ -64,8 +80,6 @@ pub(crate) struct ResponseWriter {
 enum Part {
     Memory(Bytes),
     Range(Range),
-    /// Marks the end of a response.
-    End(Held),
 }
 
 /// The unsent rest of a file range.
@@ -75,14 +89,6 @@ struct Range {
     position: u64,
     bytes: usize,
     hot: bool,
-}
-
-/// The resources that a response holds until it is sent.
-#[derive(Debug)]
-struct Held {
-    bytes: usize,
-    _charge: Charge,
-    _turn: Option<Turn>,
 }
 
 /// Why a response could not be sent. Each of these errors closes the connection.
@@ -128,19 +134,28 @@ impl ResponseWriter {
         Self {
             transport,
             parts: VecDeque::new(),
-            held_bytes: 0,
+            queued_bytes: 0,
+            held: SmallVec::new(),
+            buffers: None,
+            holds_up_others: false,
+            rating: Rating::default(),
             unyielded_bytes: 0,
         }
     }
 
-    /// Adds a response to the end of the queue. `turn` is kept until the response is sent.
-    pub(crate) fn queue(
-        &mut self,
-        response: EncodedResponse,
-        turn: Option<Turn>,
-        resources: &Resources,
-    ) -> Result<(), WriteError> {
-        let (mut bytes, first) = (response.frame.bytes.len(), self.parts.len());
+    /// The priority with which this connection reserves memory for a response.
+    pub(crate) fn priority(&self, bytes: usize) -> Priority {
+        self.rating.priority(bytes)
+    }
+
+    /// Keeps a reservation until the queued responses are sent.
+    pub(crate) fn hold(&mut self, reservation: Reservation) {
+        self.held.push(reservation);
+    }
+
+    /// Adds a response to the end of the queue.
+    pub(crate) fn queue(&mut self, response: EncodedResponse) -> Result<(), WriteError> {
+        self.queued_bytes += response.frame.total_len();
         let mut memory = Bytes::from(response.frame.bytes);
         let mut ranges = response.ranges.into_iter();
         let mut before = 0;
@@ -158,16 +173,6 @@ impl ResponseWriter {
             return Err(WriteError::GapsAndRangesDiffer);
         }
         self.parts.push_back(Part::Memory(memory));
-        if !resources.budget.is_used_up() {
-            bytes += self.copy_short_ranges(first)?;
-        }
-        let charge = resources.budget.charge(bytes);
-        self.parts.push_back(Part::End(Held {
-            bytes,
-            _charge: charge,
-            _turn: turn,
-        }));
-        self.held_bytes += bytes;
         Ok(())
     }
 
@@ -200,38 +205,71 @@ impl ResponseWriter {
         Ok(())
     }
 
-    /// Replaces short ranges with their bytes, from the part `first` on. Returns their total size.
-    fn copy_short_ranges(&mut self, first: usize) -> Result<usize, WriteError> {
-        let mut copied = 0;
-        for part in self.parts.range_mut(first..) {
+    /// Reserves buffers for the queued responses, if they gain from them and no wait is needed.
+    fn reserve_buffers(&mut self, resources: &Resources) {
+        let short = self.parts.iter().map(|part| match part {
+            Part::Range(range) if range.is_worth_copying() => range.bytes,
+            _ => 0,
+        });
+        let mut bytes = short.sum::<usize>().min(COPIED_BYTES_MAX);
+        let lacks_descriptor =
+            |part: &Part| matches!(part, Part::Range(it) if it.file.fd().is_none());
+        if self.transport.is_encrypted() || self.parts.iter().any(lacks_descriptor) {
+            bytes += self.queued_bytes.min(READ_BYTES + ENCRYPTED_BYTES_MAX);
+        }
+        if 0 < bytes && FREE_RESPONSE_BYTES < self.queued_bytes {
+            self.buffers = resources
+                .budgets
+                .send_buffers
+                .try_reserve(bytes, self.priority(bytes));
+        }
+    }
+
+    /// `bytes`, or the size that needs no reservation.
+    fn affordable(&self, bytes: usize) -> usize {
+        if self.buffers.is_some() {
+            bytes
+        } else {
+            FREE_RESPONSE_BYTES
+        }
+    }
+
+    /// Replaces short ranges with their bytes.
+    fn copy_short_ranges(&mut self) -> Result<(), WriteError> {
+        let mut room = self.affordable(COPIED_BYTES_MAX);
+        for part in &mut self.parts {
             if let Part::Range(range) = part
-                && range.hot
-                && range.bytes <= COPIED_RANGE_BYTES_MAX.min(COPIED_BYTES_MAX - copied)
+                && range.is_worth_copying()
+                && range.bytes <= room
             {
                 let mut content = vec![0; range.bytes];
                 let read = range.file.read_at(&mut content, range.position);
                 // A file that has become shorter fails when its range is sent.
                 if read.map_err(WriteError::Read)? == range.bytes {
-                    copied += range.bytes;
+                    room -= range.bytes;
                     *part = Part::Memory(content.into());
                 }
             }
         }
-        Ok(copied)
+        Ok(())
     }
 
-    /// Sends everything that is queued.
+    /// Sends everything that is queued. `holds_up_others` says that the connection has other
+    /// memory, for which somebody waits.
     ///
     /// Not cancellation safe: after a drop, the next response would start inside this one. The
     /// connection must await it to the end, or close the socket.
-    pub(crate) async fn flush(&mut self, resources: &Resources) -> Result<(), WriteError> {
+    pub(crate) async fn flush(
+        &mut self,
+        resources: &Resources,
+        holds_up_others: bool,
+    ) -> Result<(), WriteError> {
         let mut pace = Pace::begin(Instant::now());
+        self.holds_up_others = holds_up_others;
+        self.reserve_buffers(resources);
+        self.copy_short_ranges()?;
         while let Some(part) = self.parts.front_mut() {
             match part {
-                Part::End(held) => {
-                    self.held_bytes -= held.bytes;
-                    self.parts.pop_front();
-                }
                 Part::Memory(memory) if memory.is_empty() => drop(self.parts.pop_front()),
                 Part::Range(range) if range.bytes == 0 => drop(self.parts.pop_front()),
                 Part::Memory(_) => {
@@ -251,14 +289,24 @@ impl ResponseWriter {
                 }
             }
         }
-        // With TLS, some encrypted bytes may still be buffered.
+        self.finish_sending(&mut pace, resources).await?;
+        // The kernel's buffer takes a response quickly even from a slow reader.
+        self.rating
+            .note(mem::take(&mut self.queued_bytes), pace.duration(), true);
+        (self.held, self.buffers) = (SmallVec::new(), None);
+        self.parts.shrink_to(PIECES_MAX);
+        Ok(())
+    }
+
+    /// Sends the encrypted bytes that TLS has buffered.
+    async fn finish_sending(
+        &self,
+        pace: &mut Pace,
+        resources: &Resources,
+    ) -> Result<(), WriteError> {
         loop {
             let finished = self.transport.finish_sending().map(|()| 0);
-            if self
-                .or_wait(finished, &mut pace, resources)
-                .await?
-                .is_some()
-            {
+            if self.or_wait(finished, pace, resources).await?.is_some() {
                 return Ok(());
             }
         }
@@ -272,7 +320,6 @@ impl ResponseWriter {
         for part in &self.parts {
             match part {
                 Part::Memory(memory) => pieces.push(IoSlice::new(memory)),
-                Part::End(_) => {}
                 Part::Range(range) => {
                     range_follows = 0 < range.bytes;
                     break;
@@ -282,24 +329,20 @@ impl ResponseWriter {
                 break;
             }
         }
-        self.transport.send(&pieces, range_follows)
+        self.transport
+            .send(&pieces, range_follows, self.affordable(ENCRYPTED_BYTES_MAX))
     }
 
-    /// Removes `sent` bytes from the front of the queue, and releases the responses that are
-    /// complete.
+    /// Removes `sent` bytes from the front of the queue.
     fn advance_memory(&mut self, mut sent: usize) {
-        while let Some(Part::Memory(_) | Part::End(_)) = self.parts.front() {
-            if let Some(Part::Memory(memory)) = self.parts.front_mut() {
-                let advanced = sent.min(memory.len());
-                memory.advance(advanced);
-                sent -= advanced;
-                if !memory.is_empty() {
-                    return;
-                }
+        while let Some(Part::Memory(memory)) = self.parts.front_mut() {
+            let advanced = sent.min(memory.len());
+            memory.advance(advanced);
+            sent -= advanced;
+            if !memory.is_empty() {
+                return;
             }
-            if let Some(Part::End(held)) = self.parts.pop_front() {
-                self.held_bytes -= held.bytes;
-            }
+            self.parts.pop_front();
         }
     }
 
@@ -311,6 +354,8 @@ impl ResponseWriter {
         resources: &Resources,
     ) -> Result<(), WriteError> {
         if self.transport.is_encrypted() || range.file.fd().is_none() {
+            // A peer that does not read must not keep the next step in memory too.
+            self.finish_sending(pace, resources).await?;
             return self.read_range_step(range, resources).await;
         }
         let outcome = if range.hot {
@@ -335,11 +380,14 @@ impl ResponseWriter {
         range: Range,
         resources: &Resources,
     ) -> Result<(), WriteError> {
-        let pool = Arc::clone(&resources.pool);
+        let (pool, bytes_max) = (Arc::clone(&resources.pool), self.affordable(READ_BYTES));
         let read = if range.hot {
-            range.read(&pool)
+            range.read(&pool, bytes_max)
         } else {
-            resources.disk.run(move || range.read(&pool)).await?
+            resources
+                .disk
+                .run(move || range.read(&pool, bytes_max))
+                .await?
         };
         let read = read.map_err(WriteError::Read)?;
         if read.is_empty() {
@@ -379,28 +427,25 @@ impl ResponseWriter {
     }
 
     async fn wait_writable(&self, pace: Pace, resources: &Resources) -> Result<(), WriteError> {
-        let budget = &resources.budget;
-        // The stricter deadline does not apply to a connection that holds almost no memory.
-        let hurried = FREE_BYTES < self.held_bytes;
         loop {
-            let shortage = budget.shortage();
-            let is_short = hurried && budget.is_short();
-            let deadline = pace.deadline(resources.stall_timeout, is_short);
-            if deadline <= Instant::now() {
+            let others_wait = self.holds_up_others || self.held.iter().any(Reservation::is_wanted);
+            let now = Instant::now();
+            let deadline = pace.deadline(now, resources.stall_timeout, others_wait);
+            if deadline <= now {
                 return Err(WriteError::Stalled);
             }
-            tokio::select! {
-                ready = self.transport.socket().writable() => {
-                    return ready.map_err(WriteError::Send);
-                }
-                () = tokio::time::sleep_until(deadline) => {}
-                () = shortage, if hurried && !is_short => {}
+            if let Ok(ready) = timeout_at(deadline, self.transport.socket().writable()).await {
+                return ready.map_err(WriteError::Send);
             }
         }
     }
 }
 
 impl Range {
+    fn is_worth_copying(&self) -> bool {
+        self.hot && self.bytes <= COPIED_RANGE_BYTES_MAX
+    }
+
     fn share(&self) -> Self {
         Self {
             file: Arc::clone(&self.file),
@@ -420,9 +465,9 @@ impl Range {
     }
 
     /// Reads once. The result is empty at the end of the file.
-    fn read(&self, pool: &BufferPool) -> io::Result<Bytes> {
-        let mut content = pool.take(self.bytes.min(READ_BYTES));
-        let room = content.unfilled(self.bytes.min(READ_BYTES));
+    fn read(&self, pool: &BufferPool, bytes_max: usize) -> io::Result<Bytes> {
+        let mut content = pool.take(self.bytes.min(bytes_max));
+        let room = content.unfilled(self.bytes.min(bytes_max));
         let read = self.file.read_at(room, self.position)?;
         content.advance(read);
         Ok(Bytes::from_owner(content))

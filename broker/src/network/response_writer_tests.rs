@@ -10,7 +10,7 @@ use tokio::{io::AsyncReadExt, net::TcpListener, time::timeout};
 use super::*;
 use crate::{
     disk::pool::DiskPool,
-    network::{buffer_pool::BufferPool, memory_budget::MemoryBudget},
+    network::{budgets::Budgets, buffer_pool::BufferPool},
     threads::Threads,
 };
 
@@ -18,8 +18,8 @@ const LONG: Duration = Duration::from_mins(1);
 
 fn resources(stall_timeout: Duration) -> Arc<Resources> {
     Arc::new(Resources {
-        budget: MemoryBudget::new(1 << 20),
-        pool: BufferPool::new(),
+        budgets: Budgets::for_test(1 << 20),
+        pool: BufferPool::new(1 << 24),
         disk: DiskPool::start(NonZeroUsize::new(2).unwrap(), Threads::System).unwrap(),
         request_bytes_max: 1 << 20,
         stall_timeout,
@@ -81,20 +81,12 @@ fn response(bytes: &[u8], gaps: &[(usize, u32)], ranges: Vec<LogSlice>) -> Encod
 async fn exchange(answers: Vec<EncodedResponse>) -> Vec<u8> {
     let resources = resources(LONG);
     let (mut client, mut writer) = connected().await;
-    let memory: usize = answers.iter().map(|answer| answer.frame.bytes.len()).sum();
-    let ranges = answers.iter().flat_map(|answer| &answer.ranges);
-    let hot = ranges.filter(|it| it.hot).map(|it| it.len as usize);
-    let copied: usize = hot.filter(|len| *len <= COPIED_RANGE_BYTES_MAX).sum();
     for answer in answers {
-        writer.queue(answer, None, &resources).unwrap();
+        writer.queue(answer).unwrap();
     }
-    assert_eq!(
-        resources.budget.used_bytes(),
-        memory + copied.min(COPIED_BYTES_MAX)
-    );
     let sender = tokio::spawn(async move {
-        writer.flush(&resources).await.unwrap();
-        assert_eq!(resources.budget.used_bytes(), 0);
+        writer.flush(&resources, false).await.unwrap();
+        assert_eq!(resources.budgets.used_bytes(), 0);
     });
     let mut received = Vec::new();
     timeout(LONG, client.read_to_end(&mut received))
@@ -153,8 +145,10 @@ async fn a_file_that_is_shorter_than_promised_ends_the_connection() {
         let resources = resources(LONG);
         let (_client, mut writer) = connected().await;
         let answer = response(b"abcd", &[(4, 50)], vec![range(&file, 80, 50, hot)]);
-        writer.queue(answer, None, &resources).unwrap();
-        let flushed = timeout(LONG, writer.flush(&resources)).await.unwrap();
+        writer.queue(answer).unwrap();
+        let flushed = timeout(LONG, writer.flush(&resources, false))
+            .await
+            .unwrap();
         assert!(matches!(flushed, Err(WriteError::FileEnded)));
     }
 }
@@ -163,7 +157,6 @@ async fn a_file_that_is_shorter_than_promised_ends_the_connection() {
 async fn gaps_and_ranges_that_disagree_are_never_sent() {
     let directory = tempfile::tempdir().unwrap();
     let file = file(directory.path(), 100);
-    let resources = resources(LONG);
     let (_client, mut writer) = connected().await;
     for (gaps, ranges) in [
         (&[(2, 10)][..], vec![]),
@@ -174,7 +167,7 @@ async fn gaps_and_ranges_that_disagree_are_never_sent() {
         ),
         (&[(9, 10)], vec![range(&file, 0, 10, true)]),
     ] {
-        let queued = writer.queue(response(b"abcd", gaps, ranges), None, &resources);
+        let queued = writer.queue(response(b"abcd", gaps, ranges));
         assert!(matches!(queued, Err(WriteError::GapsAndRangesDiffer)));
     }
 }
@@ -190,8 +183,10 @@ async fn a_client_that_never_reads_is_given_up() {
         &[(4, 50_000_000)],
         vec![range(&file, 0, 50_000_000, true)],
     );
-    writer.queue(answer, None, &resources).unwrap();
-    let flushed = timeout(LONG, writer.flush(&resources)).await.unwrap();
+    writer.queue(answer).unwrap();
+    let flushed = timeout(LONG, writer.flush(&resources, false))
+        .await
+        .unwrap();
     assert!(matches!(flushed, Err(WriteError::Stalled)));
 }
 
@@ -201,13 +196,14 @@ async fn who_holds_memory_without_reading_is_given_up_sooner_while_others_wait_f
     let (_client, mut writer) = connected().await;
     // More than both socket buffers can hold.
     writer
-        .queue(response(&vec![0; 64 << 20], &[], vec![]), None, &resources)
+        .queue(response(&vec![0; 64 << 20], &[], vec![]))
         .unwrap();
-    let waiting = tokio::spawn({
-        let resources = Arc::clone(&resources);
-        async move { resources.budget.no_longer_overdrawn().await }
-    });
-    let flushed = timeout(LONG, writer.flush(&resources)).await.unwrap();
+    let reserve = || Arc::clone(&resources.budgets.responses).reserve(64 << 20, Priority::Fast);
+    writer.hold(reserve().await);
+    let waiting = tokio::spawn(reserve());
+    let flushed = timeout(LONG, writer.flush(&resources, false))
+        .await
+        .unwrap();
     assert!(matches!(flushed, Err(WriteError::Stalled)));
     drop(writer);
     timeout(LONG, waiting).await.unwrap().unwrap();
@@ -217,7 +213,22 @@ async fn who_holds_memory_without_reading_is_given_up_sooner_while_others_wait_f
 async fn a_response_with_many_short_ranges_copies_only_some() {
     let directory = tempfile::tempdir().unwrap();
     let file = file(directory.path(), 1 << 20);
-    let ranges = (0..1024).map(|number| range(&file, number * 1024, 1024, true));
-    let answer = response(b"", &[(0, 1 << 20)], ranges.collect());
-    assert_eq!(exchange(vec![answer]).await, content(1 << 20));
+    let answer = || {
+        let ranges = (0..1024).map(|number| range(&file, number * 1024, 1024, true));
+        response(b"", &[(0, 1 << 20)], ranges.collect())
+    };
+    assert_eq!(exchange(vec![answer()]).await, content(1 << 20));
+    for (has_buffers, expected) in [(true, COPIED_BYTES_MAX), (false, FREE_RESPONSE_BYTES)] {
+        let (_client, mut writer) = connected().await;
+        writer.queue(answer()).unwrap();
+        if has_buffers {
+            writer.reserve_buffers(&resources(LONG));
+        }
+        writer.copy_short_ranges().unwrap();
+        let copies = writer
+            .parts
+            .iter()
+            .filter(|it| matches!(it, Part::Memory(it) if !it.is_empty()));
+        assert_eq!(copies.count() * 1024, expected);
+    }
 }

@@ -4,7 +4,8 @@
 //! calls also encrypt and decrypt. Both directions share one lock, which only the connection's task
 //! takes.
 //!
-//! **Invariant:** an idle connection holds no buffer for encrypted bytes.
+//! **Invariant:** an idle connection holds no buffer for encrypted bytes, and a waiting one about
+//! one TLS record in each direction.
 
 use std::io::{self, IoSlice, Write};
 
@@ -13,7 +14,10 @@ use rustix::net::{SendAncillaryBuffer, SendFlags};
 use rustls::{ServerConnection, pki_types::CertificateDer};
 use tokio::{io::Interest, net::TcpStream};
 
-use super::buffer_pool::{Buffer, BufferPool};
+use super::{
+    budgets::FREE_REQUEST_BYTES,
+    buffer_pool::{self, Buffer, BufferPool},
+};
 
 /// The most encrypted bytes that are read at once.
 const CHUNK_BYTES: usize = 64 * 1024;
@@ -54,6 +58,20 @@ impl Transport {
         let left_over = None;
         let tls = Some(Box::new(Mutex::new(Tls { session, left_over })));
         Self { socket, tls }
+    }
+
+    /// Moves the socket to the current runtime.
+    pub(crate) fn move_here(self) -> io::Result<Self> {
+        let socket = TcpStream::from_std(self.socket.into_std()?)?;
+        Ok(Self { socket, ..self })
+    }
+
+    /// Limits the bytes that the kernel keeps for a peer that does not read. They count toward the
+    /// memory of a container. Bytes on their way are not limited. 0 restores the system's limit.
+    pub(crate) fn limit_unsent(&self, bytes: u32) {
+        if let Err(error) = socket2::SockRef::from(&self.socket).set_tcp_notsent_lowat(bytes) {
+            tracing::debug!("set TCP_NOTSENT_LOWAT: {error}");
+        }
     }
 
     /// The socket itself, to wait for it, or to send files without encryption.
@@ -97,7 +115,14 @@ impl Transport {
     ) -> io::Result<usize> {
         match &self.tls {
             None => receive(&self.socket, buffer, told),
-            Some(tls) => tls.lock().receive(&self.socket, buffer, told, pool),
+            Some(tls) => {
+                let mut tls = tls.lock();
+                let received = tls.receive(&self.socket, buffer, told, pool);
+                if let Some(chunk) = &mut tls.left_over {
+                    chunk.shrink(pool);
+                }
+                received
+            }
         }
     }
 
@@ -110,14 +135,21 @@ impl Transport {
     }
 
     /// Writes some of these pieces, or fails with `WouldBlock`. `more` says that more bytes follow
-    /// at once. Bytes buffered by TLS count as written, see [`Transport::finish_sending`].
-    pub(crate) fn send(&self, pieces: &[IoSlice<'_>], more: bool) -> io::Result<usize> {
+    /// at once. Bytes buffered by TLS count as written, see [`Transport::finish_sending`]. They are
+    /// at most `buffered_max`.
+    pub(crate) fn send(
+        &self,
+        pieces: &[IoSlice<'_>],
+        more: bool,
+        buffered_max: usize,
+    ) -> io::Result<usize> {
         let Some(tls) = &self.tls else {
             return send(&self.socket, pieces, more);
         };
         let mut tls = tls.lock();
         // Flush the earlier bytes first, so that they cannot pile up.
         tls.send(&self.socket)?;
+        tls.session.set_buffer_limit(Some(buffered_max));
         let taken = tls.session.writer().write_vectored(pieces)?;
         // Encryption adds a few bytes to each 64 KiB. They should not get a packet of their own.
         let more = more || taken < pieces.iter().map(|piece| piece.len()).sum();
@@ -267,10 +299,17 @@ impl Chunk {
         told: bool,
         pool: &BufferPool,
     ) -> io::Result<Option<Self>> {
-        let mut buffer = pool.take(wanted.min(CHUNK_BYTES));
+        let mut buffer = pool.take(wanted.clamp(FREE_REQUEST_BYTES, CHUNK_BYTES));
         let read = receive(socket, buffer.unfilled(CHUNK_BYTES), told)?;
         buffer.advance(read);
         Ok((0 < read).then_some(Self { buffer, used: 0 }))
+    }
+
+    /// The rest may wait for a long time, so it must not keep a large buffer.
+    fn shrink(&mut self, pool: &BufferPool) {
+        if buffer_pool::capacity_for(self.rest().len()) <= self.buffer.capacity() / 2 {
+            (self.buffer, self.used) = (pool.copy(self.rest()), 0);
+        }
     }
 
     fn rest(&self) -> &[u8] {

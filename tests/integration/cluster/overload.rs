@@ -1,15 +1,26 @@
 //! Clients that overload the brokers do not delay the requests between brokers.
 
-use std::time::{Duration, Instant};
+use std::{
+    iter,
+    sync::Barrier,
+    thread,
+    time::{Duration, Instant},
+};
 
-use odradek_tests::http;
+use odradek_protocol::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 use rdkafka::{
     producer::{FutureProducer, FutureRecord},
     util::Timeout,
 };
 
 use super::{Cluster, NODES};
-use crate::closable::Closable;
+use crate::{
+    backpressure::{USED, gauge},
+    client::topic_id,
+    closable::Closable,
+    produce_raw::{batch_of, produce},
+    wire::Wire,
+};
 
 /// Many times as long as a broker may be silent (`broker.session.timeout.ms`).
 const OVERLOAD: Duration = Duration::from_mins(1);
@@ -27,14 +38,6 @@ async fn overload(producer: Closable<FutureProducer>, end: Instant) {
     }
 }
 
-/// Bytes of requests in memory on a broker.
-fn memory(cluster: &Cluster, node: i32) -> u64 {
-    let (_, metrics) = http::get(cluster.broker(node).admin_port(), "/metrics").unwrap();
-    let mut lines = metrics.lines();
-    let line = lines.find_map(|line| line.strip_prefix("odradek_request_memory_bytes "));
-    line.unwrap().parse().unwrap()
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn producers_that_want_all_memory_fence_nobody_and_elect_nobody() {
     let budget = "2097152";
@@ -50,7 +53,7 @@ async fn producers_that_want_all_memory_fence_nobody_and_elect_nobody() {
     let leader = cluster.leader("wanted").await;
     let mut most = 0;
     while Instant::now() < end {
-        most = memory(&cluster, leader).max(most);
+        most = gauge(cluster.broker(leader), USED).max(most);
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     for sender in senders {
@@ -69,4 +72,51 @@ async fn producers_that_want_all_memory_fence_nobody_and_elect_nobody() {
         let printed = broker.printed();
         assert!(!printed.contains("fenced a broker"), "{printed}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_burst_of_many_times_the_budget_is_replicated_and_acknowledged() {
+    const PRODUCERS: usize = 300;
+    let cluster = Cluster::start_with(&NODES.map(|it| (it, "queued.max.request.bytes", "200000")));
+    cluster.create_topic("burst").await;
+    let leader = cluster.broker(cluster.leader("burst").await);
+    let (id, batch) = (
+        topic_id(&mut Wire::connect(leader), "burst"),
+        batch_of(1, 100_000),
+    );
+    let together = Barrier::new(PRODUCERS);
+    let send = || {
+        let mut wire = Wire::connect(leader);
+        together.wait();
+        produce(&mut wire, id, 0, batch.clone()).unwrap()
+    };
+    let mut offsets: Vec<_> = thread::scope(|scope| {
+        let producers: Vec<_> = (0..PRODUCERS).map(|_| scope.spawn(send)).collect();
+        producers.into_iter().map(|it| it.join().unwrap()).collect()
+    });
+    offsets.sort_unstable();
+    assert!(offsets.into_iter().eq(0..PRODUCERS as i64));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_gets_in_when_clients_have_taken_all_connections_of_a_shared_listener() {
+    let mut cluster = Cluster::start_with(&NODES.map(|it| (it, "max.connections", "40")));
+    cluster.create_topic("full").await;
+    let leader = cluster.leader("full").await;
+    let (follower, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+    cluster.broker_mut(follower).stop();
+    let served = || {
+        let mut wire = Wire::connect(cluster.broker(leader));
+        wire.try_send(0, &ApiVersionsRequest::default()).ok()?;
+        wire.try_receive::<ApiVersionsResponse>(0).ok()?;
+        Some(wire)
+    };
+    let mut clients: Vec<_> = iter::from_fn(served).take(41).collect();
+    assert!(clients.len() <= 40);
+    cluster.broker_mut(follower).start_again();
+    cluster.broker_mut(other).stop();
+    let id = topic_id(&mut clients[0], "full");
+    odradek_tests::wait::until("the follower confirms a record", || {
+        produce(&mut clients[0], id, 0, batch_of(1, 100)).ok()
+    });
 }

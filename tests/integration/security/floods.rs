@@ -37,14 +37,18 @@ pub(super) fn check_cost(broker: &Broker, what: &str, count: u32, mut client: im
 #[tokio::test(flavor = "multi_thread")]
 async fn ten_thousand_unfinished_handshakes_keep_nobody_out() {
     let (authority, port) = (Authority::new(), port::unused());
-    let broker = tls::broker(&authority, port, &[("socket.listen.backlog.size", "2000")]);
+    let settings = [
+        ("socket.listen.backlog.size", "2000"),
+        ("memory.budget.bytes", "67108864"),
+    ];
+    let broker = tls::broker(&authority, port, &settings);
     let mut open = VecDeque::new();
     check_cost(&broker, "unfinished handshakes", 10_000, || {
         let mut wire = connect(port);
         // The start of a TLS handshake message whose rest never arrives.
         let _ = wire.stream.write_all(&[0x16, 3, 1, 2, 0, 1]);
         open.push_back(wire);
-        // The broker keeps 1000 such connections. The test closes one only after the broker did.
+        // This budget allows 1000 of them. The test closes one only after the broker did.
         if 1500 < open.len() {
             assert!(open.pop_front().unwrap().is_closed());
         }

@@ -13,6 +13,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ("odradek-protocol", &[]),
     ("odradek-disk", &[]),
     ("odradek-features", &[]),
+    ("odradek-heap", &[]),
     (
         "odradek-storage",
         &["odradek-protocol", "odradek-disk", "odradek-text"],
@@ -72,6 +73,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "odradek-protocol",
             "odradek-disk",
             "odradek-features",
+            "odradek-heap",
             "odradek-storage",
             "odradek-metadata",
             "odradek-quorum",

@@ -29,7 +29,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "metadata",
             "peer voters",
             "telemetry",
-            "certificates token_keys",
+            "certificates heap token_keys",
             "disk start_error",
             "config",
             "machine",
