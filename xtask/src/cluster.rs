@@ -3,6 +3,7 @@
 //! Every start begins with empty folders. Brokers are killed when the [`Cluster`] is dropped. Ports
 //! are fixed and below 32768, so that a broker finds its own port free when it starts again.
 
+mod launch;
 pub(crate) mod network;
 mod program;
 
@@ -18,7 +19,7 @@ use std::{
 
 use anyhow::{Context, bail, ensure};
 
-pub(crate) use self::program::Program;
+pub(crate) use self::{launch::Launch, program::Program};
 use crate::{
     broker,
     process::{Cpu, Running},
@@ -90,7 +91,16 @@ pub(crate) struct Cluster {
     id: String,
     /// Lines for every node's properties file.
     settings: String,
+    launch: Launch,
     start_duration: Duration,
+}
+
+/// A port that other brokers connect to.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Listener {
+    /// For clients and followers.
+    Broker,
+    Controller,
 }
 
 /// A broker, whether it runs or not.
@@ -116,6 +126,18 @@ impl Cluster {
         brokers: u8,
         settings: &[&str],
     ) -> anyhow::Result<Self> {
+        Self::start_with(Launch::default(), program, folder, port, brokers, settings)
+    }
+
+    /// Like [`start`](Self::start), with TLS, a host name, or commands around the brokers.
+    pub(crate) fn start_with(
+        launch: Launch,
+        program: &Program,
+        folder: &Path,
+        port: u16,
+        brokers: u8,
+        settings: &[&str],
+    ) -> anyhow::Result<Self> {
         let mut nodes = Vec::new();
         for number in 0..u16::from(brokers) {
             let id = i32::from(number) + 1;
@@ -129,6 +151,7 @@ impl Cluster {
             folder: folder.to_owned(),
             id: random_id()?,
             settings: settings.join("\n"),
+            launch,
             start_duration: Duration::ZERO,
         };
         for node in &cluster.nodes {
@@ -179,6 +202,11 @@ impl Cluster {
         processes.map(Running::pid)
     }
 
+    /// The process of a node, if it runs.
+    pub(crate) fn process(&self, id: i32) -> Option<&Running> {
+        self.node(id).ok()?.process.as_ref()
+    }
+
     /// Starts one more broker, which does not vote, and waits until it is ready. Returns its id.
     pub(crate) fn add(&mut self) -> anyhow::Result<i32> {
         let last = self.nodes.last().context("there is no broker yet")?;
@@ -202,26 +230,26 @@ impl Cluster {
 
     fn format(&self, node: &Node) -> anyhow::Result<()> {
         let voters = || self.nodes.iter().filter(|node| node.votes);
-        let controllers: Vec<_> = voters().map(|node| node.controller().to_string()).collect();
+        let controller = |node: &Node| self.launch.advertised(node.controller());
+        let controllers: Vec<_> = voters().map(controller).collect();
         let voters: Vec<_> = voters()
-            .map(|node| format!("{}@{}:{}", node.id, node.controller(), node.directory_id))
+            .map(|node| format!("{}@{}:{}", node.id, controller(node), node.directory_id))
             .collect();
         let replicas = self.nodes.len().min(3);
         let (roles, listener) = if node.votes {
-            let listener = format!(",CONTROLLER://{}", node.controller());
-            ("broker,controller", listener)
+            ("broker,controller", Some(node.controller()))
         } else {
-            ("broker", String::new())
+            ("broker", None)
         };
         let mut text = format!(
-            "node.id={}\nprocess.roles={roles}\nlisteners=PLAINTEXT://{}{listener}\n\
+            "node.id={}\nprocess.roles={roles}\n{}\n\
              controller.listener.names=CONTROLLER\n\
              controller.quorum.bootstrap.servers={}\nlog.dirs={}\n\
              default.replication.factor={replicas}\n\
              offsets.topic.replication.factor={replicas}\n\
              min.insync.replicas={}\n",
             node.id,
-            node.client(),
+            self.launch.listeners(node.client(), listener),
             controllers.join(","),
             node.folder.join("data").display(),
             replicas.div_ceil(2),
@@ -276,12 +304,12 @@ impl Cluster {
 
     /// Starts a node that does not run, and does not wait for it.
     pub(crate) fn spawn(&mut self, id: i32) -> anyhow::Result<()> {
-        let program = self.program.clone();
+        let command = self.program.start(&self.node(id)?.properties());
+        let mut command = self.launch.wrap(id, command);
         let node = self.node_mut(id)?;
         ensure!(node.process.is_none(), "broker {id} runs already");
         let log = node.log();
         let output = OpenOptions::new().create(true).append(true).open(&log)?;
-        let mut command = program.start(&node.properties());
         network::label(&mut command, id);
         command.stdin(Stdio::null());
         command.stdout(output.try_clone()?).stderr(output);
@@ -355,6 +383,24 @@ impl Cluster {
     pub(crate) fn cut(&self, from: i32, to: i32) -> anyhow::Result<()> {
         let port = self.node(to)?.port;
         network::cut(from, &(port..=port + PORTS_PER_NODE - 1))
+    }
+
+    /// Like [`cut`](Self::cut), from all other brokers to one listener. Clients still reach it.
+    pub(crate) fn block(&self, id: i32, listener: Listener) -> anyhow::Result<()> {
+        let port = match listener {
+            Listener::Broker => self.node(id)?.client().port(),
+            Listener::Controller => self.node(id)?.controller().port(),
+        };
+        let mut others = self.nodes.iter().filter(|node| node.id != id);
+        others.try_for_each(|from| network::cut(from.id, &(port..=port)))
+    }
+
+    /// Drops the packets of the open connections between this broker and the others, until
+    /// [`network::mend`]. New connections work.
+    pub(crate) fn drop_connections(&self, id: i32) -> anyhow::Result<()> {
+        let pid = self.process(id).context("the broker does not run")?.pid();
+        let others: Vec<_> = self.pids().filter(|&other| other != pid).collect();
+        network::drop_connections(pid, &others)
     }
 
     /// Gives a stopped voter an empty disk and starts it, as in docs/operations/cluster.md.

@@ -38,7 +38,8 @@ impl Credentials {
         for name in ["broker", "client"] {
             let pem = made.openssl(&format!(
                 "{new} -subj /CN={name} -CA ca.pem -CAkey ca.key -keyout - \
-                 -addext basicConstraints=CA:FALSE -addext subjectAltName=IP:127.0.0.1"
+                 -addext basicConstraints=CA:FALSE \
+                 -addext subjectAltName=IP:127.0.0.1,DNS:localhost"
             ))?;
             fs::write(made.path(&format!("{name}.pem")), pem)?;
         }

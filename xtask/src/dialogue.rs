@@ -42,8 +42,13 @@ impl Dialogue {
 
     /// Sends an empty line, and reads the answer as JSON.
     pub(crate) fn ask<T: DeserializeOwned>(&mut self) -> anyhow::Result<T> {
+        self.say("")
+    }
+
+    /// Sends a line, and reads the answer as JSON.
+    pub(crate) fn say<T: DeserializeOwned>(&mut self, line: &str) -> anyhow::Result<T> {
         let input = self.input.as_mut().context("the input was closed")?;
-        input.write_all(b"\n")?;
+        writeln!(input, "{line}").context("the load ended early")?;
         self.read()
     }
 

@@ -8,6 +8,7 @@
 //! - [`full_disk`]: the test of a full disk on a loop device.
 //! - [`bench`]: the figures of docs/benchmarks.md, beside Apache Kafka.
 //! - [`chaos`]: brokers are killed under load, and nothing may be lost.
+//! - [`stress`]: a thousand clients, thousands of partitions, little memory and grey failures.
 //! - [`bucket`]: tiering and a restore on a real S3 server, with Kafka's tools.
 //! - [`exactly_once`]: Kafka's transactional copier and Kafka Streams under kills.
 //! - [`compat`]: every client, every case, on both brokers.
@@ -72,6 +73,7 @@ mod s3;
 mod security;
 mod sim;
 mod statistics;
+mod stress;
 mod tidy;
 mod tiering;
 mod tools;
@@ -112,6 +114,8 @@ enum Command {
     Bench(bench::Arguments),
     /// Kills brokers of a cluster under load and checks that nothing was lost.
     Chaos(chaos::Arguments),
+    /// Injects faults under 1 000 clients, and fails on a lost record, a stall or an OOM kill.
+    Stress(stress::Arguments),
     /// Checks tiering and a restore on a real S3 server, with Apache Kafka's tools.
     Bucket(bucket::Arguments),
     /// Kills Kafka's transactional copier, a Kafka Streams word count and their brokers.
@@ -164,6 +168,7 @@ fn run(command: Command) -> anyhow::Result<()> {
         Command::FullDisk(arguments) => full_disk::run(&arguments),
         Command::Bench(arguments) => bench::run(&arguments),
         Command::Chaos(arguments) => chaos::run(&arguments),
+        Command::Stress(arguments) => stress::run(&arguments),
         Command::Bucket(arguments) => bucket::run(&arguments),
         Command::ExactlyOnce(arguments) => exactly_once::run(&arguments),
         Command::Upgrade(arguments) => upgrade::run(&arguments),

@@ -4,7 +4,10 @@
 //! Each broker runs with its own Unix group id. nftables finds the sender of a packet by this id,
 //! and the receiver by the port. Packets are dropped silently, as by a broken switch.
 
-use std::{env, ops::RangeInclusive, os::unix::process::CommandExt, process::Command};
+use std::{
+    collections::BTreeSet, env, ops::RangeInclusive, os::unix::process::CommandExt,
+    process::Command,
+};
 
 use anyhow::{Context, ensure};
 
@@ -63,6 +66,37 @@ pub(super) fn cut(broker: i32, ports: &RangeInclusive<u16>) -> anyhow::Result<()
     ))
 }
 
+/// Drops every packet of the open connections between a process and the others, until [`mend`].
+pub(super) fn drop_connections(pid: u32, others: &[u32]) -> anyhow::Result<()> {
+    let sockets = workspace::output(Command::new("ss").args(["-Htnp", "state", "established"]))?;
+    let pairs: Vec<_> = connections(&sockets, pid, others)
+        .iter()
+        .map(|(near, far)| format!("{near} . {far}, {far} . {near}"))
+        .collect();
+    ensure!(!pairs.is_empty(), "ss shows no connection between brokers");
+    nft(&format!(
+        "add rule ip cuts sent tcp sport . tcp dport {{ {} }} meta mark set 1",
+        pairs.join(", ")
+    ))
+}
+
+/// The two ports of each connection between a process and the others, from the output of `ss`.
+fn connections(sockets: &str, pid: u32, others: &[u32]) -> BTreeSet<(u16, u16)> {
+    let ports_of = |pid: u32| {
+        let owner = format!("pid={pid},");
+        let lines = sockets.lines().filter(move |line| line.contains(&owner));
+        lines.filter_map(|line| {
+            let words = line.split_whitespace();
+            let mut ports = words.filter_map(|it| it.rsplit_once(':')?.1.parse::<u16>().ok());
+            ports.next().zip(ports.next())
+        })
+    };
+    let far_ends: BTreeSet<_> = others.iter().copied().flat_map(ports_of).collect();
+    ports_of(pid)
+        .filter(|&(near, far)| far_ends.contains(&(far, near)))
+        .collect()
+}
+
 /// Ends all cuts.
 pub(crate) fn mend() -> anyhow::Result<()> {
     nft("flush chain ip cuts sent")
@@ -76,4 +110,20 @@ fn nft(commands: &str) -> anyhow::Result<()> {
     ensure!(is_own(), "the machine's own network must not be changed");
     workspace::output(Command::new("nft").arg(commands))?;
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn connections_of_clients_are_not_between_brokers() {
+        let sockets = r#"
+            0 0 127.0.0.1:9092  127.0.0.1:40001 users:(("broker",pid=1,fd=7))
+            0 0 127.0.0.1:40001 127.0.0.1:9092  users:(("broker",pid=2,fd=7))
+            0 0 127.0.0.1:9092  127.0.0.1:40002 users:(("broker",pid=1,fd=8))
+            0 0 127.0.0.1:40002 127.0.0.1:9092  users:(("client",pid=22,fd=7))"#;
+        assert_eq!(connections(sockets, 1, &[2]), [(9092, 40001)].into());
+        assert_eq!(connections(sockets, 2, &[1]), [(40001, 9092)].into());
+    }
 }
