@@ -2,6 +2,7 @@
 //!
 //! - [`tidy`]: house rules that neither rustfmt nor clippy knows.
 //! - [`docs`]: writes the documents that come from the code.
+//! - [`client_api`]: compares the API of the Rust client with the released one.
 //! - [`fuzz`]: a bounded run of every fuzz target.
 //! - [`mutants`]: planted faults that tests must notice.
 //! - [`demo`]: produces and consumes real flight data, with and without SIGKILL.
@@ -44,6 +45,7 @@ mod bench;
 mod broker;
 mod bucket;
 mod chaos;
+mod client_api;
 mod cluster;
 mod compat;
 mod console;
@@ -102,6 +104,8 @@ enum Command {
     Tidy,
     /// Generates the reference pages and the charts, from the code and from stored results.
     Docs(docs::Arguments),
+    /// Checks that the Rust client has kept its released API.
+    ClientApi(client_api::Arguments),
     /// Runs every fuzz target for a while.
     Fuzz(fuzz::Arguments),
     /// Plants faults in a copy of the workspace and shows which tests notice them.
@@ -162,6 +166,7 @@ fn run(command: Command) -> anyhow::Result<()> {
     match command {
         Command::Tidy => tidy::run(),
         Command::Docs(arguments) => docs::run(&arguments),
+        Command::ClientApi(arguments) => client_api::run(&arguments),
         Command::Fuzz(arguments) => fuzz::run(&arguments),
         Command::Mutants(arguments) => mutants::run(&arguments),
         Command::Demo(arguments) => demo::run(&arguments),

@@ -1,7 +1,7 @@
 //! A program that uses each released public item of the client, with its released type. It stops
 //! compiling when an item disappears or changes.
 //!
-//! Add new items when they are released. Never change or remove a line to make it compile.
+//! Never change or remove a line to make it compile. `cargo xtask client-api` checks later items.
 #![allow(
     dead_code,
     unreachable_patterns,
