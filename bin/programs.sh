@@ -20,6 +20,10 @@ say() {
 # Sets program to the path of one: from ODRADEK_BIN_DIR if that is set, or else what the archive
 # has, or else what was built in this checkout, or else what is on the PATH.
 find_program() {
+    case ${CARGO_TARGET_DIR:-} in
+        /*) target=$CARGO_TARGET_DIR ;;
+        *) target=$root/${CARGO_TARGET_DIR:-target} ;;
+    esac
     if [ -n "${ODRADEK_BIN_DIR:-}" ]; then
         program=$ODRADEK_BIN_DIR/$1
         if [ ! -x "$program" ]; then
@@ -28,12 +32,12 @@ find_program() {
         fi
     elif [ -x "$root/libs/$1" ]; then
         program=$root/libs/$1
-    elif [ -x "$root/target/release/$1" ]; then
-        program=$root/target/release/$1
-    elif [ -x "$root/target/quick/$1" ]; then
-        program=$root/target/quick/$1
+    elif [ -x "$target/release/$1" ]; then
+        program=$target/release/$1
+    elif [ -x "$target/quick/$1" ]; then
+        program=$target/quick/$1
     elif ! program=$(command -v "$1"); then
-        say "$1 is neither in $root/target/release nor on the PATH. Build it:"
+        say "$1 is neither in $target/release nor on the PATH. Build it:"
         printf '    cd %s && cargo build --release -p odradek-broker -p odradek-cli -p kubectl-odradek\n' "$root" >&2
         return 1
     fi

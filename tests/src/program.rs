@@ -40,7 +40,9 @@ fn build(kind: &str, binary: &str) -> PathBuf {
     if profile_dir.ends_with("release") {
         build.arg("--release");
     }
-    let built = build.current_dir(env!("CARGO_MANIFEST_DIR")).status();
+    // A relative CARGO_TARGET_DIR begins at the root of the workspace.
+    let root = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+    let built = build.current_dir(root).status();
     assert!(
         built.is_ok_and(|status| status.success()),
         "{binary} cannot be built"
@@ -51,6 +53,11 @@ fn build(kind: &str, binary: &str) -> PathBuf {
 /// The operator: the binary that `ODRADEK_OPERATOR` names, or else the workspace's own.
 pub fn operator() -> PathBuf {
     find("ODRADEK_OPERATOR", "odradek-operator")
+}
+
+/// The plugin for kubectl: the binary that `ODRADEK_PLUGIN` names, or else the workspace's own.
+pub fn plugin() -> PathBuf {
+    find("ODRADEK_PLUGIN", "kubectl-odradek")
 }
 
 /// The command-line tools: the binary that `ODRADEK_CLI` names, or else the workspace's own.

@@ -53,6 +53,7 @@ fn targets(folder: &Path) -> anyhow::Result<Vec<String>> {
 /// The corpus and findings stay in `fuzz/`, where cargo-fuzz keeps them.
 fn run_target(package: &Path, target: &str, seconds: u32) -> anyhow::Result<()> {
     let mut command = Command::new("cargo-fuzz");
+    workspace::separate_target(&mut command, "fuzz");
     command
         .current_dir(package)
         .env("RUSTC_BOOTSTRAP", "1")

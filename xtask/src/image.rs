@@ -61,7 +61,9 @@ pub(crate) fn build(name: &str, debug: bool) -> anyhow::Result<PathBuf> {
     } else {
         workspace::build_release
     };
-    let folder = workspace::target_folder("image")?;
+    // The Dockerfile copies from here, and cannot reach a build directory outside of the clone.
+    let folder = workspace::root().join("target/image");
+    fs::create_dir_all(&folder)?;
     let root = empty_root(&folder)?;
     for program in PROGRAMS {
         add_program(&root, &build(program)?)?;

@@ -152,10 +152,9 @@ impl Mutant {
     fn run_test(&self, root: &Path) -> anyhow::Result<Outcome> {
         let path = self.log()?;
         let log = File::create(&path)?;
-        let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-        let mut command = Command::new(cargo);
+        // A planted fault must never reach the build directory of the real workspace.
+        let mut command = workspace::cargo(root, &root.join("target"));
         command
-            .current_dir(root)
             .args(&self.test)
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)

@@ -1,12 +1,15 @@
-//! Another commit of this repository, built in a worktree of its own below `target`.
+//! The programs of another commit of this repository, built below `target`.
 
-use std::{path::PathBuf, process::Command};
+use std::{
+    path::PathBuf,
+    process::{Command, Stdio},
+};
 
 use anyhow::Context;
 
 use crate::workspace;
 
-/// The worktree is kept, so the next run builds only the changes.
+/// An optimised build, for benchmarks. Its worktree is kept, so the next run builds only changes.
 #[derive(Debug)]
 pub(crate) struct OtherCommit {
     root: PathBuf,
@@ -14,19 +17,19 @@ pub(crate) struct OtherCommit {
     pub(crate) broker: PathBuf,
 }
 
-/// How the broker is built.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Build {
-    /// For benchmarks.
-    Optimised,
-    /// For tests. It builds faster.
-    Debug,
+/// The debug build of a commit's broker, for tests. Each commit is built only once.
+pub(crate) fn debug_broker(commit: &str) -> anyhow::Result<PathBuf> {
+    let mut script = Command::new(workspace::root().join("scripts/build-commit"));
+    script
+        .args([commit, "odradek-broker"])
+        .stderr(Stdio::inherit());
+    Ok(PathBuf::from(workspace::output(&mut script)?.trim_end()).join("odradek-broker"))
 }
 
 impl OtherCommit {
     /// Checks the commit out and builds its broker. `name` is any git revision, such as `main` or
     /// `HEAD~3`.
-    pub(crate) fn build(name: &str, build: Build) -> anyhow::Result<Self> {
+    pub(crate) fn build(name: &str) -> anyhow::Result<Self> {
         let git = |arguments: &[&str]| {
             let mut git = Command::new("git");
             git.current_dir(workspace::root()).args(arguments);
@@ -55,15 +58,12 @@ impl OtherCommit {
             ])?;
         }
         println!("building its broker");
-        let broker = match build {
-            Build::Optimised => workspace::build_release_in(&root, "odradek-broker")?,
-            Build::Debug => workspace::build_debug_in(&root, "odradek-broker")?,
-        };
+        let broker = workspace::build_release_in(&root, &root.join("target"), "odradek-broker")?;
         Ok(Self { root, broker })
     }
 
     /// Builds its command-line tools.
     pub(crate) fn build_cli(&self) -> anyhow::Result<PathBuf> {
-        workspace::build_release_in(&self.root, "odradek")
+        workspace::build_release_in(&self.root, &self.root.join("target"), "odradek")
     }
 }

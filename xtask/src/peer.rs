@@ -92,9 +92,7 @@ impl Peer {
         if let Err(error) = java_version() {
             return Some(format!("{error:#}"));
         }
-        let fetched = workspace::root()
-            .join("target/peer/jars/complete")
-            .is_file();
+        let fetched = workspace::target().join("peer/jars/complete").is_file();
         let maven = fetched || workspace::is_installed("mvn", "--version");
         (!maven).then(|| "Maven is not installed (package maven)".to_owned())
     }
@@ -104,6 +102,7 @@ impl Peer {
         if let Some(missing) = Self::missing() {
             bail!("cannot run Apache Kafka: {missing}");
         }
+        let _lock = workspace::lock("peer")?;
         let jars = workspace::target_folder("peer")?.join("jars");
         let complete = jars.join("complete");
         let pom = workspace::root().join("xtask/peer/pom.xml");

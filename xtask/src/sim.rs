@@ -14,10 +14,10 @@ pub(crate) struct Arguments {
 /// Runs the simulation in `folder`. It is a separate workspace, so that no other build gets its
 /// compiler flags.
 pub(crate) fn run(folder: &str, arguments: &Arguments) -> anyhow::Result<()> {
-    let folder = workspace::root().join(folder);
     let mut command = Command::new("cargo");
+    workspace::separate_target(&mut command, folder.trim_start_matches("tests/"));
     command
-        .current_dir(folder)
+        .current_dir(workspace::root().join(folder))
         .args(["run", "--quiet", "--release", "--"])
         .args(&arguments.arguments);
     workspace::run(&mut command)

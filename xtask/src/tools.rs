@@ -80,6 +80,7 @@ pub(crate) enum Tools {
 impl Tools {
     /// Our tools, under Kafka's names.
     pub(crate) fn odradek(program: &Path) -> anyhow::Result<Self> {
+        let _lock = workspace::lock("compat/tools")?;
         let folder = workspace::target_folder("compat/tools")?;
         for (name, _) in CLASSES {
             let link = folder.join(format!("kafka-{name}.sh"));
@@ -97,6 +98,7 @@ impl Tools {
 
     /// Apache Kafka's tools.
     pub(crate) fn kafka(peer: Peer) -> anyhow::Result<Self> {
+        let _lock = workspace::lock("peer")?;
         peer.archive_classes(&logging())?;
         Ok(Self::Kafka(peer))
     }

@@ -13,7 +13,6 @@ mod groups;
 
 use std::{
     collections::BTreeMap,
-    fs,
     path::{Path, PathBuf},
     process::Command,
     time::Instant,
@@ -25,19 +24,23 @@ use groups::Groups;
 use crate::{
     cluster::{Cluster, Program},
     layout::Layout,
-    other_commit::{Build, OtherCommit},
+    other_commit,
     tools::Tools,
     witness::Witness,
     workspace,
 };
 
-/// The files that name the oldest commit from which an upgrade has to work, and the last release.
-const FROM: [&str; 2] = ["tests/upgrade-from", "tests/released/commit"];
+/// The files that name the older commits from which an upgrade has to work, and the last release.
+const FROM: [&str; 3] = [
+    "tests/upgrade-from",
+    "tests/released/earlier-commits",
+    "tests/released/commit",
+];
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
     /// The older commit, as a git revision. Without it, the commits in tests/upgrade-from and
-    /// tests/released/commit are upgraded, one after the other.
+    /// tests/released are upgraded, one after the other.
     #[arg(long, value_name = "COMMIT")]
     from: Option<String>,
     /// An already built broker of the older version, instead of a commit.
@@ -57,11 +60,10 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     }
     let commits = match &arguments.from {
         Some(from) => vec![from.clone()],
-        None => FROM.into_iter().map(commit_in).collect::<Result<_, _>>()?,
+        None => listed_commits()?,
     };
     for from in commits {
-        let built = OtherCommit::build(&from, Build::Debug)?;
-        upgrade_from(&from, built.broker, arguments)?;
+        upgrade_from(&from, other_commit::debug_broker(&from)?, arguments)?;
     }
     Ok(())
 }
@@ -93,14 +95,15 @@ fn upgrade_from(from: &str, old: PathBuf, arguments: &Arguments) -> anyhow::Resu
     Ok(())
 }
 
-/// The commit in a file of [`FROM`]. Comment lines are skipped.
-fn commit_in(file: &str) -> anyhow::Result<String> {
-    let path = workspace::root().join(file);
-    let text = fs::read_to_string(&path).with_context(|| format!("read {}", path.display()))?;
-    let mut lines = text.lines().filter(|line| !line.starts_with('#'));
-    let commit = lines.next().map(str::trim);
-    let commit = commit.filter(|commit| !commit.is_empty());
-    Ok(commit.context("the file names no commit")?.to_owned())
+/// The commits in the files of [`FROM`]. Comment lines are skipped.
+fn listed_commits() -> anyhow::Result<Vec<String>> {
+    let mut commits = Vec::new();
+    for file in FROM {
+        let text = workspace::read(file)?;
+        let lines = text.lines().filter(|line| !line.starts_with('#'));
+        commits.extend(lines.map(str::to_owned));
+    }
+    Ok(commits)
 }
 
 struct Upgrade {

@@ -20,9 +20,32 @@ pub(crate) fn read(path: &str) -> anyhow::Result<String> {
     fs::read_to_string(root().join(path)).with_context(|| format!("read {path}"))
 }
 
-/// A folder under `target/` for downloads and runs, created if needed.
+/// The variable that moves cargo's build directory.
+pub(crate) const TARGET_VARIABLE: &str = "CARGO_TARGET_DIR";
+
+/// Cargo's build directory: `target`, unless [`TARGET_VARIABLE`] names another.
+pub(crate) fn target() -> PathBuf {
+    root().join(std::env::var_os(TARGET_VARIABLE).unwrap_or_else(|| "target".into()))
+}
+
+/// Gives a build with other compiler flags its own part of a moved build directory. Otherwise the
+/// builds would wait for each other's lock.
+pub(crate) fn separate_target(command: &mut Command, name: &str) {
+    if std::env::var_os(TARGET_VARIABLE).is_some() {
+        command.env(TARGET_VARIABLE, target().join(name));
+    }
+}
+
+/// Keeps other runs out of a [`target_folder`] until the result is dropped.
+pub(crate) fn lock(name: &str) -> anyhow::Result<fs::File> {
+    let folder = fs::File::open(target_folder(name)?)?;
+    folder.lock().with_context(|| format!("lock {name}"))?;
+    Ok(folder)
+}
+
+/// A folder in [`target`] for downloads and runs, created if needed.
 pub(crate) fn target_folder(name: &str) -> anyhow::Result<PathBuf> {
-    let folder = root().join("target").join(name);
+    let folder = target().join(name);
     fs::create_dir_all(&folder).with_context(|| format!("create {}", folder.display()))?;
     Ok(folder)
 }
@@ -106,20 +129,24 @@ pub(crate) fn build_release(program: &str) -> anyhow::Result<PathBuf> {
     match prebuilt(program) {
         Some(path) => Ok(path),
         None if is_debug_wanted() => build_debug(program),
-        None => build_release_in(root(), program),
+        None => build_release_in(root(), &target(), program),
     }
 }
 
-/// Like [`build_release`], in another copy of the workspace, which has its own `target`.
-pub(crate) fn build_release_in(root: &Path, program: &str) -> anyhow::Result<PathBuf> {
-    build(root, program, &["--release"])?;
-    Ok(root.join("target/release").join(program))
-}
-
-/// Builds a program that people install, in another copy of the workspace, as fast as possible.
-pub(crate) fn build_debug_in(root: &Path, program: &str) -> anyhow::Result<PathBuf> {
-    build(root, program, &[])?;
-    Ok(root.join("target/debug").join(program))
+/// Like [`build_release`], in any copy of the workspace. Each copy needs its own `target`: cargo
+/// would take the crates of one copy for those of another.
+pub(crate) fn build_release_in(
+    root: &Path,
+    target: &Path,
+    program: &str,
+) -> anyhow::Result<PathBuf> {
+    let package = match program {
+        "odradek" => "odradek-cli",
+        _ => program,
+    };
+    let flags = ["--release", "--package", package, "--bin", program];
+    cargo_build(root, target, &flags)?;
+    Ok(target.join("release").join(program))
 }
 
 /// Builds the client that puts load on a broker, optimised, and returns its path.
@@ -135,24 +162,19 @@ pub(crate) fn build_debug(program: &str) -> anyhow::Result<PathBuf> {
     if let Some(path) = prebuilt(program) {
         return Ok(path);
     }
-    cargo_build(root(), &["--workspace", "--bins"])?;
-    Ok(root().join("target/debug").join(program))
+    cargo_build(root(), &target(), &["--workspace", "--bins"])?;
+    Ok(target().join("debug").join(program))
 }
 
-fn build(root: &Path, program: &str, flags: &[&str]) -> anyhow::Result<()> {
-    let package = match program {
-        "odradek" => "odradek-cli",
-        _ => program,
-    };
-    let selection = ["--package", package, "--bin", program];
-    cargo_build(root, &[&selection, flags].concat())
+fn cargo_build(root: &Path, target: &Path, flags: &[&str]) -> anyhow::Result<()> {
+    run(cargo(root, target).args(["build", "--quiet"]).args(flags))
 }
 
-fn cargo_build(root: &Path, flags: &[&str]) -> anyhow::Result<()> {
-    let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
-    let mut command = Command::new(cargo);
-    command.current_dir(root).args(["build", "--quiet"]);
-    run(command.args(flags))
+/// The command that runs cargo in a copy of the workspace.
+pub(crate) fn cargo(root: &Path, target: &Path) -> Command {
+    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    command.current_dir(root).env(TARGET_VARIABLE, target);
+    command
 }
 
 /// Runs a command to its end, with inherited input and output.

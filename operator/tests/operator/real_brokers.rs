@@ -124,7 +124,8 @@ fn program() -> &'static Path {
         let mut build = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
         build.args(["build", "--quiet", "--workspace", "--bin", "odradek-broker"]);
         build.args(profile.ends_with("release").then_some("--release"));
-        let built = build.current_dir(env!("CARGO_MANIFEST_DIR")).status();
+        let root = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+        let built = build.current_dir(root).status();
         assert!(built.unwrap().success(), "odradek-broker cannot be built");
         profile.join("odradek-broker")
     })

@@ -200,11 +200,12 @@ function program(variable) {
 
 /**
  * The ports are below the ephemeral range, so no outgoing connection takes one before its broker.
+ * They are above the ports of the other steps of CI, which may run at the same time.
  * @param {number} count
  */
 async function freePorts(count) {
   const ports = [];
-  for (let port = randomInt(12_000, 30_000); ports.length < count; port++) {
+  for (let port = randomInt(26_000, 30_000); ports.length < count; port++) {
     const server = net.createServer().listen(port, "127.0.0.1");
     if (await once(server, "listening").catch(() => false)) {
       await once(server.close(), "close");

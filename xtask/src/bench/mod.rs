@@ -65,7 +65,7 @@ use self::{
 };
 use crate::{
     broker::{Broker, Kafka, Odradek, more_listeners},
-    other_commit::{Build, OtherCommit},
+    other_commit::OtherCommit,
     peer::Peer,
     workspace,
 };
@@ -246,7 +246,7 @@ impl Bench {
         let (other_broker, other_commit) = match arguments.against.as_deref() {
             Some(file) if Path::new(file).is_file() => (Some(std::path::absolute(file)?), None),
             Some(name) => {
-                let commit = OtherCommit::build(name, Build::Optimised)?;
+                let commit = OtherCommit::build(name)?;
                 (Some(commit.broker.clone()), Some(commit))
             }
             None => (None, None),

@@ -70,7 +70,7 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     println!("building the broker and the clients");
     let broker = Program::Odradek(workspace::build_debug("odradek-broker")?);
     let load = workspace::build_debug("odradek-load")?;
-    let folder = workspace::target_folder("chaos")?;
+    let folder = workspace::target_folder(&format!("chaos/{}", arguments.port))?;
     let start = |weed: PathBuf| Bucket::start(&weed, &folder, &load, JOURNAL, arguments.seed);
     let weed = arguments.bucket.then(s3::weed).transpose()?;
     let bucket = weed.map(start).transpose()?;

@@ -174,10 +174,13 @@ impl Program {
         self.start(&self.argv)
     }
 
-    /// Builds a command. `{workspace}` in a word stands for the folder of the root manifest.
+    /// Builds a command. `{workspace}` in a word stands for the folder of the root manifest, and
+    /// `{target}` for the build directory.
     fn start(&self, argv: &[String]) -> Command {
         let root = workspace::root().display().to_string();
-        let mut words = argv.iter().map(|word| word.replace("{workspace}", &root));
+        let target = workspace::target().display().to_string();
+        let words = argv.iter().map(|word| word.replace("{workspace}", &root));
+        let mut words = words.map(|word| word.replace("{target}", &target));
         let program = words.next().unwrap_or_default();
         // Look for the program in the client's folder, and otherwise on the PATH.
         let local = self.folder.join(&program);

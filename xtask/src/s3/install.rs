@@ -29,6 +29,7 @@ pub(crate) fn weed() -> anyhow::Result<PathBuf> {
 }
 
 fn install() -> anyhow::Result<PathBuf> {
+    let _lock = workspace::lock("seaweedfs")?;
     let environment = workspace::target_folder("seaweedfs")?.join(VERSION);
     let program = environment.join("bin/weed");
     if program.is_file() {
