@@ -59,6 +59,7 @@ mod quotas;
 mod recovery;
 mod released;
 mod released_data;
+mod released_schemas;
 mod retention;
 mod security;
 mod topics;

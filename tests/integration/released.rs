@@ -14,29 +14,32 @@ use odradek_tests::{
 };
 use serde_json::Value;
 
-use crate::cli::said;
+use crate::{
+    bucket::{Bucket, wait_for_backup},
+    cli::said,
+};
 
 /// With this variable the tests add the interfaces of today to the lists.
 const RELEASE: &str = "ODRADEK_RELEASE";
 
-type Facts = BTreeSet<String>;
+pub(crate) type Facts = BTreeSet<String>;
 
 fn in_repository(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)
 }
 
-fn read(path: &str) -> String {
+pub(crate) fn read(path: &str) -> String {
     fs::read_to_string(in_repository(path)).unwrap()
 }
 
-fn released(list: &str) -> Facts {
+pub(crate) fn released(list: &str) -> Facts {
     let text = read(&format!("tests/released/{list}"));
     let facts: Facts = text.lines().skip(1).map(str::to_owned).collect();
     assert!(!facts.is_empty(), "{list}");
     facts
 }
 
-fn assert_kept(list: &str, today: &Facts) {
+pub(crate) fn assert_kept(list: &str, today: &Facts) {
     let mut facts = released(list);
     let lost: Vec<_> = facts.difference(today).collect();
     assert!(
@@ -78,11 +81,12 @@ fn flag_today(program: &Path, command: &str) -> Option<String> {
 
 #[test]
 fn released_commands_and_flags_are_known() {
-    let operator = program::operator();
+    let (operator, plugin) = (program::operator(), program::plugin());
     let ask = |line: &str| {
         let program = match line.split(' ').next() {
             Some("odradek-broker") => broker::binary(),
             Some("odradek-operator") => operator.as_path(),
+            Some("kubectl-odradek") => plugin.as_path(),
             _ => program::cli(),
         };
         flag_today(program, line.trim_end_matches(" VALUE"))
@@ -147,54 +151,6 @@ fn released_metrics_keep_their_type_and_labels() {
     assert_kept("metrics.txt", &today);
 }
 
-fn describe_schema(path: &str, schema: &Value, facts: &mut Facts) {
-    let kind = schema["type"].as_str().unwrap_or("any");
-    facts.insert(format!("{path} {kind}"));
-    // A field that accepts more than its released type keeps the promise.
-    if schema["x-kubernetes-int-or-string"] == true {
-        facts.insert(format!("{path} string"));
-    }
-    if kind == "object" && schema["x-kubernetes-preserve-unknown-fields"] == true {
-        facts.insert(format!("{path}[] any"));
-    }
-    let list = |name: &str| schema[name].as_array().map_or(&[][..], Vec::as_slice);
-    facts.extend(list("enum").iter().map(|it| format!("{path} = {it}")));
-    for (name, field) in schema["properties"].as_object().into_iter().flatten() {
-        describe_schema(&format!("{path}.{name}"), field, facts);
-        if !list("required").iter().any(|it| it == name) {
-            facts.insert(format!("{path}.{name} optional"));
-        }
-    }
-    for element in [&schema["items"], &schema["additionalProperties"]] {
-        if element.is_object() {
-            describe_schema(&format!("{path}[]"), element, facts);
-        }
-    }
-}
-
-#[test]
-fn released_fields_of_resources_and_values_of_the_chart_keep_their_types() {
-    let mut today = Facts::new();
-    for name in ["kafkaclusters", "kafkatopics", "kafkausers"] {
-        let definition: Value = serde_yaml::from_str(&read(&format!("crds/{name}.yaml"))).unwrap();
-        let kind = definition["spec"]["names"]["kind"].as_str().unwrap();
-        for version in definition["spec"]["versions"].as_array().unwrap() {
-            let path = format!("{}/{kind}", version["name"].as_str().unwrap());
-            describe_schema(&path, &version["schema"]["openAPIV3Schema"], &mut today);
-        }
-    }
-    assert_kept("resources.txt", &today);
-
-    let schema = read("charts/odradek-operator/values.schema.json");
-    let mut today = Facts::new();
-    describe_schema(
-        "values",
-        &serde_json::from_str(&schema).unwrap(),
-        &mut today,
-    );
-    assert_kept("chart-values.txt", &today);
-}
-
 /// A field that is null may have any type.
 fn describe_json(path: &str, value: &Value, facts: &mut Facts) {
     facts.insert(path.to_owned());
@@ -221,9 +177,12 @@ fn describe_json(path: &str, value: &Value, facts: &mut Facts) {
 
 #[test]
 fn released_routes_answer_with_their_fields() {
+    let bucket = Bucket::new();
     let broker = Broker::start_with(&[
         ("group.initial.rebalance.delay.ms", "0"),
         ("offsets.topic.num.partitions", "1"),
+        ("tier.url", &bucket.url()),
+        ("tier.backup.interval.ms", "100"),
     ]);
     for command in [
         "topics --create --topic plain",
@@ -233,6 +192,7 @@ fn released_routes_answer_with_their_fields() {
         let (code, _, error) = said(&broker, command, "one\n");
         assert_eq!(code, 0, "{command}: {error}");
     }
+    wait_for_backup(&broker);
     let lines = released("routes.txt");
     let requests = lines.iter().map(|line| line.split(' ').take(2).collect());
     let mut today = Facts::new();
@@ -248,4 +208,13 @@ fn released_routes_answer_with_their_fields() {
         }
     }
     assert_kept("routes.txt", &today);
+}
+
+#[test]
+fn released_pages_of_the_console_keep_their_paths() {
+    let routes = odradek_console::routes::ROUTES.iter();
+    assert_kept(
+        "console.txt",
+        &routes.map(|it| it.path.to_owned()).collect(),
+    );
 }

@@ -1,34 +1,82 @@
-//! The data folders that released commits wrote still open: `tests/golden/commit-*.tar.gz`.
-//! `tests/golden/write` fills and packs such a folder.
+//! The data folders and buckets that released commits wrote still open: `tests/golden/*.tar.gz`.
+//! `tests/golden/write` fills and packs them.
 
-use std::{fs, path::Path, process::Command};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use odradek_tests::broker::{Broker, Setup};
+use tempfile::TempDir;
 
-use crate::cli::said;
+use crate::{bucket::wait_for_backup, cli::said};
+
+fn archives(prefix: &str) -> Vec<PathBuf> {
+    let golden = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/golden")).unwrap();
+    let files = golden.map(Result::unwrap);
+    let files = files.filter(|it| it.file_name().to_string_lossy().starts_with(prefix));
+    let archives: Vec<_> = files.map(|it| it.path()).collect();
+    assert!(!archives.is_empty());
+    archives
+}
+
+fn setup() -> Setup {
+    Setup::default()
+        .set("offsets.topic.num.partitions", "2")
+        .set("offsets.retention.minutes", "2147483647")
+}
 
 #[test]
 fn the_folders_of_released_commits_open_with_records_offsets_and_settings() {
-    let golden = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/golden")).unwrap();
-    let files = golden.map(|entry| entry.unwrap().path());
-    let archives: Vec<_> = files
-        .filter(|path| path.extension().is_some_and(|it| it == "gz"))
-        .collect();
-    assert!(!archives.is_empty());
-    for archive in &archives {
+    for archive in &archives("commit-") {
         // After a clean stop, and as after a power failure.
         for clean in [true, false] {
             println!("{}, clean: {clean}", archive.display());
-            let mut broker = Setup::default()
-                .set("offsets.topic.num.partitions", "2")
-                .set("offsets.retention.minutes", "2147483647")
-                .start_on(|data| unpack(archive, data, clean));
+            let mut broker = setup().start_on(|data| unpack(archive, data, clean));
+            let topics = run(&broker, "topics --list", "");
+            assert_eq!(topics, "__consumer_offsets\nkeyed\nplain\n");
             check(&broker, archive);
             run(&broker, "console-producer --topic plain", "new\n");
             broker.kill();
             broker.start_again();
             let read = "console-consumer --topic plain --partition 0 --offset 4 --max-messages 2";
             assert_eq!(run(&broker, read, ""), "zstd\nnew\n");
+        }
+    }
+}
+
+#[test]
+fn the_buckets_of_released_commits_serve_their_cluster_and_restore_a_new_one() {
+    for archive in &archives("bucket-") {
+        for has_disk in [true, false] {
+            println!("{}, with its disk: {has_disk}", archive.display());
+            let folder = TempDir::new().unwrap();
+            unpack(archive, folder.path(), true);
+            let old = folder.path().join("data");
+            let setup = setup()
+                .set(
+                    "tier.url",
+                    &format!("file://{}/bucket", folder.path().display()),
+                )
+                .set("tier.backup.interval.ms", "100");
+            let broker = if has_disk {
+                setup.start_on(|data| fs::rename(&old, data).unwrap())
+            } else {
+                let meta = fs::read_to_string(old.join("meta.properties")).unwrap();
+                let id = meta.lines().find_map(|it| it.strip_prefix("cluster.id="));
+                setup.set("tier.restore.cluster.id", id.unwrap()).start()
+            };
+            check(&broker, archive);
+            run(&broker, "console-producer --topic tiered", "5\n");
+            let read = "console-consumer --topic tiered --partition 0 --offset 0 --max-messages 6";
+            assert_eq!(run(&broker, read, ""), "0\n1\n2\n3\n4\n5\n");
+            let member = "console-consumer --topic tiered --group members --max-messages 1 \
+                          --command-property group.protocol=consumer";
+            assert_eq!(run(&broker, member, ""), "2\n");
+            let worker = "console-share-consumer --topic tiered --group workers --max-messages 1";
+            assert_eq!(run(&broker, worker, ""), "5\n");
+            wait_for_backup(&broker);
         }
     }
 }
@@ -51,10 +99,6 @@ fn run(broker: &Broker, command: &str, input: &str) -> String {
 
 fn check(broker: &Broker, archive: &Path) {
     let output = |command: &str| run(broker, command, "");
-    assert_eq!(
-        output("topics --list"),
-        "__consumer_offsets\nkeyed\nplain\n"
-    );
     let read = "console-consumer --partition 0 --offset 0 --topic";
     let plain = output(&format!("{read} plain --max-messages 5"));
     assert_eq!(plain, "none\ngzip\nsnappy\nlz4\nzstd\n");
