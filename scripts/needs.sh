@@ -1,6 +1,6 @@
 # shellcheck shell=sh
-# Sourced by the scripts of this folder: finds the tools of a build. As root on a Debian-like system
-# it installs the missing ones; elsewhere it names them all, and ends the script.
+# Sourced by the scripts of this folder and by .ci/run: finds the tools of a build. As root on a
+# Debian-like system it installs the missing ones; elsewhere it names them all, and ends the script.
 
 PATH=$PATH:${CARGO_HOME:-${HOME:-/root}/.cargo}/bin
 missing=
@@ -39,4 +39,24 @@ provide() {
     [ -z "$missing" ] || exit 1
     # Without arguments this installs the version that rust-toolchain.toml names.
     cargo --version >/dev/null 2>&1 || rustup toolchain install
+}
+
+# The tests build librdkafka, and check the broker's system calls with strace. They run the health
+# checks for Argo CD in the version of Lua that Argo CD has.
+need_for_tests() {
+    need cc "gcc libc6-dev"
+    need c++ g++
+    need make make
+    need pkg-config pkg-config
+    need python3 python3
+    need strace strace
+    need lua5.1 lua5.1
+    pkg-config --exists zlib 2>/dev/null || [ -e /usr/include/zlib.h ] || missing="$missing zlib1g-dev"
+}
+
+# Incremental data and debug information are most of the size of a build. A panic names its line
+# without them.
+build_lean() {
+    export CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}"
+    export CARGO_PROFILE_DEV_DEBUG="${CARGO_PROFILE_DEV_DEBUG:-0}"
 }

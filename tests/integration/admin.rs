@@ -81,7 +81,6 @@ async fn the_admin_port_answers_probes_scrapers_and_people() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[expect(clippy::print_stdout, reason = "a skipped check says why")]
 async fn promtool_accepts_the_metrics() {
     let broker = Broker::start();
     create_topic(&broker, "seen", 1, &[]).await;
@@ -108,7 +107,7 @@ async fn promtool_accepts_the_metrics() {
         Ok(output) => assert!(output.status.success(), "{output:?}"),
         Err(error) => {
             assert_eq!(error.kind(), ErrorKind::NotFound);
-            println!("SKIPPED: promtool of Prometheus is not installed");
+            odradek_tests::skip("promtool of Prometheus is not installed");
         }
     }
 }

@@ -56,7 +56,7 @@ fn a_disk_that_fills_up_under_load_harms_nobody() {
         .args(["tmpfs", "/mnt"])
         .output();
     if !can_mount.is_ok_and(|tried| tried.status.success()) {
-        println!("SKIPPED: there is no unshare here, or users may not have namespaces");
+        odradek_tests::skip("there is no unshare here, or users may not have namespaces");
         return;
     }
     let folder = TempDir::new().unwrap();

@@ -45,7 +45,7 @@ impl Trace {
             .stderr(fs::File::create(directory.path().join("errors")).unwrap())
             .spawn();
         let Ok(mut strace) = spawned else {
-            println!("SKIPPED: strace is not installed");
+            odradek_tests::skip("strace is not installed");
             return None;
         };
         let tasks = format!("/proc/{}/task", broker.pid());
@@ -68,7 +68,7 @@ impl Trace {
         });
         if !attached {
             let errors = fs::read_to_string(directory.path().join("errors")).unwrap();
-            println!("SKIPPED: strace may not attach: {errors}");
+            odradek_tests::skip(&format!("strace may not attach: {errors}"));
             return None;
         }
         Some(Self { strace, directory })

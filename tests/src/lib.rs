@@ -5,6 +5,7 @@
 //! - `log_errors`: a test fails on errors in the log that it does not expect
 //! - [`port`]: ports that a client cannot connect to by accident
 //! - [`program`]: the programs that are run
+//! - [`skip()`]: reports a test that cannot run here
 //! - [`wait`]: waiting for a condition with a deadline
 //! - `watchdog`: a test that hangs ends the test program
 //! - [`http`]: one GET to the admin port
@@ -17,5 +18,8 @@ pub mod http;
 mod log_errors;
 pub mod port;
 pub mod program;
+mod skip;
 pub mod wait;
 mod watchdog;
+
+pub use skip::skip;

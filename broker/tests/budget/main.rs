@@ -13,6 +13,8 @@
 #![expect(clippy::print_stdout, reason = "the tests report their counts")]
 
 mod client;
+#[path = "../../../tests/src/skip.rs"]
+pub mod skip;
 mod trace;
 mod verdict;
 

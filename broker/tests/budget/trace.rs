@@ -33,7 +33,9 @@ impl TracedBroker {
         let (trace, log) = (directory.join("trace"), directory.join("log"));
         let probe = Command::new("strace").arg("true").output();
         if !probe.as_ref().is_ok_and(|probe| probe.status.success()) {
-            println!("SKIPPED: strace is not installed, or may not trace: {probe:?}");
+            crate::skip::skip(&format!(
+                "strace is not installed, or may not trace: {probe:?}"
+            ));
             return None;
         }
         File::create(&trace).unwrap();

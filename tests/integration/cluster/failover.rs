@@ -41,7 +41,7 @@ async fn metadata_waits_for_the_successor_of_a_killed_leader_and_still_lists_tha
 
     let killed = Instant::now();
     if cluster.broker(follower).printed().contains(LOST) {
-        return println!("SKIPPED: the machine is so slow that the leader was lost before");
+        return odradek_tests::skip("the machine is so slow that the leader was lost before");
     }
     cluster.broker_mut(victim).kill();
     cluster.broker(follower).wait_for_line(LOST);

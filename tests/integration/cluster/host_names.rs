@@ -30,7 +30,7 @@ fn voters_find_each_other_after_their_name_got_another_address() {
     };
     let tried = inside().arg("true").output();
     if !tried.is_ok_and(|tried| tried.status.success()) {
-        println!("SKIPPED: there is no unshare here, or users may not have namespaces");
+        odradek_tests::skip("there is no unshare here, or users may not have namespaces");
         return;
     }
     let test = env::current_exe().unwrap();
