@@ -55,6 +55,7 @@ const CONFIG: &[&str] = &[
 
 /// See the module's documentation.
 #[derive(Debug)]
+#[allow(clippy::struct_excessive_bools)]
 pub(crate) struct Host {
     random: fastrand::Rng,
     config: Config,

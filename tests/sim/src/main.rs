@@ -64,6 +64,7 @@ const SEED_TIME_MAX: Duration = Duration::from_mins(15);
 
 /// Runs seeds until one violates an invariant.
 #[derive(Debug, Parser)]
+#[allow(clippy::struct_excessive_bools)]
 struct Arguments {
     /// How many brokers: one with a bad disk, or several with a bad network.
     #[arg(long, default_value_t = 1, value_parser = brokers)]
@@ -209,6 +210,7 @@ fn print_events(arguments: &Arguments, events: &BTreeMap<Event, u64>) -> Vec<Str
     missing
 }
 
+#[allow(clippy::disallowed_methods)]
 fn live(arguments: &Arguments, seed: u64, trace: Trace) -> Outcome {
     // A task that never waits stops the virtual clock, so no virtual deadline notices it.
     let (_running, end) = mpsc::channel::<()>();

@@ -184,6 +184,7 @@ impl Network {
 }
 
 impl State {
+    #[allow(clippy::implicit_clone)]
     fn dial(
         &mut self,
         from: usize,

@@ -32,6 +32,7 @@ const END_MS: u64 = TROUBLE_MS + 20_000;
 
 /// See the module's documentation.
 #[derive(Debug)]
+#[allow(clippy::struct_excessive_bools)]
 pub(crate) struct Simulation {
     world: World,
     host: Host,

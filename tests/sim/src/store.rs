@@ -127,6 +127,7 @@ impl State {
 struct Access(Cloud, usize);
 
 impl Access {
+    #[allow(clippy::needless_pass_by_value)]
     fn call<T: Send + 'static>(
         &self,
         name: String,

@@ -102,6 +102,7 @@ impl Client for Attendant {
         Some(encode(&request, VERSION))
     }
 
+    #[allow(clippy::match_same_arms)]
     fn take_answer(&mut self, answer: &Bytes, world: &mut World) -> Result<(), String> {
         let response = decode::<IncrementalAlterConfigsRequest>(answer, VERSION)?;
         let verb = self.asked.take().ok_or("nothing was asked")?;

@@ -38,6 +38,7 @@ const SESSION_TIMEOUT_MS: i32 = 600_000;
 
 /// See the module's documentation.
 #[derive(Debug)]
+#[allow(clippy::struct_field_names)]
 pub(crate) struct Member {
     group: String,
     /// The time at which the member stops committing.
@@ -108,6 +109,7 @@ impl Member {
         }
     }
 
+    #[allow(clippy::unnecessary_wraps, clippy::unused_self)]
     fn instance(&self) -> Option<String> {
         Some("the only one".to_owned())
     }

@@ -40,6 +40,7 @@ use remover::Leaving;
 
 /// The shared state that clients read and change.
 #[derive(Debug)]
+#[allow(clippy::struct_excessive_bools)]
 pub(crate) struct World {
     pub(crate) now_ms: u64,
     pub(crate) random: fastrand::Rng,

@@ -144,6 +144,7 @@ impl Checks {
     }
 
     /// A replica that the last comparison still waits for, if there is one.
+    #[allow(clippy::flat_map_option)]
     pub(crate) fn uncompared(&self, hosts: &[Host], world: &World) -> Option<String> {
         hosts.iter().enumerate().find_map(|(host, machine)| {
             let number = machine.starts();
@@ -178,6 +179,7 @@ impl Checks {
     }
 
     /// Checks that each restored log is a prefix of its partition, up to `ends_min` or further.
+    #[allow(clippy::or_fun_call)]
     pub(crate) fn check_restored(
         &self,
         logs: &BTreeMap<PartitionId, RestoredLog>,

@@ -121,6 +121,7 @@ enum Stage {
 
 impl Cluster {
     /// Only accidents of these `kinds` happen.
+    #[allow(clippy::needless_for_each)]
     pub(crate) fn new(
         brokers: usize,
         kinds: &[AccidentKind],
