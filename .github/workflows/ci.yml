@@ -27,6 +27,7 @@ jobs:
           fetch-depth: 0
       # `.ci/run` installs packages only as root.
       - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends lua5.1 strace zlib1g-dev
+      - run: go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 && echo "$HOME/go/bin" >>"$GITHUB_PATH"
       - run: .ci/run --long
 
   kubernetes:

@@ -1,1 +1,2 @@
+# Refused with: serviceAccount.name
 serviceAccount: {create: false}

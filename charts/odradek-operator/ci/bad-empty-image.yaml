@@ -1,1 +1,2 @@
+# Refused with: repository
 image: {repository: ""}

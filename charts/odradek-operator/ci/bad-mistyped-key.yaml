@@ -1,1 +1,2 @@
+# Refused with: instal
 crds: {instal: false}

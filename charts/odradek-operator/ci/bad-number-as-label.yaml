@@ -1,1 +1,2 @@
+# Refused with: cost-center
 podLabels: {cost-center: 42}

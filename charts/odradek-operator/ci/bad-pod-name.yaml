@@ -1,1 +1,2 @@
+# Refused with: POD_NAME
 env: [{name: POD_NAME, value: same}]

@@ -1,1 +1,2 @@
+# Refused with: scope
 scope: Everywhere

@@ -1,0 +1,148 @@
+# shellcheck shell=bash
+# The steps of .ci/run. A new step also needs a place in `plan` there.
+
+step_format() {
+  cargo fmt --all --check
+  cargo fmt --check --manifest-path tests/sim/Cargo.toml
+  cargo fmt --check --manifest-path tests/sim-quorum/Cargo.toml
+}
+
+step_shellcheck() {
+  shellcheck --external-sources .ci/* scripts/* bin/{odradek-broker,kubectl-odradek,programs.sh} \
+    packaging/debian/{postinst,prerm} tests/golden/write tests/e2e/chart/offline \
+    crates/security/src/tls/test_data/make operator/tests/operator/authorities/make \
+    operator/plugin/tests/plugin/kubectl
+}
+
+step_workflows() {
+  from_conda actionlint actionlint 1.7.12 || skip "install actionlint or micromamba"
+  actionlint
+}
+
+step_runner() { .ci/self-test; }
+
+step_chart() {
+  from_conda helm kubernetes-helm 4.2.0 || skip "install helm or micromamba"
+  unpack_promtool || true
+  tests/e2e/chart/offline
+}
+
+step_dependencies() {
+  local version=0.19.0
+  from_conda cargo-deny cargo-deny $version || from_crate cargo-deny $version
+  # Also fetches the dependencies for other platforms, which no build has fetched.
+  cargo fetch --quiet --locked
+  cargo deny --offline --log-level error check bans licenses sources
+}
+
+step_tidy() {
+  cargo xtask tidy
+  cargo xtask mutants --check
+}
+
+step_crates() {
+  cargo package --quiet --no-verify --allow-dirty \
+    --package=odradek-{text,protocol,security,connection,client}
+}
+
+step_clippy() { cargo clippy --workspace --all-targets --locked -- -D warnings; }
+
+step_client_api() { cargo xtask client-api; }
+
+step_clippy_sim() {
+  local simulator
+  for simulator in tests/sim tests/sim-quorum; do
+    env --chdir $simulator cargo clippy --locked --target-dir "$CARGO_TARGET_DIR/clippy-sim" -- -D warnings
+  done
+}
+
+# Later steps find their programs built, so no compiler delays the timers of a step beside them.
+step_build() {
+  cargo test --workspace --locked --no-run
+  cargo build --workspace --locked --bins
+}
+
+step_tests() {
+  unpack_promtool || true
+  scripts/test --no-fail-fast
+}
+
+# Every run uses the same seeds, and a seed gives the same result on every machine.
+step_sim() {
+  local seeds=${SIM_SEEDS:-100}
+  cargo xtask sim --jobs 2 --seeds "$seeds"
+  cargo xtask sim --brokers 3 --jobs 2 --seeds "$seeds"
+  cargo xtask sim --brokers 3 --bucket --jobs 2 --seeds $((seeds / 5)) --allow-missing-events
+  cargo xtask sim --brokers 5 --jobs 2 --seeds $((seeds * 2 / 5))
+}
+
+step_sim_quorum() { cargo xtask sim-quorum --jobs 2 --seeds "${SIM_SEEDS:-100}" --twice; }
+
+# A chaos run names its folder after its port. Its nftables rules are in its own network namespace.
+step_chaos() { cargo xtask chaos --port 21192 --kills 20 --rate 2000; }
+step_chaos_transactions() { cargo xtask chaos --port 21292 --transactions --kills 20; }
+step_chaos_queues() { cargo xtask chaos --port 21392 --queues --kills 8 --rate 1000; }
+
+need_s3_server() { cargo xtask bucket --install || skip "install SeaweedFS or micromamba"; }
+
+step_chaos_bucket() {
+  need_s3_server
+  cargo xtask chaos --port 21492 --bucket --kills 8 --rate 2000
+}
+
+step_bucket() {
+  need_s3_server
+  cargo xtask bucket
+}
+
+need_release() {
+  release=$(grep -v '^#' tests/released/commit)
+  git cat-file -e "$release" 2>/dev/null || skip "this clone lacks the commit in tests/released/commit"
+}
+
+step_last_release() {
+  need_release
+  scripts/build-commit "$release" odradek-broker
+}
+
+# The nightly workflow also upgrades from older commits.
+step_upgrade() {
+  need_release
+  cargo xtask upgrade --rate 500 --from "$release"
+}
+
+# Tests this broker with every real client whose toolchain is installed. Only the most useful cheap
+# cases run. `cargo xtask compat` runs all cases, also on Apache Kafka.
+step_clients() {
+  local cases=(produce-zstd consume-from-beginning group-join-leave group-member-death
+    commit-and-resume offsets-admin create-partitions delete-records incremental-alter-configs
+    error-unknown-topic)
+  cargo xtask compat --broker odradek --cases "$(IFS=,; echo "${cases[*]}")"
+  cargo xtask compat groups --broker odradek \
+    --cases group-join-leave,transaction-offsets,share-dead-letters,share-read-committed
+}
+
+step_console() {
+  [ "$(node --print 'parseInt(process.versions.node)')" -ge 20 ] ||
+    skip "Playwright needs Node.js 20, and this is $(node --version)"
+  cargo xtask console
+}
+
+# Tests the operator on a real Kubernetes: kind, or a cluster that scripts start on this machine
+# (xtask/src/kubernetes.rs). To run another scenario, give its name to `cargo xtask e2e`.
+step_kubernetes() {
+  if [ -z "${ODRADEK_KUBE_FIXTURE:-}" ] && [ -d ../shared/kube ]; then
+    ODRADEK_KUBE_FIXTURE=$(realpath ../shared/kube)
+    # The fixture refuses a work folder below /run or /var/lib, where this clone may be.
+    export ODRADEK_KUBE_FIXTURE KUBE_FIXTURE_DIR=${KUBE_FIXTURE_DIR:-$HOME/.cache/kube-fixture}
+  fi
+  if [ -z "${ODRADEK_KUBE_FIXTURE:-}" ] && ! kind get clusters >/dev/null 2>&1; then
+    skip "ODRADEK_KUBE_FIXTURE names no folder, and there is no kind with a container engine"
+  fi
+  cargo xtask e2e readme deleted-pod
+}
+
+step_fuzz() {
+  from_crate cargo-fuzz 0.13.2
+  cargo xtask fuzz --seconds "${FUZZ_SECONDS:-10}"
+}

@@ -1,0 +1,55 @@
+# shellcheck shell=bash
+# Installs the tools of the steps: system packages as root on a Debian-like system, Rust through
+# rustup, and other programs into the build directory.
+
+# The chaos run creates network partitions with ip and nft. Chromium and Node.js test the web
+# console. curl prepares the S3 server.
+install_tools() {
+  need_for_tests
+  need openssl openssl
+  need curl curl
+  need jq jq
+  need shellcheck shellcheck
+  if [ "$(id -u)" = 0 ]; then
+    need ip iproute2
+    need nft nftables
+  fi
+  # shellcheck disable=SC2154  # a flag of .ci/run
+  if ! "$quick" && is_chosen console; then
+    have chromium-browser || have google-chrome || need "${CHROMIUM:-chromium}" chromium
+    need npm "nodejs npm"
+  fi
+  provide
+  cargo --version
+}
+
+# Puts a program on the PATH, or fails: from_conda PROGRAM PACKAGE VERSION
+from_conda() {
+  local folder=$CARGO_TARGET_DIR/tools/$2-$3
+  PATH=$folder/bin:$PATH
+  if ! have "$1" && have micromamba; then
+    rm -rf "$folder"
+    micromamba create --yes --quiet --prefix "$folder" --override-channels --channel conda-forge "$2=$3"
+  fi
+  have "$1"
+}
+
+# Compiles a program if it is missing: from_crate NAME VERSION
+from_crate() {
+  local folder=$CARGO_TARGET_DIR/tools/$1-$2
+  PATH=$folder/bin:$PATH
+  have "$1" || env -u CARGO_TARGET_DIR cargo install --quiet --locked --root "$folder" --version "$2" "$1"
+}
+
+# The package is only unpacked, because its installation would start a server.
+unpack_promtool() {
+  local folder=$CARGO_TARGET_DIR/tools/promtool
+  PATH=$PATH:$folder/usr/bin
+  have promtool && return 0
+  mkdir -p "$folder"
+  apt-get update -qq 2>/dev/null || true
+  # Newer systems have promtool in a package of its own.
+  (cd "$folder" && { apt-get download -qq promtool || apt-get download -qq prometheus; } &&
+    dpkg --extract ./*.deb .) 2>/dev/null
+  have promtool
+}
