@@ -18,7 +18,7 @@ use std::{
 };
 
 use odradek_security::tls::server::ClientAuth;
-use odradek_storage::{file_cache, log_dir::LogDir};
+use odradek_storage::log_dir::LogDir;
 use odradek_tier::store::Store;
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
@@ -94,7 +94,7 @@ impl Broker {
     /// log.
     pub fn start(config: Config, began: Instant) -> Result<Self, StartError> {
         let (config, descriptors) = (Arc::new(config), descriptors::raise_limit());
-        let files_max = file_cache::capacity_for(descriptors);
+        let files_max = descriptors::files_max(descriptors);
         let connections_max = descriptors::connections_max(descriptors, files_max);
         heap::configure(config.memory.budget);
         let threads = config.network.worker_threads;

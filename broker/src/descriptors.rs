@@ -5,8 +5,8 @@
 
 use rustix::process::{Resource, getrlimit, setrlimit};
 
-/// The descriptors for all other purposes: listeners, epoll, the metadata log, the admin port.
-const OTHERS: u64 = 128;
+/// The lower bound for the open files of logs.
+const FILES_MIN: usize = 16;
 
 /// The lower bound for the connection limit, however low the descriptor limit is.
 const CONNECTIONS_MIN: usize = 64;
@@ -27,11 +27,31 @@ pub(crate) fn raise_limit() -> u64 {
     }
 }
 
-/// The connection limit: `limit` minus `files_max` for log files, and minus `OTHERS`.
+/// The descriptors that neither logs nor accepted connections may use. They are for listeners,
+/// epoll, the metadata log, connections to other brokers, the admin port, and the files that disk
+/// threads open for a moment, such as checkpoints.
+fn reserve(limit: u64) -> u64 {
+    (limit / 8).max(128)
+}
+
+/// How many files the logs may keep open. Connections get more, because they cannot be closed and
+/// opened again as files can.
+pub(crate) fn files_max(limit: u64) -> usize {
+    let files = (limit / 3).min(limit.saturating_sub(reserve(limit)) / 2);
+    usize::try_from(files).unwrap_or(usize::MAX).max(FILES_MIN)
+}
+
+/// How many logs are flushed at a time. A flush waits for the disk and needs little CPU, but it
+/// takes a descriptor from the reserve.
+pub(crate) fn flushes_max(files_max: usize) -> usize {
+    (files_max / 16).clamp(2, 64)
+}
+
+/// The connection limit: `limit` minus `files_max` for log files, and minus the reserve.
 pub(crate) fn connections_max(limit: u64, files_max: usize) -> usize {
     let left = limit
         .saturating_sub(files_max as u64)
-        .saturating_sub(OTHERS);
+        .saturating_sub(reserve(limit));
     usize::try_from(left)
         .unwrap_or(usize::MAX)
         .max(CONNECTIONS_MIN)
@@ -39,16 +59,20 @@ pub(crate) fn connections_max(limit: u64, files_max: usize) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use super::connections_max;
+    use super::*;
 
     #[test]
     fn connections_leave_descriptors_for_log_files_and_the_rest() {
-        for (limit, files, expected) in [
-            (1024, 512, 384),
-            (256, 256, 64),
-            (u64::MAX, 0, usize::MAX - 128),
+        for (limit, expected) in [
+            (256, (64, 64, 4)),
+            (1024, (341, 555, 21)),
+            (4096, (1365, 2219, 64)),
         ] {
-            assert_eq!(connections_max(limit, files), expected);
+            let files = files_max(limit);
+            assert_eq!(
+                (files, connections_max(limit, files), flushes_max(files)),
+                expected
+            );
         }
     }
 }

@@ -60,6 +60,9 @@ use crate::{
     voters::InitialVoters,
 };
 
+/// Memory for the producer state of all replicas.
+const PRODUCER_BYTES_MAX: usize = 32 * 1024 * 1024;
+
 /// The time limit for a client's request that is forwarded to the active controller.
 const FORWARDED_TIME_MAX: Duration = Duration::from_mins(1);
 
@@ -366,6 +369,7 @@ fn logs(config: &Config, machine: &Machine, dir: &Arc<LogDir>, files_max: usize)
     Logs {
         dir: Arc::clone(dir),
         context: log_context(config, dir, files_max),
+        producer_bytes_max: PRODUCER_BYTES_MAX,
         random: machine.random.clone(),
     }
 }
@@ -401,6 +405,7 @@ fn start_services(
     registry: &mut Registry,
 ) -> Result<(Arc<Services>, Arc<replica::Manager>), StartError> {
     let disk = start_disk_pool(config, machine)?;
+    disk.allow_flushes(crate::descriptors::flushes_max(files_max));
     let metadata = metadata.handle().clone();
     let metrics = Arc::new(Metrics::new(registry, api::SERVED.iter().copied()));
     let logs = logs(config, machine, dir, files_max);

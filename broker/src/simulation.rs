@@ -45,8 +45,9 @@ use crate::{
     voters::InitialVoters,
 };
 
-/// The most files that the broker keeps open. The limit is low, so that files get reopened.
-const FILES_MAX: usize = 16;
+/// The most files that the broker keeps open. With the low limit, files get reopened and synced
+/// early. With the high one, more records are unsynced at a crash.
+const FILES_MAX: [usize; 2] = [16, 256];
 
 /// The simulated machine on which a broker runs.
 #[derive(Debug, Clone)]
@@ -163,12 +164,13 @@ impl SimulatedBroker {
         machine: SimulatedMachine,
         ports: Ports,
     ) -> Result<Self, StartError> {
+        let files_max = FILES_MAX[usize::from(machine.seed.is_multiple_of(2))];
         let machine = Machine::from(machine);
         let advertised = |listener: &Listener| listener.advertised_on(listener.bind.port);
         let controller = config.listeners.controller.as_ref();
         let address = controller.map_or_else(String::new, |it| advertised(it).to_string());
         let mut metrics = Registry::default();
-        let node = Node::open(&config, &machine, address, FILES_MAX, &mut metrics).await?;
+        let node = Node::open(&config, &machine, address, files_max, &mut metrics).await?;
         let (clients, controllers) = (Tasks::default(), Tasks::default());
         let name = controller.map_or("", |listener| &listener.name);
         accept(&node.services, &controllers, name, ports.controllers);

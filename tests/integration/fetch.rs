@@ -243,7 +243,8 @@ async fn a_thousand_idle_long_polls_wake_nobody_and_go_with_their_connections() 
     let woken = wait::until("the broker is quiet", || {
         thread::sleep(Duration::from_secs(2));
         let now = voluntary_switches(broker.pid());
-        let woken = now - std::mem::replace(&mut before, now);
+        // The sum falls when an idle thread ends.
+        let woken = now.checked_sub(std::mem::replace(&mut before, now))?;
         (woken < 200).then_some(woken)
     });
     println!("wake-ups of the whole process in 2 s with 1000 long polls: {woken}");

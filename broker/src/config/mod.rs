@@ -196,6 +196,8 @@ pub struct Storage {
     pub min_free_bytes: Option<u64>,
     /// `num.recovery.threads.per.data.dir`.
     pub recovery_threads: usize,
+    /// The same, if it is set: then it also limits the creation and deletion of logs.
+    pub creation_threads: Option<usize>,
     /// `log.retention.check.interval.ms`.
     pub retention_check_interval: Duration,
     /// `log.recovery.flush.interval.ms`.

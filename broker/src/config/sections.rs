@@ -62,6 +62,9 @@ impl Storage {
             recovery_threads: settings.number("num.recovery.threads.per.data.dir"),
             retention_check_interval: settings.milliseconds("log.retention.check.interval.ms"),
             flush_interval: settings.milliseconds("log.recovery.flush.interval.ms"),
+            creation_threads: settings
+                .is_written("num.recovery.threads.per.data.dir")
+                .then(|| settings.number("num.recovery.threads.per.data.dir")),
             flush_bytes: settings.number("log.recovery.flush.bytes"),
             log_start_checkpoint_interval: settings
                 .milliseconds("log.flush.start.offset.checkpoint.interval.ms"),

@@ -82,7 +82,7 @@ impl StateLog {
                 let next = read_chunk(&reader, next..end, chunk_bytes, &mut replay, &mut replayed)?;
                 Ok::<_, ReplayError>((replay, replayed, next))
             };
-            (replay, replayed, next) = pool.run(job).await??;
+            (replay, replayed, next) = pool.read(true, job).await??;
         }
         Ok((replay, replayed))
     }

@@ -12,7 +12,7 @@ mod job_queue;
 pub(crate) mod pool;
 
 pub(crate) use fetcher_thread::FetcherThread;
-pub(crate) use pool::DiskPool;
+pub(crate) use pool::{DiskPool, Work};
 
 /// One thread appends to the partitions of a message for this long. Then other threads help.
 pub(crate) const SERIAL_TIME_MAX: std::time::Duration = std::time::Duration::from_millis(2);

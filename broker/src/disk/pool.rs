@@ -1,21 +1,22 @@
 //! The disk pool: a few operating system threads on which every blocking storage call is made.
 //!
-//! Each kind of work has its own method:
+//! Clients share `num.io.threads` threads:
 //!
-//! - [`DiskPool::spawn`] and [`DiskPool::submit`] are for appends and for opening logs. They never
-//!   wait. Their callers limit their own jobs: a partition has at most one drain scheduled.
+//! - [`DiskPool::spawn`] is for appends. It never waits. Its callers limit their own jobs.
 //! - [`DiskPool::run`] is for work that a client's request caused, such as a lookup in an index or
 //!   a cold read. At most *threads - 1* such jobs are queued or running; further callers wait as
 //!   futures, in the order in which they came, and cost no thread. So however many clients read
 //!   old data, one thread is always left for appends.
-//! - [`DiskPool::upkeep`] is for work that may take long and that no client waits for: flushes in
-//!   the background, retention, checkpoints. It has a thread of its own.
+//!
+//! All other work has threads that clients cannot occupy:
+//!
+//! - Each kind of [`Work`] has a queue with one thread. The queue starts more threads while jobs
+//!   wait, and they end when they are idle.
 //! - [`DiskPool::clean`] is for compaction, which may take minutes and sleeps on purpose. It has
 //!   threads of its own too.
 //! - [`DiskPool::next_fetcher`] gives a thread to the tasks that copy one leader.
 //!
-//! **Bound:** the queues hold at most one job per local partition, *threads - 1* jobs of requests,
-//! one job per upkeep duty, and one job per compaction thread.
+//! **Bound:** a queue holds at most one job for each local partition, follower or background task.
 //!
 //! **Invariant:** an accepted job runs to its end, even if its caller no longer waits or the pool
 //! is stopping.
@@ -23,7 +24,16 @@
 //! The pool knows nothing about logs, and only starts jobs first in, first out. A caller that needs
 //! one writer at a time must ensure that itself.
 
-use std::{collections::VecDeque, io, num::NonZeroUsize, sync::Arc, thread::JoinHandle};
+use std::{
+    collections::VecDeque,
+    io,
+    num::NonZeroUsize,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
+    thread::JoinHandle,
+};
 
 use parking_lot::Mutex;
 use tokio::sync::{Semaphore, oneshot};
@@ -36,11 +46,49 @@ use crate::{
     threads::{self, Threads},
 };
 
+/// Work that must not wait for clients, nor for work of another kind.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Work {
+    /// Appends of followers, and reads for followers and coordinators.
+    Replication,
+    /// Role changes, transaction markers, and the writes of coordinators.
+    Priority,
+    /// Checkpoint files, and other short work on the log directory.
+    Checkpoint,
+    /// Flushing and closing logs.
+    Flush,
+    /// Opening, truncating and deleting logs, and retention.
+    Upkeep,
+}
+
+impl Work {
+    const ALL: [Self; 5] = [
+        Self::Replication,
+        Self::Priority,
+        Self::Checkpoint,
+        Self::Flush,
+        Self::Upkeep,
+    ];
+
+    const fn thread_name(self) -> &'static str {
+        match self {
+            Self::Replication => "disk-replica",
+            Self::Priority => "disk-priority",
+            Self::Checkpoint => "disk-checkpoint",
+            Self::Flush => "disk-flush",
+            Self::Upkeep => "disk-upkeep",
+        }
+    }
+}
+
 /// The threads that may block, and their queues. See the module's documentation.
 #[derive(Debug)]
 pub(crate) struct DiskPool {
     jobs: Arc<JobQueue>,
-    upkeep: Arc<JobQueue>,
+    /// In the order of [`Work::ALL`].
+    reserved: [Arc<JobQueue>; Work::ALL.len()],
+    io_threads: usize,
+    flushes_max: AtomicUsize,
     cleaning: Arc<JobQueue>,
     /// One permit for each request's job that may be queued or running.
     request_permits: Arc<Semaphore>,
@@ -52,11 +100,13 @@ pub(crate) struct DiskPool {
 }
 
 impl DiskPool {
-    /// Starts `threads` threads named `disk-0`, `disk-1`, …, and `disk-upkeep`, from `source`.
+    /// Starts `threads` threads named `disk-0`, `disk-1`, …, and one for each kind of [`Work`].
     pub(crate) fn start(threads: NonZeroUsize, source: Threads) -> io::Result<Arc<Self>> {
         let pool = Arc::new(Self {
             jobs: Arc::default(),
-            upkeep: Arc::default(),
+            reserved: Work::ALL.map(|work| JobQueue::named(work.thread_name())),
+            io_threads: threads.get(),
+            flushes_max: AtomicUsize::new(1),
             cleaning: Arc::default(),
             request_permits: Arc::new(Semaphore::new(threads.get().saturating_sub(1).max(1))),
             source,
@@ -67,8 +117,41 @@ impl DiskPool {
         for number in 0..threads.get() {
             pool.start_thread(format!("disk-{number}"), &pool.jobs)?;
         }
-        pool.start_thread("disk-upkeep".to_owned(), &pool.upkeep)?;
+        // The simulation starts no task on demand, but needs jobs that overtake each other.
+        let permanent = if pool.has_real_threads() { 1 } else { 3 };
+        for queue in &pool.reserved {
+            for _ in 0..permanent {
+                pool.start_thread(queue.name().to_owned(), queue)?;
+            }
+        }
+        pool.allow_flushes(threads.get());
         Ok(pool)
+    }
+
+    /// Sets how many logs are flushed at a time.
+    pub(crate) fn allow_flushes(&self, flushes_max: usize) {
+        self.flushes_max
+            .store(flushes_max.max(1), Ordering::Relaxed);
+        if self.has_real_threads() {
+            for work in Work::ALL {
+                self.queue(work).allow_extra(self.threads_max(work) - 1);
+            }
+        }
+    }
+
+    /// How many jobs of a kind can run at a time. A caller with many jobs submits only so many at
+    /// once, so that other callers get their turn.
+    pub(crate) fn threads_max(&self, work: Work) -> usize {
+        let flushes_max = self.flushes_max.load(Ordering::Relaxed);
+        match work {
+            // With three replicas, a broker copies twice as much as its clients write.
+            Work::Replication => 2 * self.io_threads,
+            Work::Priority => self.io_threads,
+            Work::Checkpoint => 4,
+            Work::Flush => flushes_max,
+            // This work needs more CPU for each sync than a flush does.
+            Work::Upkeep => self.io_threads.max(flushes_max / 4),
+        }
     }
 
     /// Adds `threads` threads named `clean-0`, `clean-1`, …, for [`clean`](Self::clean).
@@ -104,7 +187,7 @@ impl DiskPool {
     {
         let permits = Arc::clone(&self.request_permits);
         let permit = permits.acquire_owned().await.map_err(|_| JobLost)?;
-        let done = self.submit(move || {
+        let done = Self::submit_to(&self.jobs, move || {
             let result = job();
             drop(permit);
             result
@@ -123,24 +206,50 @@ impl DiskPool {
         self.jobs.push(Box::new(job));
     }
 
-    /// Like [`spawn`](Self::spawn), but returns a receiver for the result. The receiver fails when
-    /// the pool is stopping or the job panicked.
+    /// Like [`spawn`](Self::spawn), on the threads for `work`.
+    pub(crate) fn spawn_as(&self, work: Work, job: impl FnOnce() + Send + 'static) {
+        self.queue(work).push(Box::new(job));
+    }
+
+    /// Like [`spawn_as`](Self::spawn_as), but returns a receiver for the result. The receiver fails
+    /// when the pool is stopping or the job panicked.
+    pub(crate) fn submit_as<T, F>(&self, work: Work, job: F) -> oneshot::Receiver<T>
+    where
+        T: Send + 'static,
+        F: FnOnce() -> T + Send + 'static,
+    {
+        Self::submit_to(self.queue(work), job)
+    }
+
+    /// Runs a read like [`run`](Self::run), but a read for a broker waits for no client.
+    pub(crate) async fn read<T, F>(&self, is_for_broker: bool, job: F) -> Result<T, JobLost>
+    where
+        T: Send + 'static,
+        F: FnOnce() -> T + Send + 'static,
+    {
+        if is_for_broker {
+            self.submit(job).await.map_err(|_| JobLost)
+        } else {
+            self.run(job).await
+        }
+    }
+
+    /// [Submits](Self::submit_as) `job` as [`Work::Replication`].
     pub(crate) fn submit<T, F>(&self, job: F) -> oneshot::Receiver<T>
     where
         T: Send + 'static,
         F: FnOnce() -> T + Send + 'static,
     {
-        Self::submit_to(&self.jobs, job)
+        self.submit_as(Work::Replication, job)
     }
 
-    /// Runs `job` on the upkeep thread, one job at a time. The receiver fails like the one from
-    /// [`submit`](Self::submit).
+    /// [Submits](Self::submit_as) `job` as [`Work::Upkeep`].
     pub(crate) fn upkeep<T, F>(&self, job: F) -> oneshot::Receiver<T>
     where
         T: Send + 'static,
         F: FnOnce() -> T + Send + 'static,
     {
-        Self::submit_to(&self.upkeep, job)
+        self.submit_as(Work::Upkeep, job)
     }
 
     /// Runs `job` on a compaction thread. The receiver fails like the one from
@@ -153,9 +262,14 @@ impl DiskPool {
         Self::submit_to(&self.cleaning, job)
     }
 
-    /// The number of jobs that wait for a thread, not counting upkeep and compaction.
+    /// The number of jobs of clients that wait for a thread.
     pub(crate) fn queued(&self) -> usize {
         self.jobs.len()
+    }
+
+    /// The number of jobs of one kind that wait for a thread.
+    pub(crate) fn queued_as(&self, work: Work) -> usize {
+        self.queue(work).len()
     }
 
     /// The values for `/metrics`.
@@ -163,7 +277,9 @@ impl DiskPool {
         [Gauge {
             name: "odradek_disk_jobs_queued",
             help: "Jobs that wait for a thread of the disk pool",
-            value: self.queued() as u64,
+            value: (self.queued()
+                + self.queued_as(Work::Replication)
+                + self.queued_as(Work::Priority)) as u64,
         }]
     }
 
@@ -176,9 +292,20 @@ impl DiskPool {
             // The thread catches its jobs' panics, so the result can be ignored.
             let _ = thread.join();
         }
+        for queue in &self.reserved {
+            queue.join_extra();
+        }
     }
 
-    fn submit_to<T, F>(queue: &JobQueue, job: F) -> oneshot::Receiver<T>
+    fn queue(&self, work: Work) -> &Arc<JobQueue> {
+        &self.reserved[work as usize]
+    }
+
+    const fn has_real_threads(&self) -> bool {
+        matches!(self.source, Threads::System)
+    }
+
+    fn submit_to<T, F>(queue: &Arc<JobQueue>, job: F) -> oneshot::Receiver<T>
     where
         T: Send + 'static,
         F: FnOnce() -> T + Send + 'static,
@@ -211,7 +338,9 @@ impl DiskPool {
         self.closed.cancel();
         self.request_permits.close();
         self.jobs.close();
-        self.upkeep.close();
+        for queue in &self.reserved {
+            queue.close();
+        }
         self.cleaning.close();
     }
 }
@@ -225,9 +354,9 @@ impl Drop for DiskPool {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use std::sync::{
-        atomic::{AtomicUsize, Ordering},
-        mpsc,
+    use std::{
+        sync::{Barrier, mpsc},
+        time::Duration,
     };
 
     use odradek_logged_errors::{ErrorCheck, allow};
@@ -281,6 +410,47 @@ mod tests {
         assert_eq!(pool.run(|| 1).await, Ok(1));
         drop(release);
         assert_eq!(upkeep.await, Ok(true));
+    }
+
+    #[tokio::test]
+    async fn no_kind_of_work_waits_for_clients_or_for_a_busy_other_kind() {
+        let _errors = ErrorCheck::begin();
+        let pool = pool(1);
+        let (_release, blocked) = mpsc::channel::<()>();
+        let blocked = Arc::new(Mutex::new(blocked));
+        let block = move || _ = blocked.lock().recv();
+        pool.spawn(block.clone());
+        assert_eq!(pool.read(true, || 1).await, Ok(1));
+        for work in Work::ALL {
+            assert_eq!(pool.submit_as(work, || 1).await, Ok(1));
+            for _ in 0..10 {
+                pool.spawn_as(work, block.clone());
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn extra_threads_start_on_demand_and_end_when_idle() {
+        let _errors = ErrorCheck::begin();
+        let pool = pool(1);
+        pool.allow_flushes(8);
+        let together = Arc::new(Barrier::new(8));
+        let meet = move || _ = together.wait();
+        let jobs: Vec<_> = (0..32)
+            .map(|_| pool.submit_as(Work::Flush, meet.clone()))
+            .collect();
+        let all = async {
+            for job in jobs {
+                job.await.unwrap();
+            }
+            assert!(pool.queue(Work::Flush).extra() < 8);
+            while 0 < pool.queue(Work::Flush).extra() {
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+        };
+        tokio::time::timeout(Duration::from_mins(1), all)
+            .await
+            .unwrap();
     }
 
     #[tokio::test]

@@ -40,7 +40,7 @@ pub(super) async fn state_at(
     pool: &DiskPool,
 ) -> Result<Bytes, ErrorCode> {
     let view = partition.view().clone();
-    match pool.run(move || view.state_at(offset)).await {
+    match pool.submit(move || view.state_at(offset)).await {
         // Eviction may have passed the offset meanwhile. Then the follower asks again.
         Ok(Ok(state)) if partition.local_start().0 <= offset => Ok(state.encode()),
         Ok(Err(_)) => {

@@ -143,7 +143,7 @@ impl Reading {
     ) -> Result<(), ErrorCode> {
         let (located, purge_point) = loop {
             let before = partition.view().purge_point();
-            let located = locate(partition, wanted, pool).await?;
+            let located = locate(partition, wanted, reader, pool).await?;
             if before == partition.view().purge_point() {
                 break (located, before);
             }
@@ -439,14 +439,18 @@ fn request(wanted: &Wanted, reader: Reader, room: Room, reading: &Reading) -> Re
 async fn locate(
     partition: &Arc<Partition>,
     request: ReadRequest,
+    reader: Reader,
     pool: &DiskPool,
 ) -> Result<Located, ErrorCode> {
     let located = partition.view().locate(&request);
     if !matches!(located, Located::NeedsDisk) {
         return Ok(located);
     }
-    let reader = Arc::clone(partition);
-    let job = pool.run(move || reader.view().locate_on_disk(&request));
+    let (view, is_follower) = (
+        partition.view().clone(),
+        matches!(reader, Reader::Follower(_)),
+    );
+    let job = pool.read(is_follower, move || view.locate_on_disk(&request));
     match job.await {
         Ok(Ok(located)) => Ok(located),
         Ok(Err(error)) => Err(report(partition, request.offset, &error)),
@@ -468,7 +472,7 @@ async fn verify_gaps(
     }
     let (view, end) = (partition.view().clone(), slice.end_offset);
     let offsets = offset.min(slice.first_offset)..end.unwrap_or(i64::MAX);
-    match pool.run(move || view.verify(&offsets)).await {
+    match pool.submit(move || view.verify(&offsets)).await {
         Ok(Ok(())) => Ok(true),
         // The follower can still take the batches up to the first gap.
         Ok(Err(_)) if follows => Ok(false),

@@ -47,7 +47,7 @@ pub(crate) async fn end_after_truncation(
     offset: i64,
 ) -> i64 {
     let (view, pool) = (partition.view().clone(), &replicas.services.pool);
-    match pool.run(move || view.end_after_truncation(offset)).await {
+    match pool.submit(move || view.end_after_truncation(offset)).await {
         Ok(Ok(end)) => end,
         Ok(Err(_)) | Err(_) => offset,
     }

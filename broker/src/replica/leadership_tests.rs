@@ -29,6 +29,7 @@ use super::{
     },
     test_support::{DISK_THREADS, ProbedDisk, TestBroker, append, enqueue, records, until},
 };
+use crate::disk::Work;
 
 const ME: i32 = 1;
 const OTHER: i32 = 2;
@@ -484,15 +485,15 @@ async fn a_replica_that_is_reassigned_while_its_log_is_created_leaves_nothing() 
         let held = Arc::new(Mutex::new(held));
         for _ in 0..DISK_THREADS {
             let held = Arc::clone(&held);
-            broker.pool.spawn(move || {
+            broker.pool.spawn_as(Work::Upkeep, move || {
                 let _ = held.lock().recv();
             });
         }
-        until(|| broker.pool.queued() == 0).await;
+        until(|| broker.pool.queued_as(Work::Upkeep) == 0).await;
         broker.create_in_memory("t", 1, &[]);
         let applier = Arc::clone(&broker.manager.applier);
         let creating = tokio::spawn(async move { applier.settle_logs(&BTreeMap::default()).await });
-        until(|| broker.pool.queued() == 1).await;
+        until(|| broker.pool.queued_as(Work::Upkeep) == 1).await;
 
         let mut record = broker.partition_record("t", 0);
         for replica in [OTHER, ME].into_iter().take(1 + usize::from(comes_back)) {

@@ -11,6 +11,8 @@ use crate::random::Random;
 pub(crate) struct Logs {
     pub(crate) dir: Arc<LogDir>,
     pub(crate) context: LogContext,
+    /// Idle producers are evicted when the producer state of all logs needs more memory.
+    pub(crate) producer_bytes_max: usize,
     /// Makes the names of renamed directories unique.
     pub(crate) random: Random,
 }

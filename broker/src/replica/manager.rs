@@ -32,7 +32,7 @@ use super::{
 use crate::{
     clock::Clock,
     config::Config,
-    disk::DiskPool,
+    disk::{DiskPool, Work},
     error_chain::ErrorChain,
     metadata::{epoch_file::missing_logs, publisher::ActedIndex},
     telemetry::metrics::Metrics,
@@ -163,7 +163,10 @@ impl Manager {
             .into_iter()
             .map(|partition| {
                 let closed = Arc::clone(&partition);
-                (partition, pool.submit(move || closed.stop()))
+                (
+                    partition,
+                    pool.submit_as(Work::Flush, move || closed.stop()),
+                )
             })
             .collect();
         let mut clean = !replicas.has_offline();

@@ -27,6 +27,8 @@ pub(crate) struct ProbedDisk {
 
 #[derive(Debug, Default)]
 struct Probe {
+    open_files: AtomicUsize,
+    syncs: AtomicUsize,
     segment_opens: AtomicUsize,
     segment_syncs: AtomicUsize,
     space_looks: AtomicUsize,
@@ -61,6 +63,16 @@ impl ProbedDisk {
     pub(crate) fn over(memory: MemoryDisk) -> Self {
         let probe = Arc::default();
         Self { memory, probe }
+    }
+
+    /// How many files are open now.
+    pub(crate) fn open_files(&self) -> usize {
+        self.probe.open_files.load(Ordering::SeqCst)
+    }
+
+    /// How often any file or directory was synced.
+    pub(crate) fn syncs(&self) -> usize {
+        self.probe.syncs.load(Ordering::SeqCst)
     }
 
     /// How often a segment's file was opened.
@@ -125,6 +137,12 @@ struct ProbedFile {
     is_segment: bool,
 }
 
+impl Drop for ProbedFile {
+    fn drop(&mut self) {
+        self.probe.open_files.fetch_sub(1, Ordering::SeqCst);
+    }
+}
+
 impl DiskFile for ProbedFile {
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
         self.file.read_at(buffer, position)
@@ -164,6 +182,7 @@ impl DiskFile for ProbedFile {
                 return Err(io::ErrorKind::Other.into());
             }
         }
+        self.probe.syncs.fetch_add(1, Ordering::SeqCst);
         self.file.sync_data()
     }
 
@@ -181,8 +200,10 @@ impl Disk for ProbedDisk {
         let is_segment = path.extension().is_some_and(|extension| extension == "log");
         let opens = &self.probe.segment_opens;
         opens.fetch_add(is_segment.into(), Ordering::SeqCst);
+        let file = self.memory.open(path, mode)?;
+        self.probe.open_files.fetch_add(1, Ordering::SeqCst);
         Ok(Arc::new(ProbedFile {
-            file: self.memory.open(path, mode)?,
+            file,
             probe: Arc::clone(&self.probe),
             is_segment,
         }))
@@ -207,6 +228,7 @@ impl Disk for ProbedDisk {
 
     fn sync_dir(&self, path: &Path) -> io::Result<()> {
         self.probe.wait_for_directories();
+        self.probe.syncs.fetch_add(1, Ordering::SeqCst);
         self.memory.sync_dir(path)
     }
 

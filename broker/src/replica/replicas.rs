@@ -41,7 +41,7 @@ use super::{
 use crate::{
     clock::Clock,
     config::{Config, dynamic::LiveConfig},
-    disk::DiskPool,
+    disk::{DiskPool, Work},
     error_chain::ErrorChain,
     telemetry::metrics::Metrics,
 };
@@ -341,7 +341,10 @@ impl Replicas {
         work: impl FnOnce(&Self) -> T + Send + 'static,
     ) -> Option<T> {
         let replicas = Arc::clone(self);
-        let done = self.services.pool.submit(move || work(&replicas));
+        let done = self
+            .services
+            .pool
+            .submit_as(Work::Checkpoint, move || work(&replicas));
         done.await.ok()
     }
 

@@ -53,7 +53,7 @@ use crate::{
 };
 
 pub(crate) const NODE_ID: i32 = 1;
-const FILES_MAX: usize = 100;
+pub(crate) const FILES_MAX: usize = 100;
 
 /// The number of threads in the disk pool.
 pub(crate) const DISK_THREADS: usize = 4;
@@ -129,6 +129,7 @@ impl TestBroker {
             Logs {
                 dir,
                 context,
+                producer_bytes_max: 1 << 20,
                 random: Random::System,
             },
             Arc::clone(&pool),

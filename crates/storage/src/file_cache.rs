@@ -7,32 +7,24 @@
 //!
 //! A handle that is still held is never closed. So a running transfer keeps its file. And a writer
 //! that holds its handle from the first unsynced write to the sync always learns of a failed
-//! write-back: the kernel reports that reliably only to descriptors that were open at the time. If
-//! many handles are held, the cache exceeds its capacity rather than failing.
+//! write-back: the kernel reports that reliably only to descriptors that were open at the time.
+//! `pins` limits the handles that are held for long, so that they fit into the capacity.
+
+mod pins;
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 
+pub(crate) use self::pins::PinnedFile;
 use crate::disk::{Disk, DiskFile, OpenMode};
-
-/// The fewest handles a cache keeps, however low the descriptor limit.
-const CAPACITY_MIN: usize = 64;
 
 /// A search for a file to close gives up after this many held files, and the next search continues
 /// there. Every partition with unsynced records holds a file, so thousands can be held.
 const HELD_LOOKS_MAX: usize = 64;
-
-/// How many handles to keep when the process may have `descriptor_limit` descriptors: a quarter of
-/// them. The rest is for connections, which cannot be closed and opened again as files can.
-pub fn capacity_for(descriptor_limit: u64) -> usize {
-    usize::try_from(descriptor_limit / 4)
-        .unwrap_or(usize::MAX)
-        .max(CAPACITY_MIN)
-}
 
 /// The open files of one process.
 #[derive(Debug)]
@@ -40,6 +32,12 @@ pub struct FileCache {
     disk: Arc<dyn Disk>,
     capacity: usize,
     clock: Mutex<Clock>,
+    /// The length of the clock's list, for readers that take no lock.
+    open_count: AtomicUsize,
+    /// The number of files that are pinned by unsynced writes.
+    unsynced: Arc<AtomicUsize>,
+    /// The number of files that are pinned by readers.
+    reading: Arc<AtomicUsize>,
 }
 
 /// The files that have a handle, and the position at which the search for one to close continues.
@@ -65,6 +63,9 @@ impl FileCache {
             disk,
             capacity,
             clock: Mutex::default(),
+            open_count: AtomicUsize::new(0),
+            unsynced: Arc::default(),
+            reading: Arc::default(),
         })
     }
 
@@ -84,6 +85,8 @@ impl FileCache {
                 handle: None,
             }),
             used: AtomicBool::new(false),
+            readers: Mutex::default(),
+            is_removed: AtomicBool::new(false),
         })
     }
 
@@ -100,13 +103,14 @@ impl FileCache {
 
     /// How many files have a handle now (some of them may have been dropped since).
     pub fn open_count(&self) -> usize {
-        self.clock.lock().open.len()
+        self.open_count.load(Ordering::Relaxed)
     }
 
     fn opened(&self, file: &Arc<CachedFile>) {
         let mut clock = self.clock.lock();
         clock.make_room(self.capacity);
         clock.open.push(Arc::downgrade(file));
+        self.open_count.store(clock.open.len(), Ordering::Relaxed);
     }
 }
 
@@ -143,6 +147,10 @@ pub struct CachedFile {
     state: Mutex<State>,
     /// Set by each use, cleared when the clock's hand passes.
     used: AtomicBool,
+    /// The pin that all readers share.
+    readers: Mutex<Weak<PinnedFile>>,
+    /// The file has left its log, so its path may name another file.
+    is_removed: AtomicBool,
 }
 
 #[derive(Debug)]

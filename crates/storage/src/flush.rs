@@ -1,8 +1,9 @@
 //! Making a log durable: before an acknowledgement, or in the background.
 //!
 //! The background flush limits how much recovery must scan. It syncs the batches, advances the
-//! recovery point, and saves the aborted transactions and the producers as of the same offset. It
-//! runs concurrently with the writer. Batches appended meanwhile are left to the next flush.
+//! recovery point, and from time to time saves the aborted transactions and the producers as of the
+//! same offset. It runs concurrently with the writer. Batches appended meanwhile are left to the
+//! next flush.
 //!
 //! **Invariant:** a failed sync takes the log directory offline and is not repeated.
 
@@ -23,6 +24,10 @@ use crate::{
     state::{FlushState, LogState},
 };
 
+/// A producer snapshot costs two syncs. It is worth them if it saves recovery from reading this
+/// many bytes.
+const SNAPSHOT_INTERVAL_BYTES: u64 = 1 << 20;
+
 /// Flushes a log in the background. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct LogFlusher {
@@ -37,6 +42,16 @@ impl LogFlusher {
     /// Syncs the batches appended before this call, while appends continue. Also saves the producer
     /// state as of that offset, so that recovery can start there. Returns the new recovery point.
     pub fn flush(&self, now_ms: i64) -> Result<i64, LogError> {
+        self.flush_with(0, now_ms)
+    }
+
+    /// Like [`flush`](Self::flush), but saves the producer state only once for each MiB of batches
+    /// and each new segment. So it usually costs one sync.
+    pub fn flush_batches(&self, now_ms: i64) -> Result<i64, LogError> {
+        self.flush_with(SNAPSHOT_INTERVAL_BYTES, now_ms)
+    }
+
+    fn flush_with(&self, snapshot_bytes_min: u64, now_ms: i64) -> Result<i64, LogError> {
         let state = &*self.state;
         let mut flushing = state.flushing.lock();
         if flushing.closed {
@@ -45,10 +60,12 @@ impl LogFlusher {
         let known_to = flushing
             .snapshot_offset
             .unwrap_or_else(|| state.segments().first().base_offset());
+        let bytes = state.bytes_since_snapshot.load(Ordering::Relaxed);
         let (end, producers) = {
             let producers = state.producers.lock();
             let end = state.log_end_offset();
-            (end, (known_to < end).then(|| producers.clone()))
+            let is_due = known_to < end && snapshot_bytes_min <= bytes;
+            (end, is_due.then(|| producers.clone()))
         };
         if !sync_up_to(state, Offset(end), now_ms)? {
             // The epochs are not saved, so write no snapshot: recovery looks for epochs only after
@@ -60,6 +77,9 @@ impl LogFlusher {
         }
         if let Some(producers) = producers {
             save_producers(state, &mut flushing, &producers, end)?;
+            state
+                .bytes_since_snapshot
+                .fetch_sub(bytes, Ordering::Relaxed);
         }
         Ok(state.recovery_point())
     }
@@ -72,6 +92,22 @@ pub(crate) fn flush_for_writer(state: &LogState, now_ms: i64) -> Result<i64, Log
         sync_up_to(state, Offset(state.log_end_offset()), now_ms)?;
     }
     Ok(state.recovery_point())
+}
+
+/// Syncs one segment, so that its file can be closed. Unlike a flush, this opens no other file. A
+/// failure has the same effect as that of a background flush.
+pub(crate) fn sync_to_unpin(state: &LogState, segment: &Segment) {
+    // The kernel would report a failure to only one of two concurrent syncs.
+    let _flushing = state.flushing.lock();
+    if state.check_online().is_ok()
+        && let Err(error) = segment.sync_batches()
+    {
+        tracing::error!(
+            error = &error as &dyn std::error::Error,
+            "cannot flush a segment"
+        );
+        state.poison(error);
+    }
 }
 
 /// Syncs the log up to `end` and moves the recovery point there. The caller must hold

@@ -17,6 +17,7 @@ use crate::{
         CheckedBatches, check,
     },
     error::{AppendError, IoError, LogError},
+    flush::sync_to_unpin,
     leader_epoch::LeaderEpochCache,
     log::Log,
     producer_state::{
@@ -344,6 +345,7 @@ impl Group<'_> {
             return Err(error);
         }
         let position = log.writer.segment().size();
+        let was_pinned = log.writer.segment().is_pinned();
         {
             let mut producers = log.state.producers.lock();
             let ended = producers.commit(run.producers);
@@ -353,6 +355,14 @@ impl Group<'_> {
             log.state.set_log_end_offset(run.next_offset);
         }
         log.writer.index(&run.batches, position, &log.config);
+        let segment = log.writer.segment();
+        let bytes = u64::from(segment.size() - position);
+        log.state
+            .bytes_since_snapshot
+            .fetch_add(bytes, Ordering::Relaxed);
+        if !was_pinned && segment.log().are_too_many_unsynced() {
+            sync_to_unpin(&log.state, segment);
+        }
         Ok(())
     }
 

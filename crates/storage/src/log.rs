@@ -46,6 +46,9 @@ impl Log {
         let (state, writer, recovery) = recovery::open(context, &options)?;
         let purge_point = PurgePoint::load(state.disk(), state.dir(), state.log_end_offset())?;
         *state.purge_point.write() = purge_point;
+        state
+            .bytes_since_snapshot
+            .store(recovery.bytes_replayed, Ordering::Relaxed);
         let view = LogView::new(Arc::clone(&state));
         Ok((
             Self {
@@ -171,6 +174,9 @@ impl Log {
     pub fn abandon(self) {
         self.state.end_cleaning();
         self.state.flushing.lock().closed = true;
+        for segment in self.state.segments().iter() {
+            segment.release();
+        }
     }
 
     /// Deletes the log: renames its directory to `topic-partition.<uuid>-delete`, to be removed
@@ -182,6 +188,9 @@ impl Log {
         state.end_cleaning();
         let mut flushing = state.flushing.lock();
         flushing.closed = true;
+        for segment in state.segments().iter() {
+            segment.release();
+        }
         let dir = state.dir();
         let name = dir
             .file_name()

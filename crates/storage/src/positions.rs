@@ -36,8 +36,8 @@ const CHUNK_POSITIONS: usize = 256;
 /// How many ends of served slices are remembered. The next reads start there.
 const SERVED_ENDS: usize = 16;
 
-/// This many of the most recently appended bytes of the process are assumed to be in the page
-/// cache.
+/// At least this many of the most recently appended bytes of the process are assumed to be in the
+/// page cache.
 const HOT_BYTES: u64 = 64 << 20;
 
 /// The granularity with which those hot bytes are tracked.
@@ -51,6 +51,8 @@ pub struct PositionBudget {
     chunks: Mutex<VecDeque<Weak<SegmentPositions>>>,
     /// Bytes appended to all logs since the process started.
     appended: AtomicU64,
+    /// How many of these bytes are assumed to be in the page cache.
+    hot_bytes: u64,
 }
 
 impl PositionBudget {
@@ -60,6 +62,16 @@ impl PositionBudget {
             chunks_max: (bytes_max / (CHUNK_POSITIONS * size_of::<BatchStart>())).max(1),
             chunks: Mutex::default(),
             appended: AtomicU64::new(0),
+            hot_bytes: HOT_BYTES,
+        }
+    }
+
+    /// Assumes that the page cache keeps the last `bytes` that were appended, and at least 64 MiB.
+    #[must_use]
+    pub fn with_page_cache(self, bytes: u64) -> Self {
+        Self {
+            hot_bytes: bytes.max(HOT_BYTES),
+            ..self
         }
     }
 
@@ -188,7 +200,7 @@ impl SegmentPositions {
         let mut known = self.known.write();
         let bytes = u64::from(end.position - known.end.position);
         let appended = budget.appended.fetch_add(bytes, Ordering::Relaxed);
-        known.mark_hot(appended);
+        known.mark_hot(appended, budget);
         let mut new_chunks = 0;
         for start in starts {
             if start.position == known.end.position && start != known.end {
@@ -322,19 +334,20 @@ impl Known {
     }
 
     /// Records the process-wide count of appended bytes for the current end of this segment.
-    fn mark_hot(&mut self, appended: u64) {
+    fn mark_hot(&mut self, appended: u64, budget: &PositionBudget) {
         let position = self.end.position;
-        let due = self
-            .hot_marks
-            .back()
-            .is_none_or(|last| HOT_MARK_BYTES <= position.saturating_sub(last.position));
+        let due = self.hot_marks.back().is_none_or(|last| {
+            // In a quiet log, new records must not share the mark of much older ones.
+            last.appended + budget.hot_bytes / 4 < appended
+                || HOT_MARK_BYTES <= position.saturating_sub(last.position)
+        });
         if due {
             self.hot_marks.push_back(HotMark { position, appended });
         }
         while self
             .hot_marks
             .front()
-            .is_some_and(|mark| mark.appended + HOT_BYTES < appended)
+            .is_some_and(|mark| mark.appended + budget.hot_bytes < appended)
         {
             self.hot_marks.pop_front();
         }
@@ -344,7 +357,7 @@ impl Known {
         let appended = budget.appended.load(Ordering::Relaxed);
         let cold_marks = self
             .hot_marks
-            .partition_point(|mark| mark.appended + HOT_BYTES < appended);
+            .partition_point(|mark| mark.appended + budget.hot_bytes < appended);
         self.hot_marks
             .get(cold_marks)
             .is_some_and(|mark| mark.position <= position)

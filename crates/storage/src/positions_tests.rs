@@ -284,3 +284,16 @@ fn a_read_that_ends_after_a_cut_leaves_no_position_behind() {
         Found::Range { start, .. } if start == now
     ));
 }
+
+#[test]
+fn a_large_page_cache_keeps_more_hot_and_new_records_of_a_quiet_log_are_always_hot() {
+    for (cache_bytes, is_old_hot) in [(0, false), (1 << 30, true)] {
+        let budget = big_budget().with_page_cache(cache_bytes);
+        let [quiet, busy] = [(); 2].map(|()| SegmentPositions::new(start(0, 0)));
+        append(&quiet, &budget, &[100]);
+        append(&busy, &budget, &[100 << 20]);
+        append(&quiet, &budget, &[100]);
+        let hot = [0, 100].map(|position| quiet.known.read().is_hot(position, &budget));
+        assert_eq!(hot, [is_old_hot, true]);
+    }
+}

@@ -13,6 +13,7 @@
 //! This module depends only on the log and its arguments; the time is a parameter. `transactions`
 //! handles the producers' transactions. The caller decides when to write a snapshot.
 
+mod memory;
 mod snapshot;
 mod transactions;
 
@@ -332,7 +333,10 @@ pub struct ProducerSummary {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProducerState {
     limits: ProducerLimits,
-    producers: BTreeMap<i64, Producer>,
+    /// Boxed, because ascending ids leave the nodes of the tree half empty.
+    producers: BTreeMap<i64, Box<Producer>>,
+    /// Producers that wrote nothing above this offset are idle. Only in memory.
+    idle_to: Option<i64>,
     /// (newest offset, producer id) of every producer that may be forgotten, oldest first.
     forgettable: BTreeSet<(i64, i64)>,
     /// (first offset, producer id) of every open transaction.
@@ -348,6 +352,7 @@ impl ProducerState {
         Self {
             limits,
             producers: BTreeMap::new(),
+            idle_to: None,
             forgettable: BTreeSet::new(),
             open: BTreeSet::new(),
             ended: BTreeMap::new(),
@@ -431,15 +436,18 @@ impl ProducerState {
             || Producer::new(epoch),
             |producer| {
                 self.unlist(producer_id, &producer);
-                producer
+                *producer
             },
         )
     }
 
     fn put(&mut self, producer_id: i64, producer: Producer) {
         let (written, transaction_start) = (producer.last_written, producer.transaction_start);
-        if let Some(before) = self.producers.insert(producer_id, producer) {
+        if let Some(known) = self.producers.get_mut(&producer_id) {
+            let before = std::mem::replace(&mut **known, producer);
             self.unlist(producer_id, &before);
+        } else {
+            self.producers.insert(producer_id, Box::new(producer));
         }
         match transaction_start {
             Some(start) => self.open.insert((start, producer_id)),
@@ -515,13 +523,13 @@ impl PendingProducers {
 
     fn get<'a>(&'a self, state: &'a ProducerState, producer_id: i64) -> Option<&'a Producer> {
         let pending = self.producers.get(&producer_id);
-        pending.or_else(|| state.producers.get(&producer_id))
+        pending.or_else(|| state.producers.get(&producer_id).map(Box::as_ref))
     }
 
     /// The pending state of the producer. An unknown producer is created with `epoch`.
     fn entry(&mut self, state: &ProducerState, producer_id: i64, epoch: i16) -> &mut Producer {
         self.producers.entry(producer_id).or_insert_with(|| {
-            let known = state.producers.get(&producer_id);
+            let known = state.producers.get(&producer_id).map(Box::as_ref);
             known.cloned().unwrap_or_else(|| Producer::new(epoch))
         })
     }

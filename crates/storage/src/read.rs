@@ -55,7 +55,8 @@ pub enum Located {
 /// Whole batches in one segment's file, as they are sent.
 #[derive(Debug, Clone)]
 pub struct LogSlice {
-    /// The segment's file, kept open by this slice even if it is deleted meanwhile.
+    /// The segment's file, kept open by this slice even if it is deleted meanwhile. When
+    /// descriptors are short, each read opens the file instead, and fails after a deletion.
     pub file: Arc<dyn DiskFile>,
     /// Where the slice starts in the file, in bytes.
     pub position: u64,
@@ -121,6 +122,27 @@ impl LogView {
     /// The producers that are remembered, in the order of their ids.
     pub fn producers(&self) -> Vec<ProducerSummary> {
         self.state.producers.lock().summaries().collect()
+    }
+
+    /// Whether the logs that share this log's file cache keep so many unsynced files open that
+    /// they should be flushed now.
+    pub fn is_short_of_files(&self) -> bool {
+        self.state.context.files.needs_flush()
+    }
+
+    /// An estimate of the memory of the producer state, in bytes.
+    pub fn producer_bytes(&self) -> usize {
+        self.state.producers.lock().memory_bytes()
+    }
+
+    /// Marks all producers as idle, each until its next write.
+    pub fn mark_producers_idle(&self) {
+        self.state.producers.lock().mark_idle();
+    }
+
+    /// Forgets idle producers, the oldest first, to free `bytes`. Returns the bytes freed.
+    pub fn evict_idle_producers(&self, bytes: usize) -> usize {
+        self.state.producers.lock().evict_idle(bytes)
     }
 
     /// Whether this producer has an open transaction in that epoch. If so, its next batches need no
@@ -273,8 +295,10 @@ fn slice(
     hot: bool,
 ) -> LogSlice {
     debug_assert!(start.position < end.position);
+    let pinned = segment.log().pin_for_reader(file);
+    let hot = hot && pinned.is_some();
     LogSlice {
-        file,
+        file: pinned.unwrap_or_else(|| segment.log().unpinned()),
         position: u64::from(start.position),
         len: end.position - start.position,
         hot,

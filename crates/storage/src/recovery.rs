@@ -254,6 +254,10 @@ impl Opening<'_> {
             let (mut writer, end) = self.scan(segment, trusted, next_base)?;
             if self.options.previous_stop == PreviousStop::SyncFailed {
                 write_again(segment, trusted.batches_to..end.position)?;
+                if self.context.files.needs_flush() {
+                    // The background flush does not run yet.
+                    segment.sync_batches()?;
+                }
             }
             let is_last = next_base.is_none();
             if end.damage.is_none() && next_base == Some(end.next_offset) {
@@ -560,6 +564,7 @@ fn distrust_wholly(segment: &Segment) -> Result<Trusted, OpenError> {
 
 /// Removes the files of a segment, and the producer snapshot at its start.
 pub(crate) fn remove_files(disk: &dyn Disk, segment: &Segment) -> Result<(), IoError> {
+    segment.release();
     let indexes = [
         segment.offset_index.file.file(),
         segment.time_index.file.file(),

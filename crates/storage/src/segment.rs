@@ -24,7 +24,7 @@ use parking_lot::Mutex;
 use crate::{
     disk::{Disk, DiskFile, OpenMode, temporary_path},
     error::{IoError, ReadError},
-    file_cache::{CachedFile, FileCache},
+    file_cache::{CachedFile, FileCache, PinnedFile},
     index::{
         offset::{OffsetEntry, OffsetIndex},
         time::{TimeEntry, TimeIndex},
@@ -79,7 +79,7 @@ pub(crate) struct Segment {
     largest: Mutex<Option<TimeEntry>>,
     /// The handle of the log file while it has writes that are not synced: see
     /// [`file_cache`](crate::file_cache) for why it must stay open.
-    unsynced: Mutex<Option<Arc<dyn DiskFile>>>,
+    unsynced: Mutex<Option<PinnedFile>>,
     /// Nothing will be written any more, and all index entries are in their files.
     sealed: AtomicBool,
     indexes_synced: AtomicBool,
@@ -333,7 +333,20 @@ impl Segment {
 
     /// Keeps the file open until it is synced. Called after a write was published.
     pub(crate) fn hold_unsynced(&self, handle: Arc<dyn DiskFile>) {
-        self.unsynced.lock().get_or_insert(handle);
+        self.unsynced
+            .lock()
+            .get_or_insert_with(|| self.log.pin_unsynced(handle));
+    }
+
+    /// Whether unsynced writes keep the file open.
+    pub(crate) fn is_pinned(&self) -> bool {
+        self.unsynced.lock().is_some()
+    }
+
+    /// The segment has left its log: it will not be synced, and its path may be used again.
+    pub(crate) fn release(&self) {
+        self.log.mark_removed();
+        *self.unsynced.lock() = None;
     }
 
     /// Nothing will be written any more.
@@ -368,8 +381,19 @@ impl Segment {
     /// more.
     pub(crate) fn sync(&self) -> Result<(), IoError> {
         let sealed = self.is_sealed();
+        self.sync_batches()?;
+        if sealed {
+            self.time_index.file.sync()?;
+            self.offset_index.file.sync()?;
+            self.indexes_synced.store(true, Ordering::Release);
+        }
+        Ok(())
+    }
+
+    /// Makes the published batches durable, and unpins the file.
+    pub(crate) fn sync_batches(&self) -> Result<(), IoError> {
         let size = self.size();
-        let held = self.unsynced.lock().clone();
+        let held = self.unsynced.lock().as_ref().map(PinnedFile::handle);
         let handle = held.map_or_else(|| self.handle(), Ok)?;
         handle
             .sync_data()
@@ -383,11 +407,6 @@ impl Segment {
                 *unsynced = None;
             }
         }
-        if sealed {
-            self.time_index.file.sync()?;
-            self.offset_index.file.sync()?;
-            self.indexes_synced.store(true, Ordering::Release);
-        }
         Ok(())
     }
 
@@ -395,6 +414,7 @@ impl Segment {
     /// an index without a segment is removed at the next start. After a failure this can be called
     /// again.
     pub(crate) fn mark_deleted(&self) -> Result<Vec<PathBuf>, IoError> {
+        self.log.mark_removed();
         let mut renamed = Vec::new();
         for file in self.files() {
             let from = file.path();

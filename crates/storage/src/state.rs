@@ -14,7 +14,7 @@ use std::{
     path::{Path, PathBuf},
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicI64, Ordering},
+        atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering},
     },
 };
 
@@ -54,6 +54,8 @@ pub(crate) struct LogState {
     /// Durable: everything below is synced.
     recovery_point: AtomicI64,
     pub(crate) last_flush_ms: AtomicI64,
+    /// About how many bytes recovery would read to rebuild the producer state.
+    pub(crate) bytes_since_snapshot: AtomicU64,
     pub(crate) epochs: RwLock<LeaderEpochCache>,
     /// The epoch checkpoint lacks an epoch that has records. Recovery finds that epoch in its first
     /// batch. The next flush saves the checkpoint before the recovery point passes that batch.
@@ -150,6 +152,7 @@ impl LogState {
             log_end_offset: AtomicI64::new(opened.log_end_offset),
             recovery_point: AtomicI64::new(opened.recovery_point),
             last_flush_ms: AtomicI64::new(now_ms),
+            bytes_since_snapshot: AtomicU64::new(0),
             epochs: RwLock::new(opened.epochs),
             epochs_unsaved: AtomicBool::new(opened.epochs_unsaved),
             has_undecided: AtomicBool::new(opened.producers.has_undecided()),

@@ -21,7 +21,7 @@ use odradek_storage::{
 use uuid::Uuid;
 
 use super::{
-    local_log::{SetAsideError, delete_unopened, rename_to_stray, set_aside},
+    local_log::{SetAsideError, delete_unopened, rename_to_stray, set_aside, sync_renames},
     strays,
 };
 use crate::replica::log_dirs::Logs;
@@ -95,6 +95,9 @@ pub(in crate::replica) fn put_away(
     let is_deleted = |partition: &TopicPartition| {
         strays::is_of_deleted_topic(&logs.dir, &logs.dir.partition_path(partition), image)
     };
+    let renames = unwanted
+        .iter()
+        .any(|it| matches!(it, PartitionDir::Live(_)));
     let mut paths = Vec::new();
     for folder in unwanted {
         match folder {
@@ -113,6 +116,9 @@ pub(in crate::replica) fn put_away(
                 paths.extend(spare.and_then(|it| strays::delete(logs, &name, &it)));
             }
         }
+    }
+    if renames {
+        sync_renames(logs)?;
     }
     Ok(PendingDeletion {
         due_ms: now_ms,

@@ -102,10 +102,9 @@ pub(super) enum DeleteLogError {
 
 /// A directory could not be renamed.
 #[derive(Debug, thiserror::Error)]
-#[error("rename {from} to {to}")]
+#[error("{action}")]
 pub(crate) struct SetAsideError {
-    from: String,
-    to: String,
+    action: String,
     source: std::io::Error,
 }
 
@@ -132,6 +131,7 @@ pub(super) fn open(
     }
     if known.is_some_and(|known| known != metadata) {
         set_aside(logs, &partition)?;
+        sync_renames(logs)?;
         known = None;
     }
     if known.is_none() && !may_create {
@@ -186,7 +186,7 @@ pub(super) fn delete_unopened(
     }))
 }
 
-/// Renames a directory that belongs to no partition, and syncs the rename. Returns the new name.
+/// Renames a directory that belongs to no partition. Returns the new name.
 pub(super) fn rename_to_stray(
     logs: &Logs,
     partition: &TopicPartition,
@@ -208,14 +208,24 @@ pub(super) fn set_aside(logs: &Logs, partition: &TopicPartition) -> Result<(), S
     Ok(())
 }
 
+/// Makes the renames of [`delete_unopened`], [`rename_to_stray`] and [`set_aside`] durable.
+pub(super) fn sync_renames(logs: &Logs) -> Result<(), SetAsideError> {
+    let path = logs.dir.path();
+    logs.dir
+        .disk()
+        .sync_dir(path)
+        .map_err(|source| SetAsideError {
+            action: format!("sync {}", path.display()),
+            source,
+        })
+}
+
 fn rename(log_dir: &LogDir, partition: &TopicPartition, to: &str) -> Result<(), SetAsideError> {
     let disk = log_dir.disk();
     let from: &Path = &log_dir.partition_path(partition);
     disk.rename(from, &log_dir.path().join(to))
-        .and_then(|()| disk.sync_dir(log_dir.path()))
         .map_err(|source| SetAsideError {
-            from: partition.to_string(),
-            to: to.to_owned(),
+            action: format!("rename {partition} to {to}"),
             source,
         })
 }

@@ -15,7 +15,7 @@
 //! - [`local_log`]: opens, creates and deletes one log directory.
 //! - [`pointers`]: tells partitions about their records in the bucket.
 //! - [`repair`]: opens offline logs again, and takes unusable logs offline.
-//! - [`turns`]: leaves room on the disk pool for appends.
+//! - [`turns`]: leaves room on the disk pool for other upkeep.
 //! - [`inventory`]: compares the log directory with the metadata at the start.
 //! - [`strays`]: deletes the folders of topics that were deleted while this broker was down.
 //!
@@ -60,7 +60,6 @@ use super::{
 use crate::{error_chain::ErrorChain, metadata::publisher::ActedIndex};
 use changes::{Changes, Place};
 use local_log::{DeleteLogError, LogToOpen, OpenLogError};
-use turns::Turns;
 
 /// The offsets in the checkpoint files, by partition.
 pub(super) type StoredByPartition = BTreeMap<TopicPartition, StoredOffsets>;
@@ -384,28 +383,27 @@ impl Applier {
         self.replicas.forget_deleted().await;
     }
 
-    /// Limits the jobs on the disk pool to `num.recovery.threads.per.data.dir` at a time.
-    fn turns(&self) -> Turns<'_> {
-        let threads = self.replicas.live_config.now().storage.recovery_threads;
-        Turns::new(&self.replicas.services.pool, threads)
-    }
-
     /// Opens logs in parallel. Returns how much recovery read in all logs together.
     async fn open(
         self: &Arc<Self>,
         mut places: Vec<Place>,
         stored: &StoredByPartition,
     ) -> Recovery {
-        let (turns, mut opening) = (self.turns(), Vec::with_capacity(places.len()));
+        let (creations, recoveries) = (self.turns(), self.recovery_turns());
         // A partition is in the list twice if it was assigned to this broker, moved away, and was
         // assigned again.
-        let mut seen = BTreeSet::new();
+        let (mut seen, mut opening) = (BTreeSet::new(), Vec::new());
         places.retain(|place| seen.insert((place.topic.id, place.index)));
         for place in places {
             // The partition was deleted or moved away meanwhile. Its files are deleted next.
             let Some(to_open) = self.log_to_open(&place, stored) else {
                 continue;
             };
+            let had_records = 0 < to_open
+                .stored
+                .high_watermark
+                .max(to_open.stored.recovery_point);
+            let turns = if had_records { &recoveries } else { &creations };
             let applier = Arc::clone(self);
             let open = move || {
                 let (slot, recovery) = open_log(&applier.replicas, &to_open);
@@ -544,7 +542,11 @@ fn delete_log(
     let delay_ms = defaults.log_config(&ConfigMap::new()).file_delete_delay_ms;
     let due_ms = replicas.now_ms().saturating_add_unsigned(delay_ms);
     let logs = &replicas.logs;
-    Ok(local_log::delete_unopened(logs, partition, due_ms)?)
+    let deletion = local_log::delete_unopened(logs, partition, due_ms)?;
+    if deletion.is_some() {
+        local_log::sync_renames(logs)?;
+    }
+    Ok(deletion)
 }
 
 /// Opens a log, and returns its catalog slot: online, or offline after an error. Blocks.

@@ -1,13 +1,29 @@
 //! Gives many jobs to the disk pool, a few at a time.
 //!
-//! The pool runs its jobs in order. If the jobs for thousands of logs were queued at once, appends
-//! and the beginning of a leader epoch would wait for all of them.
+//! The pool runs its jobs in order. If the jobs for thousands of logs were queued at once,
+//! truncations and retention would wait for all of them.
 
 use std::sync::Arc;
 
 use tokio::sync::{Semaphore, oneshot};
 
-use crate::disk::DiskPool;
+use super::Applier;
+use crate::disk::{DiskPool, Work};
+
+impl Applier {
+    /// Turns for jobs that mostly wait for syncs.
+    pub(super) fn turns(&self) -> Turns<'_> {
+        let pool = &self.replicas.services.pool;
+        let set = self.replicas.live_config.now().storage.creation_threads;
+        Turns::new(pool, set.unwrap_or_else(|| pool.threads_max(Work::Upkeep)))
+    }
+
+    /// Turns for jobs that may read much: `num.recovery.threads.per.data.dir` at a time.
+    pub(super) fn recovery_turns(&self) -> Turns<'_> {
+        let threads = self.replicas.live_config.now().storage.recovery_threads;
+        Turns::new(&self.replicas.services.pool, threads)
+    }
+}
 
 /// See the module's documentation.
 pub(super) struct Turns<'a> {
@@ -17,7 +33,7 @@ pub(super) struct Turns<'a> {
 
 impl<'a> Turns<'a> {
     /// At most `jobs_max` jobs are in the pool at a time.
-    pub(super) fn new(pool: &'a Arc<DiskPool>, jobs_max: usize) -> Self {
+    fn new(pool: &'a Arc<DiskPool>, jobs_max: usize) -> Self {
         let free = Arc::new(Semaphore::new(jobs_max));
         Self { pool, free }
     }
@@ -28,7 +44,7 @@ impl<'a> Turns<'a> {
         job: impl FnOnce() -> T + Send + 'static,
     ) -> oneshot::Receiver<T> {
         let turn = Arc::clone(&self.free).acquire_owned().await;
-        self.pool.submit(move || {
+        self.pool.upkeep(move || {
             let _turn = turn;
             job()
         })

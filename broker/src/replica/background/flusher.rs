@@ -1,90 +1,132 @@
 //! The background flusher: it flushes every partition at least once per interval, so that a start
-//! after a crash has little to read. It also writes the checkpoint files.
+//! after a crash has little to read. It begins earlier when too many bytes or files are unflushed.
 //!
-//! The flusher sleeps while nothing is appended.
-//! [`Unflushed`](crate::replica::partition::unflushed) wakes the flusher at the next append. The
-//! intervals for flushes and checkpoint files begin at that moment.
+//! Partitions are flushed in parallel, the largest first. The flusher sleeps while nothing is
+//! appended: [`Unflushed`](crate::replica::partition::unflushed) wakes it at the next append.
 //!
 //! After a failed flush the log engine takes the log directory offline, and the flusher does not
 //! try again.
 
-use std::sync::Arc;
+use std::{cmp::Reverse, sync::Arc, time::Duration};
 
-use odradek_storage::checkpoint::Checkpoint;
-use tokio::time::{Instant, sleep_until};
+use futures_util::{StreamExt, stream::FuturesUnordered};
+use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
+    disk::Work,
     error_chain::ErrorChain,
-    replica::{partition::Partition, replicas::Replicas},
+    replica::{
+        partition::{Partition, unflushed::Wake},
+        replicas::Replicas,
+    },
 };
 
-/// After this many flushed bytes the flusher writes the recovery points, even if other partitions
-/// are not flushed yet. If the broker dies during a long flush, the next start need not read the
-/// finished part again.
+/// After this many flushed bytes the recovery points are written, even if other partitions are not
+/// flushed yet. If the broker dies during a long flush, the next start need not read the finished
+/// part again.
 const CHECKPOINT_BYTES: u64 = 64 << 20;
 
-/// The deadline of each task of the flusher; `None` while nothing has changed.
-#[derive(Debug, Default)]
-struct Deadlines {
-    flush: Option<Instant>,
-    high_watermarks: Option<Instant>,
-    log_starts: Option<Instant>,
-}
+/// The pause between two rounds if the first has left too many bytes unflushed. The bytes may
+/// belong to a flush that a writer runs.
+const ROUND_PAUSE: Duration = Duration::from_millis(2);
 
-/// Flushes and writes checkpoints until `shutdown`.
+/// Flushes until `shutdown`. The manager flushes the rest when it stops.
 pub(in crate::replica) async fn run(replicas: &Arc<Replicas>, shutdown: &CancellationToken) {
-    let unflushed = &replicas.services.unflushed;
-    let mut deadlines = Deadlines::default();
+    tokio::join!(
+        run_rounds(replicas, shutdown),
+        keep_deadlines(replicas, shutdown)
+    );
+}
+
+async fn run_rounds(replicas: &Replicas, shutdown: &CancellationToken) {
+    let (unflushed, config) = (&replicas.services.unflushed, &replicas.config.storage);
+    let mut deadline = None;
     loop {
-        if unflushed.are_many() {
-            deadlines.flush = Some(Instant::now());
-        }
-        let next = deadlines.next(unflushed.first_due());
         tokio::select! {
-            // Shutdown first: the manager flushes everything when it stops.
-            biased;
+            biased; // Constant load must not postpone the interval.
             () = shutdown.cancelled() => return,
-            () = unflushed.changed() => deadlines.arm(replicas, Instant::now()),
-            () = at(next) => {}
+            () = at(deadline) => {
+                deadline = None;
+                unflushed.listen_again();
+                flush_largest(replicas, 0, shutdown).await;
+            }
+            () = unflushed.wait_for(Wake::FlushLater) => {
+                deadline.get_or_insert_with(|| Instant::now() + config.flush_interval);
+            }
+            () = unflushed.wait_for(Wake::FlushNow) => {}
+            () = sleep(ROUND_PAUSE), if unflushed.are_many() => {}
         }
-        flush_due(replicas).await;
-        deadlines.run(replicas, Instant::now()).await;
+        if replicas.logs.context.files.needs_flush() {
+            flush_largest(replicas, 0, shutdown).await;
+        } else if unflushed.are_many() {
+            flush_largest(replicas, config.flush_bytes / 4, shutdown).await;
+        }
     }
 }
 
-/// Flushes the partitions whose `flush.ms` has passed.
-async fn flush_due(replicas: &Arc<Replicas>) {
-    while let Some(partition) = replicas.services.unflushed.take_due(Instant::now()) {
-        if let Some(partition) = partition.upgrade() {
-            flush(replicas, partition).await;
+/// Flushes each partition when its `flush.ms` has passed.
+async fn keep_deadlines(replicas: &Replicas, shutdown: &CancellationToken) {
+    let unflushed = &replicas.services.unflushed;
+    let running_max = replicas.services.pool.threads_max(Work::Flush);
+    let mut running = FuturesUnordered::new();
+    loop {
+        tokio::select! {
+            biased; // Shutdown first.
+            () = shutdown.cancelled() => break,
+            Some(()) = running.next() => {}
+            () = at(unflushed.first_due()), if running.len() < running_max => {
+                let due = unflushed.take_due(Instant::now()).and_then(|it| it.upgrade());
+                running.extend(due.map(|partition| flush(replicas, partition)));
+            }
+            () = unflushed.wait_for(Wake::Deadline) => {}
         }
     }
+    running.count().await;
 }
 
-/// Flushes each partition with new records, one after the other, and writes all recovery points.
-async fn flush_all(replicas: &Arc<Replicas>) {
-    let mut flushed_bytes = 0;
-    for partition in replicas.online() {
-        if !partition.needs_flush() {
-            continue;
+/// Flushes the partitions with new records, except for the smallest ones, which together have
+/// fewer than `spared_bytes`.
+async fn flush_largest(replicas: &Replicas, spared_bytes: u64, shutdown: &CancellationToken) {
+    let unflushed = &replicas.services.unflushed;
+    let dirty = replicas.online().into_iter().filter(|it| it.needs_flush());
+    let mut dirty: Vec<_> = dirty.map(|it| (it.bytes_to_flush(), it)).collect();
+    dirty.sort_by_key(|(bytes, _)| Reverse(*bytes));
+    let mut left: u64 = dirty.iter().map(|(bytes, _)| bytes).sum();
+    let running_max = replicas.services.pool.threads_max(Work::Flush);
+    let (mut running, mut checkpointed) = (FuturesUnordered::new(), unflushed.flushed());
+    for (bytes, partition) in dirty {
+        if left < spared_bytes || shutdown.is_cancelled() {
+            break;
         }
-        flushed_bytes += partition.view().unflushed_bytes();
-        flush(replicas, partition).await;
-        flush_due(replicas).await;
-        if CHECKPOINT_BYTES <= flushed_bytes {
-            flushed_bytes = 0;
-            replicas.checkpoint(Checkpoint::RecoveryPoint).await;
+        left -= bytes;
+        running.push(flush(replicas, partition));
+        if running.len() == running_max {
+            running.next().await;
+            ask_for_checkpoint(replicas, &mut checkpointed);
         }
     }
-    replicas.checkpoint(Checkpoint::RecoveryPoint).await;
+    while running.next().await.is_some() {
+        ask_for_checkpoint(replicas, &mut checkpointed);
+    }
+    unflushed.wake(Wake::RecoveryPoints);
+}
+
+/// Has the recovery points written, if enough was flushed since the count was `checkpointed`.
+fn ask_for_checkpoint(replicas: &Replicas, checkpointed: &mut u64) {
+    let unflushed = &replicas.services.unflushed;
+    if *checkpointed + CHECKPOINT_BYTES <= unflushed.flushed() {
+        *checkpointed = unflushed.flushed();
+        unflushed.wake(Wake::RecoveryPoints);
+    }
 }
 
 /// Flushes one partition while appends continue.
 pub(in crate::replica) async fn flush(replicas: &Replicas, partition: Arc<Partition>) {
     let flushed = Arc::clone(&partition);
     let pool = &replicas.services.pool;
-    if let Ok(Err(error)) = pool.upkeep(move || flushed.flush_in_background()).await {
+    let done = pool.submit_as(Work::Flush, move || flushed.flush_in_background());
+    if let Ok(Err(error)) = done.await {
         tracing::error!(
             partition = %partition.identity(),
             error = %ErrorChain(&error),
@@ -98,46 +140,6 @@ async fn at(deadline: Option<Instant>) {
     match deadline {
         Some(deadline) => sleep_until(deadline).await,
         None => std::future::pending().await,
-    }
-}
-
-impl Deadlines {
-    fn next(&self, partition: Option<Instant>) -> Option<Instant> {
-        let all = [self.flush, self.high_watermarks, self.log_starts, partition];
-        all.into_iter().flatten().min()
-    }
-
-    /// Gives a deadline to each task that has none.
-    fn arm(&mut self, replicas: &Replicas, now: Instant) {
-        let config = &replicas.config.storage;
-        self.flush.get_or_insert(now + config.flush_interval);
-        self.high_watermarks
-            .get_or_insert(now + config.high_watermark_checkpoint_interval);
-        self.log_starts
-            .get_or_insert(now + config.log_start_checkpoint_interval);
-    }
-
-    /// Runs the tasks whose deadline has passed.
-    async fn run(&mut self, replicas: &Arc<Replicas>, now: Instant) {
-        let unflushed = &replicas.services.unflushed;
-        let is_due = |deadline: &mut Option<Instant>| {
-            let due = deadline.is_some_and(|deadline| deadline <= now);
-            if due {
-                *deadline = None;
-                // Later appends wake the flusher again.
-                unflushed.listen_again();
-            }
-            due
-        };
-        if is_due(&mut self.flush) {
-            flush_all(replicas).await;
-        }
-        if is_due(&mut self.high_watermarks) {
-            replicas.checkpoint(Checkpoint::HighWatermark).await;
-        }
-        if is_due(&mut self.log_starts) {
-            replicas.checkpoint(Checkpoint::LogStart).await;
-        }
     }
 }
 

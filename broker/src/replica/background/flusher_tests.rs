@@ -177,6 +177,35 @@ async fn only_a_partition_with_new_records_costs_the_flusher_a_job() {
     let needs = || [0, 1].map(|index| broker.partition("t", index).needs_flush());
     append(&broker, 0).await;
     assert_eq!(needs(), [true, false]);
-    flush_all(broker.replicas()).await;
+    flush_largest(broker.replicas(), 0, &CancellationToken::new()).await;
     assert_eq!(needs(), [false, false]);
+}
+
+#[tokio::test]
+async fn an_early_flush_takes_the_large_partitions_and_spares_the_small_ones() {
+    let broker = started("").await;
+    append(&broker, 0).await;
+    let large = enqueue(&broker.partition("t", 1), records(&[&"x".repeat(5000)]));
+    large.await.unwrap().unwrap();
+    flush_largest(broker.replicas(), 1000, &CancellationToken::new()).await;
+    let needs = [0, 1].map(|index| broker.partition("t", index).needs_flush());
+    assert_eq!(needs, [true, false]);
+}
+
+#[tokio::test]
+async fn flushes_run_in_parallel_and_delay_no_checkpoint() {
+    let config =
+        "log.recovery.flush.interval.ms=1\nreplica.high.watermark.checkpoint.interval.ms=1";
+    let mut broker = started(config).await;
+    broker.grow("t", 20).await;
+    broker.pool.allow_flushes(16);
+    for index in 0..20 {
+        append(&broker, index).await;
+    }
+    broker.disk.hold_syncs(true);
+    let _running = broker.run();
+    until(|| broker.disk.waiting_syncs() == 16).await;
+    append(&broker, 0).await;
+    until(|| checkpoint(&broker, "replication-offset-checkpoint").contains("t 0 2\n")).await;
+    broker.disk.hold_syncs(false);
 }

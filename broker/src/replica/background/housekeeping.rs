@@ -4,16 +4,18 @@
 //! [`make_room`].
 //!
 //! One timer (`log.retention.check.interval.ms`) goes through the partitions. The work runs on the
-//! disk pool's thread for upkeep, so the other threads are free for appends. A second timer runs
+//! disk pool's threads for upkeep, so the other threads are free for appends. A second timer runs
 //! only while there are files to remove.
 
 use std::{sync::Arc, time::Duration};
 
+use futures_util::{StreamExt, stream::FuturesUnordered};
 use odradek_storage::retention::PendingDeletion;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
+    disk::Work,
     error_chain::ErrorChain,
     replica::{partition::Partition, replicas::Replicas},
 };
@@ -59,14 +61,21 @@ async fn make_room(replicas: &Replicas, shutdown: &CancellationToken) {
     check_all(replicas, shutdown).await;
 }
 
-/// Applies retention to all partitions.
+/// Applies retention to all partitions, in parallel: each deleted segment costs several syncs.
 async fn check_all(replicas: &Replicas, shutdown: &CancellationToken) {
+    // The other half of the threads stays free for new logs and truncations.
+    let running_max = replicas.services.pool.threads_max(Work::Upkeep).div_ceil(2);
+    let mut running = FuturesUnordered::new();
     for partition in replicas.online() {
         if shutdown.is_cancelled() {
-            return;
+            break;
         }
-        replicas.clean_up(partition).await;
+        running.push(replicas.clean_up(partition));
+        if running.len() == running_max {
+            running.next().await;
+        }
     }
+    running.count().await;
 }
 
 /// Resolves when the next files may be removed. Cancellation safe: the files stay in the list.

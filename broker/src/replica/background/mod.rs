@@ -1,14 +1,18 @@
 //! Background work on the partitions: loops over [`Replicas`].
 //!
 //! - [`flusher`]: limits how much a start after a crash has to read.
+//! - [`checkpointer`]: writes the checkpoint files.
+//! - [`producer_eviction`]: limits the memory of the producer state.
 //! - [`housekeeping`]: applies retention, and removes the files that wait for their deletion.
 //! - [`cleaner`]: chooses the next log to compact, limits the speed, and reports failures.
 //! - [`space_watch`]: checks the free space while the disk is nearly full.
 //! - [`stall_watch`]: notices a disk that does not answer.
 
+mod checkpointer;
 pub(super) mod cleaner;
 pub(super) mod flusher;
 pub(super) mod housekeeping;
+mod producer_eviction;
 mod space_watch;
 mod stall_watch;
 
@@ -22,9 +26,14 @@ use super::replicas::Replicas;
 pub(super) async fn run(replicas: &Arc<Replicas>, shutdown: &CancellationToken) {
     tokio::join!(
         flusher::run(replicas, shutdown),
+        checkpointer::run(replicas, shutdown),
+        shutdown.run_until_cancelled(producer_eviction::run(replicas)),
         housekeeping::run(replicas, shutdown),
         space_watch::run(replicas, shutdown),
         stall_watch::run(replicas, shutdown),
         cleaner::run(replicas, shutdown),
     );
 }
+
+#[cfg(test)]
+mod load_tests;

@@ -61,7 +61,8 @@ impl Partition {
 
     /// The time of the writer's last progress; `None` while the writer has no work.
     pub(crate) fn stuck_since(&self) -> Option<Instant> {
-        self.queue.stuck_since()
+        let queues = [&self.queue, &self.priority_queue];
+        queues.iter().filter_map(|it| it.stuck_since()).min()
     }
 
     /// Sets the replication throttles that apply to this partition.

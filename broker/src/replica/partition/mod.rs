@@ -20,7 +20,8 @@
 //! **Invariants:**
 //! - `log start <= last stable offset <= high watermark <= log end`, and
 //!   `log start <= local start <= high watermark`.
-//! - Requests are appended in the order in which they were enqueued.
+//! - Requests are appended in the order in which they were enqueued. Only a marker may overtake the
+//!   records of clients.
 //! - A record is in the log before it is acknowledged and before a consumer sees it. If
 //!   `flush.messages` or `flush.ms` demands a flush at this append, the record is also on the disk
 //!   by then.
@@ -61,7 +62,11 @@ use std::sync::{
 use odradek_metadata::topic_name::is_internal;
 use odradek_protocol::{BrokerId, LeaderEpoch};
 use odradek_storage::{
-    append::AppendRequest, config::LogConfig, error::LogError, flush::LogFlusher, log::Log,
+    append::{Admission, AppendRequest},
+    config::LogConfig,
+    error::LogError,
+    flush::LogFlusher,
+    log::Log,
     read::LogView,
 };
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
@@ -89,7 +94,7 @@ use truncation::LeaderTrust;
 use unflushed::Unflushed;
 use watcher::{Watcher, WatcherKey, Watchers};
 use worklist::Worklist;
-use writer::Drains;
+use writer::{Class, Drains};
 
 /// The topic and the number of a partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -164,6 +169,8 @@ pub(crate) struct Partition {
     flush_is_due: AtomicBool,
     watchers: Watchers,
     queue: AppendQueue,
+    /// See [`Class::Priority`].
+    priority_queue: AppendQueue,
     deleted: AtomicBool,
     /// The replication throttles that apply to this partition.
     limited: Mutex<Limited>,
@@ -214,6 +221,7 @@ impl Partition {
             flush_is_due: AtomicBool::new(false),
             watchers: Watchers::default(),
             queue: AppendQueue::default(),
+            priority_queue: AppendQueue::default(),
             deleted: AtomicBool::new(false),
             limited: Mutex::default(),
             cut: Mutex::default(),
@@ -374,11 +382,12 @@ impl Partition {
             Change::Replicas => {}
             Change::Epoch => {
                 self.queue.refuse_before(assignment.leader_epoch);
+                self.priority_queue.refuse_before(assignment.leader_epoch);
                 // A drain notes the beginning of the epoch in the log, even without an append.
                 // Followers may copy this leader only after that, because until then work of the
                 // earlier epoch may still change the log.
-                if self.queue.call() {
-                    self.schedule_drain();
+                if self.priority_queue.call() {
+                    self.schedule_drain(Class::Priority);
                 }
             }
         }
@@ -432,13 +441,19 @@ impl Partition {
         let (reply, receiver) = oneshot::channel();
         match accepted {
             Ok(epoch) => {
+                let is_marker = matches!(request.admission, Admission::Marker { .. });
+                let class = if is_marker || self.append_for == AppendFor::TheBroker {
+                    Class::Priority
+                } else {
+                    Class::Client
+                };
                 let append = PendingAppend {
                     request,
                     epoch,
                     reply,
                 };
-                if self.queue.push(append) {
-                    drains.add(self);
+                if self.queue_of(class).push(append) {
+                    drains.add(self, class);
                 }
             }
             Err(refusal) => {
@@ -476,6 +491,7 @@ impl Partition {
     /// commit fail.
     fn refuse_appends(&self, reason: &AppendError) {
         self.queue.close(reason);
+        self.priority_queue.close(reason);
         self.standing.abandon_waiters();
     }
 }

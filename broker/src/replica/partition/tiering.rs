@@ -23,7 +23,7 @@ use odradek_storage::{
     retention::PendingDeletion,
 };
 
-use super::{Partition, assignment::InBucket, role::RoleInEpoch};
+use super::{Partition, assignment::InBucket, role::RoleInEpoch, writer::Class};
 use crate::replica::cold_cache::Cold;
 
 impl InBucket {
@@ -140,8 +140,8 @@ impl Partition {
             return false;
         }
         self.damage.lock().assign(epoch, true, true);
-        if self.queue.call() {
-            self.schedule_drain();
+        if self.priority_queue.call() {
+            self.schedule_drain(Class::Priority);
         }
         self.watchers.notify();
         true

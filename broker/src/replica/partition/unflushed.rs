@@ -9,7 +9,8 @@
 //! their partition is *parked* and not drained. The queue of the partition then grows until the
 //! memory limit for requests slows down the clients. No thread waits, so the flush always finds a
 //! thread. Running appends are completed, so the bound is exceeded by at most one group of appends
-//! for each disk thread.
+//! for each disk thread. Only clients wait: followers, markers and coordinators are counted, and
+//! so take their room from the clients.
 //!
 //! `P` is the type of a partition. This module only stores partitions, and calls none of their
 //! functions.
@@ -43,7 +44,22 @@ pub(crate) struct Unflushed<P> {
     due: Mutex<BinaryHeap<Reverse<Due<P>>>>,
     /// Partitions whose appends wait until fewer bytes are unflushed.
     parked: Mutex<Vec<Arc<P>>>,
-    bell: Notify,
+    /// One for each [`Wake`].
+    bells: [Notify; 6],
+}
+
+/// A reason to wake a background task. One task waits for each.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Wake {
+    /// The interval until the next flush begins.
+    FlushLater,
+    /// Too many bytes or files are unflushed.
+    FlushNow,
+    /// A partition has got a `flush.ms` deadline.
+    Deadline,
+    HighWatermarks,
+    LogStarts,
+    RecoveryPoints,
 }
 
 /// A partition with the deadline of its flush.
@@ -63,7 +79,7 @@ impl<P> Unflushed<P> {
             is_noted: AtomicBool::new(false),
             due: Mutex::default(),
             parked: Mutex::default(),
-            bell: Notify::new(),
+            bells: Default::default(),
         }
     }
 
@@ -72,8 +88,13 @@ impl<P> Unflushed<P> {
     pub(super) fn add(&self, bytes: u64) {
         let before = self.bytes.fetch_add(bytes, Ordering::AcqRel);
         let crossed = before < self.bytes_max && self.bytes_max <= before.saturating_add(bytes);
-        if crossed || !self.is_noted.swap(true, Ordering::AcqRel) {
-            self.bell.notify_one();
+        if crossed {
+            self.wake(Wake::FlushNow);
+        }
+        if !self.is_noted.swap(true, Ordering::AcqRel) {
+            for reason in [Wake::FlushLater, Wake::HighWatermarks, Wake::LogStarts] {
+                self.wake(reason);
+            }
         }
     }
 
@@ -83,7 +104,8 @@ impl<P> Unflushed<P> {
     pub(super) fn subtract(&self, bytes: u64) -> Vec<Arc<P>> {
         self.bytes.fetch_sub(bytes, Ordering::AcqRel);
         self.flushed.fetch_add(bytes, Ordering::Relaxed);
-        if self.are_too_many() {
+        // With little room, thousands of partitions would wake only to be parked again.
+        if self.bytes_max.saturating_mul(2) - self.bytes_max / 16 <= self.bytes() {
             return Vec::new();
         }
         self.take_parked()
@@ -121,7 +143,7 @@ impl<P> Unflushed<P> {
             at,
             partition: Arc::downgrade(partition),
         }));
-        self.bell.notify_one();
+        self.wake(Wake::Deadline);
     }
 
     /// Bytes appended and not flushed.
@@ -140,13 +162,17 @@ impl<P> Unflushed<P> {
         self.bytes_max <= self.bytes()
     }
 
-    /// Resolves at the first append after [`listen_again`](Self::listen_again), when the flusher
-    /// must start at once, or when a partition gets a `flush.ms` deadline.
-    pub(crate) async fn changed(&self) {
-        self.bell.notified().await;
+    /// Ends the present or the next [`wait_for`](Self::wait_for) this reason.
+    pub(crate) fn wake(&self, reason: Wake) {
+        self.bells[reason as usize].notify_one();
     }
 
-    /// Makes the next append wake the flusher again.
+    /// Cancellation safe.
+    pub(crate) async fn wait_for(&self, reason: Wake) {
+        self.bells[reason as usize].notified().await;
+    }
+
+    /// Makes the next append wake the flusher and the checkpointer again.
     pub(crate) fn listen_again(&self) {
         self.is_noted.store(false, Ordering::Release);
     }
@@ -201,19 +227,19 @@ mod tests {
     #[test]
     fn many_appends_cause_one_notification() {
         let unflushed = Unflushed::<()>::new(1000);
-        let rings = || {
-            let mut rung = std::pin::pin!(unflushed.bell.notified());
+        let rings = |reason: Wake| {
+            let mut rung = std::pin::pin!(unflushed.bells[reason as usize].notified());
             rung.as_mut().enable()
         };
         unflushed.add(1);
-        assert!(rings());
+        assert!(rings(Wake::FlushLater));
         for _ in 0..100 {
             unflushed.add(1);
         }
-        assert!(!rings(), "the flusher knows already");
+        assert!(!rings(Wake::FlushLater), "the flusher knows already");
         unflushed.add(1000);
-        assert!(rings(), "too much is unflushed");
+        assert!(rings(Wake::FlushNow), "too much is unflushed");
         unflushed.add(1000);
-        assert!(!rings());
+        assert!(!rings(Wake::FlushNow));
     }
 }

@@ -17,7 +17,10 @@ use odradek_storage::{
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::{Partition, append_queue::AppendError, busy::RENEW_EVERY_MS, role::RoleInEpoch};
+use super::{
+    Partition, append_queue::AppendError, busy::RENEW_EVERY_MS, role::RoleInEpoch, unflushed::Wake,
+    writer::Class,
+};
 use crate::error_chain::ErrorChain;
 
 impl Partition {
@@ -26,12 +29,17 @@ impl Partition {
         self.view.has_unflushed() || 0 < self.unflushed_bytes.load(Ordering::Acquire)
     }
 
+    /// The bytes that a flush would subtract from the total of all partitions.
+    pub(crate) fn bytes_to_flush(&self) -> u64 {
+        self.unflushed_bytes.load(Ordering::Acquire)
+    }
+
     /// Flushes everything that was appended so far. New appends need not wait.
     pub(crate) fn flush_in_background(&self) -> Result<(), LogError> {
         // Cleared first, because appends during the flush need another flush.
         self.flush_is_due.store(false, Ordering::Release);
         if self.view.has_unflushed() {
-            self.counted_flush(|| self.flusher.flush(self.services.clock.now_ms()))?;
+            self.counted_flush(|| self.flusher.flush_batches(self.services.clock.now_ms()))?;
         } else {
             // An earlier flush has written these bytes already, before they were counted.
             self.forget_unflushed();
@@ -75,8 +83,12 @@ impl Partition {
             let partition = (self.identity.topic_id, self.identity.index);
             self.services.busy.note(partition, now_ms);
         }
-        self.unflushed_bytes.fetch_add(bytes, Ordering::AcqRel);
+        // The total comes first, so that no flush subtracts bytes which the total lacks.
         self.services.unflushed.add(bytes);
+        self.unflushed_bytes.fetch_add(bytes, Ordering::AcqRel);
+        if self.view.is_short_of_files() {
+            self.services.unflushed.wake(Wake::FlushNow);
+        }
     }
 
     /// Runs `flush`, notes how long it took, and counts its bytes as flushed.
@@ -97,7 +109,7 @@ impl Partition {
 
     fn are_flushed(&self, bytes: u64) {
         for waiting in self.services.unflushed.subtract(bytes) {
-            waiting.schedule_drain();
+            waiting.schedule_drain(Class::Client);
         }
     }
 

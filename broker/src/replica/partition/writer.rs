@@ -26,14 +26,30 @@ use tokio::{sync::oneshot, time::Instant};
 
 use super::{
     Partition,
-    append_queue::{AppendError, AppendResult, InLog, PendingAppend, refuse_all},
+    append_queue::{AppendError, AppendQueue, AppendResult, InLog, PendingAppend, refuse_all},
     role::{RoleInEpoch, Standing},
 };
-use crate::{disk::SERIAL_TIME_MAX, error_chain::ErrorChain};
+use crate::{
+    disk::{SERIAL_TIME_MAX, Work},
+    error_chain::ErrorChain,
+};
 
 /// Partitions whose drains share one job of the disk pool. The job is scheduled on drop.
 #[derive(Debug, Default)]
-pub(crate) struct Drains(Partitions);
+pub(crate) struct Drains {
+    client: Partitions,
+    priority: Partitions,
+}
+
+/// A partition has a queue and a drain for each class. The log's lock lets one write at a time.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Class {
+    /// Records of clients. They wait while too many bytes are unflushed.
+    Client,
+    /// Role changes, markers, and all records of internal topics. A batch that a marker overtakes
+    /// is checked like one that the network has delayed.
+    Priority,
+}
 
 type Partitions = SmallVec<[Arc<Partition>; 4]>;
 
@@ -42,35 +58,46 @@ type Answers = Vec<(oneshot::Sender<AppendResult>, AppendResult)>;
 
 impl Drains {
     /// Takes over the duty to drain `partition`.
-    pub(super) fn add(&mut self, partition: &Arc<Partition>) {
+    pub(super) fn add(&mut self, partition: &Arc<Partition>, class: Class) {
         if partition.append_may_wait() {
             // No other partition should wait with it.
-            partition.schedule_drain();
+            partition.schedule_drain(class);
+        } else if class == Class::Client {
+            self.client.push(Arc::clone(partition));
         } else {
-            self.0.push(Arc::clone(partition));
+            self.priority.push(Arc::clone(partition));
         }
     }
 }
 
 impl Drop for Drains {
     fn drop(&mut self) {
-        if let Some(first) = self.0.first().cloned() {
-            let partitions = mem::take(&mut self.0);
-            first.services.pool.spawn(move || drain(partitions));
-        }
+        schedule(mem::take(&mut self.priority), Class::Priority);
+        schedule(mem::take(&mut self.client), Class::Client);
+    }
+}
+
+fn schedule(partitions: Partitions, class: Class) {
+    let Some(first) = partitions.first().cloned() else {
+        return;
+    };
+    let job = move || drain(partitions, class);
+    match class {
+        Class::Client => first.services.pool.spawn(job),
+        Class::Priority => first.services.pool.spawn_as(Work::Priority, job),
     }
 }
 
 /// Appends one group to each partition, round after round, until the queues are empty or another
 /// job needs the thread. If a round takes long, its partitions get jobs of their own.
-fn drain(mut partitions: Partitions) {
+fn drain(mut partitions: Partitions, class: Class) {
     loop {
         let began = Instant::now();
         let mut written = SmallVec::<[_; 4]>::new();
         for partition in partitions.drain(..) {
             if !written.is_empty() && SERIAL_TIME_MAX <= began.elapsed() {
-                partition.schedule_drain();
-            } else if let Some(answers) = partition.drain_once() {
+                partition.schedule_drain(class);
+            } else if let Some(answers) = partition.drain_once(class) {
                 written.push((partition, answers));
             }
         }
@@ -81,39 +108,48 @@ fn drain(mut partitions: Partitions) {
                 let _ = reply.send(result);
             }
             partition.watchers.notify();
-            if partition.queue.is_done() {
+            if partition.queue_of(class).is_done() {
                 continue;
             }
             if must_split {
-                partition.schedule_drain();
+                partition.schedule_drain(class);
             } else {
                 partitions.push(partition);
             }
         }
-        if partitions
-            .first()
-            .is_none_or(|it| 0 < it.services.pool.queued())
-        {
-            return drop(Drains(partitions));
+        let queued = |it: &Partition| match class {
+            Class::Client => it.services.pool.queued(),
+            Class::Priority => it.services.pool.queued_as(Work::Priority),
+        };
+        if partitions.first().is_none_or(|it| 0 < queued(it)) {
+            return schedule(partitions, class);
         }
     }
 }
 
 impl Partition {
+    pub(super) const fn queue_of(&self, class: Class) -> &AppendQueue {
+        match class {
+            Class::Client => &self.queue,
+            Class::Priority => &self.priority_queue,
+        }
+    }
+
     /// Lets a thread of the disk pool empty the queue.
-    pub(super) fn schedule_drain(self: &Arc<Self>) {
-        drop(Drains(smallvec![Arc::clone(self)]));
+    pub(super) fn schedule_drain(self: &Arc<Self>, class: Class) {
+        schedule(smallvec![Arc::clone(self)], class);
     }
 
     /// Notes a new leader epoch in the log if there is one, and appends one group. `None` if the
     /// drain must not go on: too many bytes are unflushed, or the partition has failed.
-    fn drain_once(self: &Arc<Self>) -> Option<Answers> {
+    fn drain_once(self: &Arc<Self>, class: Class) -> Option<Answers> {
+        let queue = self.queue_of(class);
         let step = || {
-            if self.queue.take_call() {
+            if queue.take_call() {
                 self.begin_epoch();
             }
-            let parked = self.services.unflushed.park(self);
-            (!parked).then(|| self.append(self.queue.take_group()))
+            let parked = class == Class::Client && self.services.unflushed.park(self);
+            (!parked).then(|| self.append(queue.take_group()))
         };
         catch_unwind(AssertUnwindSafe(step)).unwrap_or_else(|_| {
             // This is a bug. The log may be half changed, so nothing more is appended or committed.

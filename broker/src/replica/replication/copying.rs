@@ -180,7 +180,7 @@ async fn cut_all<'a>(
     }
     let begin = |(key, followed, cut): (Key, &'a Followed, Demand)| {
         let (partition, epoch) = (Arc::clone(&followed.partition), followed.following.epoch);
-        let doing = replicas.services.pool.submit(move || match cut {
+        let doing = replicas.services.pool.upkeep(move || match cut {
             Demand::StartOverAt(offset) => {
                 partition.counting_loss(|| partition.start_over(epoch, offset))
             }

@@ -483,3 +483,25 @@ proptest! {
         prop_assert_eq!(replayed, partition.state);
     }
 }
+
+#[test]
+fn eviction_spares_producers_that_wrote_since_the_mark_or_have_an_open_transaction() {
+    let mut state = ProducerState::new(limits());
+    for producer_id in 0..50 {
+        let first = SequencedBatch {
+            producer_id,
+            transactional: producer_id == 3,
+            ..batch(0, 0, 1)
+        };
+        state.replay(&first, producer_id);
+    }
+    assert!(state.memory_bytes() < 50 * 270);
+    assert_eq!(state.evict_idle(usize::MAX), 0);
+    state.mark_idle();
+    state.replay(&batch(0, 1, 1), 50);
+    state.evict_idle(1);
+    assert_eq!(state.summaries().next().unwrap().producer_id, 1);
+    state.evict_idle(usize::MAX);
+    let left: Vec<_> = state.summaries().map(|it| it.producer_id).collect();
+    assert_eq!(left, [3, PRODUCER]);
+}

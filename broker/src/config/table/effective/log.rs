@@ -296,9 +296,9 @@ pub(super) const KEYS: &[Key] = &[
         "num.recovery.threads.per.data.dir",
         POSITIVE,
         None,
-        "How many logs the broker opens and recovers at a time when it starts. It also limits how \
-         many logs are created, deleted or reconfigured at a time. By default one for each core, \
-         from 2 to 32.",
+        "How many logs the broker opens and recovers at a time when it starts. If set, it also \
+         limits how many logs are created, deleted or reconfigured at a time. By default one for \
+         each core, from 2 to 32.",
     )
     .while_running(),
     key(

@@ -1,0 +1,170 @@
+//! Many partitions on a slow disk, with few descriptors and little memory.
+
+#![allow(clippy::unwrap_used)]
+
+use odradek_protocol::records::{
+    BatchBuilder,
+    control::{EndTransactionMarker, Outcome},
+};
+use odradek_storage::{
+    append::{Admission, AppendRequest},
+    read::{Located, LogSlice, ReadRequest},
+};
+
+use super::producer_eviction::sweep;
+use crate::replica::{
+    RequiredAcks,
+    cold_cache::bytes_of,
+    test_support::{FILES_MAX, NODE_ID, TestBroker, enqueue, records, until},
+};
+
+const MANY: i32 = 3 * FILES_MAX as i32;
+
+async fn started(config: &str, partitions: i32) -> TestBroker {
+    let mut broker = TestBroker::with_config(config).await;
+    broker.create("t", partitions, &[]).await;
+    broker
+}
+
+async fn append(broker: &TestBroker, index: i32, value: &str) {
+    let reply = enqueue(&broker.partition("t", index), records(&[value]));
+    reply.await.unwrap().unwrap();
+}
+
+fn slice(broker: &TestBroker, index: i32) -> LogSlice {
+    let request = ReadRequest {
+        offset: 0,
+        upper_offset: 1,
+        max_bytes: 1000,
+        at_least_one: true,
+    };
+    match broker.partition("t", index).view().locate_on_disk(&request) {
+        Ok(Located::Slice(slice)) => slice,
+        other => panic!("{other:?}"),
+    }
+}
+
+#[tokio::test]
+async fn a_flush_costs_one_sync_until_a_producer_snapshot_is_due() {
+    let broker = started("", 1).await;
+    let mut syncs = Vec::new();
+    for bytes in [1, 1, 600_000, 600_000, 1] {
+        append(&broker, 0, &"x".repeat(bytes)).await;
+        let before = broker.disk.syncs();
+        broker.partition("t", 0).flush_in_background().unwrap();
+        syncs.push(broker.disk.syncs() - before);
+    }
+    assert_eq!(syncs[1..], [1, 1, 3, 1]);
+}
+
+#[tokio::test]
+async fn logs_are_created_and_closed_in_parallel() {
+    let mut broker = started("", 20).await;
+    broker.pool.allow_flushes(64);
+    for index in 0..20 {
+        append(&broker, index, "x").await;
+    }
+    let disk = broker.disk.clone();
+    let release_at = async |count| {
+        until(|| disk.waiting_syncs() == count).await;
+        disk.hold_directories(false);
+    };
+    disk.hold_directories(true);
+    tokio::join!(broker.create("u", 20, &[]), release_at(16));
+    broker.delete("u").await;
+    disk.hold_directories(true);
+    tokio::join!(broker.manager.stop(), release_at(20));
+}
+
+#[tokio::test]
+async fn unflushed_segments_and_unsent_slices_keep_few_files_open() {
+    let mut broker = started("", MANY).await;
+    for index in 0..MANY {
+        append(&broker, index, &index.to_string()).await;
+    }
+    // No file was closed before its sync.
+    assert_eq!(
+        broker.disk.segment_syncs(),
+        MANY as usize - FILES_MAX / 4 * 3
+    );
+    let slices: Vec<_> = (0..MANY).rev().map(|it| (it, slice(&broker, it))).collect();
+    for (index, slice) in &slices {
+        assert!(
+            bytes_of(slice)
+                .unwrap()
+                .ends_with(format!("{index}\0").as_bytes())
+        );
+        assert!(broker.disk.open_files() <= FILES_MAX + 4);
+    }
+
+    broker.delete("t").await;
+    assert!(!broker.replicas().logs.context.files.needs_flush());
+    broker.create("t", 1, &[]).await;
+    append(&broker, 0, "another topic").await;
+    assert!(
+        bytes_of(&slices[0].1).is_ok(),
+        "this slice has pinned its file"
+    );
+    assert!(bytes_of(&slices.last().unwrap().1).is_err());
+}
+
+#[tokio::test]
+async fn many_unflushed_files_do_not_wait_for_the_interval() {
+    let broker = started("log.recovery.flush.interval.ms=3600000", 70).await;
+    let _running = broker.run();
+    for index in 0..70 {
+        append(&broker, index, "x").await;
+    }
+    until(|| !broker.partition("t", 0).needs_flush()).await;
+}
+
+#[tokio::test]
+async fn markers_coordinators_and_role_changes_pass_clients_that_wait_for_a_flush() {
+    let mut broker = started("log.recovery.flush.bytes=100", 1).await;
+    broker.create("__consumer_offsets", 1, &[]).await;
+    append(&broker, 0, &"x".repeat(200)).await;
+    let partition = broker.partition("t", 0);
+    let mut waiting = enqueue(&partition, records(&["x"]));
+    until(|| broker.replicas().services.unflushed.parked() == 1).await;
+
+    let marker = EndTransactionMarker {
+        outcome: Outcome::Abort,
+        coordinator_epoch: 0,
+    };
+    let marker = BatchBuilder::end_transaction(7, 0, marker, 1_000_000);
+    let request = AppendRequest {
+        admission: Admission::Marker {
+            raises_epoch: false,
+        },
+        ..AppendRequest::new(marker.build().to_bytes())
+    };
+    let marked = partition.enqueue_append(request, RequiredAcks::All);
+    let committed = enqueue(&broker.partition("__consumer_offsets", 0), records(&["x"]));
+    for mut reply in [marked, committed] {
+        until(|| reply.try_recv().is_ok_and(|it| it.is_ok())).await;
+    }
+    assert!(waiting.try_recv().is_err());
+    broker.elect("t", 0, NODE_ID, &[NODE_ID]);
+    until(|| partition.view().latest_epoch() == partition.leads_in()).await;
+}
+
+#[tokio::test]
+async fn only_idle_producers_of_large_states_are_evicted() {
+    let broker = started("", 2).await;
+    let is_duplicate = async |index, producer_id, sequence| {
+        let batch = BatchBuilder::new().producer(producer_id, 0, sequence);
+        let batch = batch.record(1_000_000, None, Some(b"x")).build();
+        let reply = enqueue(&broker.partition("t", index), batch.to_bytes());
+        reply.await.unwrap().unwrap().appended.duplicate
+    };
+    assert!(!is_duplicate(1, 0, 0).await);
+    for producer_id in 0..100 {
+        assert!(!is_duplicate(0, producer_id, 0).await);
+    }
+    let partitions = broker.replicas().online();
+    assert!(20_000 < sweep(&partitions, 5000), "all producers are new");
+    assert!(!is_duplicate(0, 0, 1).await);
+    assert!((4000..=5000).contains(&sweep(&partitions, 5000)));
+    assert!(is_duplicate(0, 0, 1).await);
+    assert!(is_duplicate(1, 0, 0).await);
+}
