@@ -336,6 +336,23 @@ fn the_finalized_metadata_version_is_told() {
     assert!((supported.min_version..=supported.max_version).contains(&26));
 }
 
+/// A user who pastes the guide's command must get every feature of this version.
+#[test]
+fn the_upgrade_guide_finalizes_and_explains_the_highest_feature_levels() {
+    let guide = include_str!("../../docs/operations/upgrades.md");
+    let arguments = guide.split("--feature ").skip(1);
+    let printed: Vec<_> = arguments
+        .filter_map(|rest| rest.split_whitespace().next())
+        .collect();
+    let known = odradek_metadata::features::KNOWN;
+    for (name, levels) in &known {
+        let row = format!("| `{name}` | {} |", levels.end());
+        assert!(guide.contains(&row), "upgrades.md lacks the row {row}");
+    }
+    let highest = known.map(|(name, levels)| format!("{name}={}", levels.end()));
+    assert_eq!(printed, highest);
+}
+
 fn each_version<Q: Message, A: Message>(wire: &mut Wire, request: &Q) {
     let (_, min, max) = ADVERTISED.iter().find(|(key, ..)| *key == Q::KEY).unwrap();
     for version in (*min).max(Q::VERSIONS.min)..=*max {
