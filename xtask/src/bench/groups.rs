@@ -1,4 +1,4 @@
-//! Measures the figures of docs/group-benchmarks.md, which also describes the method.
+//! Measures the groups of docs/benchmarks.md, which also describes the method.
 //!
 //! One broker of each kind runs for the whole time, so that Java is warmed up only once. The two
 //! brokers take turns, and are never under load together.
@@ -23,13 +23,13 @@ use super::{
 use crate::{
     cluster::{Cluster, Program},
     dialogue::Dialogue,
+    markdown,
     peer::Peer,
     workspace,
 };
 
-const PAGE: &str = "docs/group-benchmarks.md";
+const PAGE: &str = "docs/benchmarks.md";
 const BEGIN: &str = "<!-- Written by `cargo xtask bench groups --save`, from here -->";
-const END: &str = "<!-- to here -->";
 
 /// With the default timers, each death of a member would take 50 s.
 const SETTINGS: &[&str] = &[
@@ -67,7 +67,7 @@ pub(crate) struct Arguments {
     /// Measure Odradek alone.
     #[arg(long, conflicts_with = "save")]
     no_kafka: bool,
-    /// Write the table into docs/group-benchmarks.md.
+    /// Write the table into docs/benchmarks.md.
     #[arg(long)]
     save: bool,
     /// The first of six ports, below 32768.
@@ -136,7 +136,7 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let failures = results.figures.failures();
     ensure!(failures.is_empty(), "rows failed:\n{}", failures.join("\n"));
     if arguments.save {
-        let page = with_figures(&workspace::read(PAGE)?, &results.summary());
+        let page = markdown::with_part(&workspace::read(PAGE)?, BEGIN, &results.summary());
         let page = page.with_context(|| format!("find the marks in {PAGE}"))?;
         fs::write(workspace::root().join(PAGE), page)?;
         println!("wrote {PAGE}");
@@ -167,11 +167,6 @@ fn measure(
         }
     }
     Ok(())
-}
-
-fn with_figures(page: &str, figures: &str) -> Option<String> {
-    let ((before, _), (_, after)) = page.split_once(BEGIN).zip(page.split_once(END))?;
-    Some(format!("{before}{BEGIN}\n\n{figures}\n{END}{after}"))
 }
 
 impl Subject<'_> {
@@ -277,8 +272,8 @@ mod tests {
 
     #[test]
     fn saving_replaces_the_earlier_figures_of_the_page() {
-        let page = with_figures(&workspace::read(PAGE).unwrap(), "OLD").unwrap();
-        let page = with_figures(&page, "NEW").unwrap();
+        let page = markdown::with_part(&workspace::read(PAGE).unwrap(), BEGIN, "OLD").unwrap();
+        let page = markdown::with_part(&page, BEGIN, "NEW").unwrap();
         assert!(page.contains("NEW") && !page.contains("OLD") && page.contains("## Method"));
     }
 }

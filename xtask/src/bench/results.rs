@@ -26,7 +26,6 @@ use crate::{markdown, peer, statistics::median, workspace};
 
 const RESULTS: &str = "docs/benchmarks.json";
 const BEGIN: &str = "<!-- Written by `cargo xtask docs` from docs/benchmarks.json, from here -->";
-const END: &str = "<!-- to here -->";
 
 /// The lines of the README: title, row, figure and unit.
 #[rustfmt::skip]
@@ -63,10 +62,8 @@ pub(crate) fn files() -> anyhow::Result<Vec<(&'static str, String)>> {
         ("docs/benchmarks.md", results.page()),
         ("README.md", results.headlines()),
     ] {
-        let text = workspace::read(path)?;
-        let marks = text.split_once(BEGIN).zip(text.split_once(END));
-        let ((before, _), (_, after)) = marks.with_context(|| format!("find marks in {path}"))?;
-        files.push((path, format!("{before}{BEGIN}\n\n{part}\n{END}{after}")));
+        let text = markdown::with_part(&workspace::read(path)?, BEGIN, &part);
+        files.push((path, text.with_context(|| format!("find marks in {path}"))?));
     }
     Ok(files)
 }
@@ -139,7 +136,7 @@ impl Results {
         page
     }
 
-    /// The command, the table of the products and the conditions, for a page of its own.
+    /// The command, the table of the products and the conditions, for a section of its own.
     pub(super) fn summary(&self) -> String {
         let figures = &self.figures;
         format!(

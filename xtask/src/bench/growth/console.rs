@@ -20,10 +20,9 @@ use super::{
     subject::Subject,
     wire::Connection,
 };
-use crate::{statistics, workspace};
+use crate::{markdown, statistics, workspace};
 
-/// The table is the end of the page, after this heading.
-const HEADING: &str = "\n### Figures of the console\n";
+const BEGIN: &str = "<!-- Written by `cargo xtask bench console --save`, from here -->";
 
 /// How often each list is requested.
 const LIST_CALLS: usize = 9;
@@ -44,7 +43,7 @@ pub(crate) struct Arguments {
     /// The producer's turns with a search. As many turns without a search lie between them.
     #[arg(long, default_value_t = 7, value_parser = clap::value_parser!(u32).range(1..))]
     turns: u32,
-    /// Write the table into docs/growth.md.
+    /// Write the table into docs/benchmarks.md.
     #[arg(long)]
     save: bool,
     /// The first of eighteen ports, below 32768.
@@ -86,8 +85,9 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     subject.check_log()?;
     if arguments.save {
         let (page, machine, rows) = (workspace::read(PAGE)?, machine()?, table.0.join("\n"));
-        let before = page.split(HEADING).next().unwrap_or_default();
-        let page = format!("{before}{HEADING}\nMeasured on {machine}.\n\n{HEAD}\n{rows}\n");
+        let part = format!("Measured on {machine}.\n\n{HEAD}\n{rows}\n");
+        let page = markdown::with_part(&page, BEGIN, &part);
+        let page = page.with_context(|| format!("find the marks in {PAGE}"))?;
         fs::write(workspace::root().join(PAGE), page)?;
     }
     Ok(())

@@ -1,4 +1,4 @@
-//! Measures the figures of docs/growth.md: whether idle things make requests more expensive, and
+//! Measures scalability for docs/benchmarks.md: whether idle things make requests cost more, and
 //! whether time and memory grow faster than the job.
 //!
 //! - [`scenarios`]: the things that grow, and the requests that are measured.
@@ -36,7 +36,7 @@ pub(crate) struct Arguments {
     /// Gigabytes that the consumer of the dimension `history` reads.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u16).range(1..))]
     history_gb: u16,
-    /// Write the table into docs/growth.md.
+    /// Write the table into docs/benchmarks.md.
     #[arg(long)]
     save: bool,
     /// The first of four ports, below 32768.

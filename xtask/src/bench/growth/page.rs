@@ -1,14 +1,13 @@
-//! The figures as a table, and the place of that table in docs/growth.md.
+//! The figures as a table, and the place of that table in docs/benchmarks.md.
 
 use std::{fmt, fs};
 
 use anyhow::Context;
 
-use crate::workspace;
+use crate::{markdown, workspace};
 
-pub(super) const PAGE: &str = "docs/growth.md";
-const BEGIN: &str = "## Figures\n";
-const END: &str = "\n## Method\n";
+pub(super) const PAGE: &str = "docs/benchmarks.md";
+const BEGIN: &str = "<!-- Written by `cargo xtask bench growth --save`, from here -->";
 
 pub(super) const TABLE_HEAD: &str =
     "| Case | Figure | Usual | Grown | Ratio |\n|---|---|--:|--:|--:|";
@@ -63,13 +62,10 @@ pub(super) fn save(rows: &[Row]) -> anyhow::Result<()> {
 }
 
 fn with_figures(page: &str, machine: &str, rows: &[Row]) -> Option<String> {
-    let (before, rest) = page.split_once(BEGIN)?;
-    let (_, after) = rest.split_once(END)?;
     let rows: Vec<_> = rows.iter().map(Row::to_string).collect();
     let rows = rows.join("\n");
-    Some(format!(
-        "{before}{BEGIN}\nMeasured on {machine}.\n\n{TABLE_HEAD}\n{rows}\n{END}{after}"
-    ))
+    let part = format!("Measured on {machine}.\n\n{TABLE_HEAD}\n{rows}\n");
+    markdown::with_part(page, BEGIN, &part)
 }
 
 #[cfg(test)]
