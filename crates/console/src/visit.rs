@@ -123,7 +123,7 @@ impl Visit<'_> {
             ("name", name),
         ];
         let why = || Link::new("See why", Params::of(&question).url("/access/why"));
-        let message = format!("{principal} needs the right {operation} on {resource}.");
+        let message = format!("{principal} needs the permission {operation} on {resource}.");
         Err(Problem {
             link: self.sees_cluster().then(why),
             ..Problem::denied(message)

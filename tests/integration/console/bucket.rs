@@ -58,16 +58,15 @@ async fn the_pages_show_where_the_records_are() {
     wait_for_backup(&broker);
     let mut visitor = Visitor::new(&broker);
     let page = text(&visitor.get("/topic?topic=t").expect(200));
-    assert!(page.contains("Records only in the bucket 10 "), "{page}");
+    assert!(page.contains("Remote-only records 10 "), "{page}");
     let row = "Start offset Local start End offset Local size 0 In sync Broker 1 1 1 0 10 13 ";
     assert!(page.contains(row), "{page}");
     visitor.get("/topic?topic=plain").hides("Local start");
 
     let tier = tier_when(&broker, "sizes", |it| it["tiered_bytes"] != 0);
     let (local, only_there) = (&tier["local_bytes"], &tier["tiered_bytes"]);
-    let facts = format!(
-        "On local disks {local} B Only in the bucket {only_there} B Waiting for upload 0 B"
-    );
+    let facts =
+        format!("On local disks {local} B Remote only {only_there} B Waiting for upload 0 B");
     let page = wait_for_text(&mut visitor, "/bucket", &facts);
     assert!(page.contains(&format!("Broker 1 Active {}", bucket.url())));
     let overview = visitor.get("/").shows("href=\"/bucket\"");

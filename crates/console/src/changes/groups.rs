@@ -88,7 +88,7 @@ pub(super) async fn reset<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem>
         .collect();
     let seen = params.optional(PINNED);
     let wanted = match seen {
-        Some(pinned) => unpin(pinned).ok_or_else(|| Problem::invalid("The preview is damaged."))?,
+        Some(pinned) => unpin(pinned).ok_or_else(|| Problem::invalid("The preview is invalid."))?,
         None => resolve(visit, &scope(visit, &current).await?, target).await?,
     };
     for partition in wanted.keys() {

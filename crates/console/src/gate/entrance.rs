@@ -40,7 +40,7 @@ impl Gate {
             status = problem.status;
         }
         view.add(Block::Form(form(&self.settings.mechanisms, &params)));
-        let note = "Use your Kafka account. You have the same rights here as in any other client.";
+        let note = "Use your Kafka account. Your ACLs apply here as in any other client.";
         view.add(Block::Note(note.to_owned()));
         Ok(Reply::Page(status, Box::new(view)))
     }

@@ -59,7 +59,7 @@ const NOTICES_MAX: usize = 64;
 const MENU: [(&str, &str, &[&str]); 6] = [
     ("Overview", "/", &[]),
     ("Brokers", "/brokers", &["/brokers"]),
-    ("Bucket", "/bucket", &[]),
+    ("Object storage", "/bucket", &[]),
     ("Topics", "/topics", &["/topic", "/records"]),
     ("Groups", "/groups", &["/group"]),
     ("Access", "/access", &["/access"]),

@@ -75,7 +75,7 @@ pub(super) async fn acls(visit: &Visit<'_>) -> Result<View, Problem> {
     rules.retain(|it| listing.matches(&it.principal) || listing.matches(&it.resource.name));
     rules.sort_by(|a, b| (&a.principal, a).cmp(&(&b.principal, b)));
     let mut table = Table::new(plural(rules.len(), "ACL"), &ACL_COLUMNS)
-        .when_empty("There are no ACLs. Add one to give a user a right.");
+        .when_empty("There are no ACLs. Add one to grant a user a permission.");
     let rows = listing
         .page(&mut table, &rules)
         .iter()

@@ -34,7 +34,7 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     }
     let mut view = View {
         is_live: true,
-        ..View::new("Bucket")
+        ..View::new("Object storage")
     };
     let mut found = findings(visit, &reports);
     if !silent.is_empty() {
@@ -46,7 +46,7 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     }
     if reports.iter().any(|it| it.1.state == "rehearsal") {
         let effect = "It only reads the bucket of another cluster, and has no backup of its own.";
-        found.push(Finding::new(Tone::Neutral, "This cluster is a rehearsal").detail(effect));
+        found.push(Finding::new(Tone::Neutral, "This is a read-only restore").detail(effect));
     }
     view.add(Block::Findings(found));
     if !reports.is_empty() {
@@ -85,7 +85,7 @@ fn add_figures(reports: &[Report], view: &mut View) {
     view.add(Block::Facts(vec![
         ("Backup age", age),
         ("On local disks", total(0)),
-        ("Only in the bucket", total(1)),
+        ("Remote only", total(1)),
         ("Waiting for upload", total(2)),
     ]));
     let columns = [
@@ -94,7 +94,7 @@ fn add_figures(reports: &[Report], view: &mut View) {
         "URL",
         "#Backup age",
         "#Local",
-        "#Only in the bucket",
+        "#Remote only",
         "#Waiting for upload",
         "#In segment objects",
     ];

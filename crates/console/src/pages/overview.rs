@@ -46,7 +46,7 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
             tiers.extend(status.ok().and_then(|it| Some((broker.id, it.tier?))));
         }
         let of_bucket = bucket::findings(visit, &tiers).into_iter();
-        findings.extend(of_bucket.map(|it| it.link("Open the bucket", "/bucket")));
+        findings.extend(of_bucket.map(|it| it.link("Open object storage", "/bucket")));
         if !missing.is_empty() && cluster.controller.is_some() {
             let lost = lost_quorum(visit, described.brokers.keys(), &missing).await;
             findings.splice(..0, lost);
@@ -57,7 +57,7 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
             jiff::Timestamp::now().as_millisecond(),
         ))
     } else {
-        let note = "This page covers only your topics. Charts and disks need the right DESCRIBE on \
+        let note = "This page covers only your topics. Charts and disks need DESCRIBE on \
             the cluster.";
         Block::Note(note.to_owned())
     };

@@ -106,10 +106,10 @@ async fn add_partitions(visit: &Visit<'_>, topic: &Topic, view: &mut View) -> Re
         ("Partitions", Cell::count(Some(topic.partitions.len()))),
         ("Records, at most", records_before(&ends)),
     ];
-    let mut columns = vec!["Partition", "State", "Leader", "Replicas", "In sync"];
+    let mut columns = vec!["Partition", "State", "Leader", "Replicas", "ISR"];
     let size = Cell::bytes(sizes.total(topic));
     if let Some(local_starts) = &local_starts {
-        facts.push(("Records only in the bucket", records_before(local_starts)));
+        facts.push(("Remote-only records", records_before(local_starts)));
         facts.push(("Local size of one replica", size));
         columns.extend([
             "#Start offset",

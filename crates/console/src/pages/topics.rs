@@ -61,7 +61,7 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
         "#Lag",
     ];
     let mut table = Table::new(plural(topics.len(), "topic"), &columns)
-        .when_empty("You have no topics. Create one, or ask for the right DESCRIBE on a topic.");
+        .when_empty("You have no topics. Create one, or ask for DESCRIBE on a topic.");
     listing.sortable(
         &mut table,
         &[("Topic", "name"), ("Size", "size"), ("Lag", "lag")],

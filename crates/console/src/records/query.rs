@@ -82,7 +82,7 @@ impl Cursor {
                 .contains(&start)
                 .then_some((partition.parse().ok()?, start..end))
         });
-        let damaged = || Problem::invalid("The cursor in this link is damaged. Search again.");
+        let damaged = || Problem::invalid("The cursor in this link is invalid. Search again.");
         ranges.collect::<Option<_>>().map(Self).ok_or_else(damaged)
     }
 
