@@ -55,10 +55,10 @@ spec:
                 properties:
                   grants:
                     description: |-
-                      More names and rights for the KafkaUsers of these namespaces. Without a grant, they have
+                      More names and ACLs for the KafkaUsers of these namespaces. Without a grant, they have
                       only the topics of their namespace, and the names that begin with the namespace and `_`.
                     items:
-                      description: Names and rights that KafkaUsers of some namespaces may ask for.
+                      description: Names and ACLs that KafkaUsers of some namespaces may ask for.
                       properties:
                         acls:
                           description: The widest ACLs. In a name or a prefix, `{namespace}` stands for the user's namespace.
@@ -184,7 +184,7 @@ spec:
                     type: string
                   authority:
                     description: |-
-                      The authorities that brokers trust for `endpoint`. The default is the public authorities. A
+                      The CAs that brokers trust for `endpoint`. The default is the public CAs. A
                       change of the certificates restarts the brokers.
                     properties:
                       key:
@@ -202,7 +202,7 @@ spec:
                     - secret
                     type: object
                   credentials:
-                    description: How the brokers log in to the store.
+                    description: How the brokers authenticate to the object store.
                     properties:
                       identity:
                         description: The identity that a cloud gives to a pod.
@@ -214,7 +214,7 @@ spec:
                         type: string
                       secret:
                         description: |-
-                          A Secret with keys: `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY` for `s3://`,
+                          A Secret with access keys: `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY` for `s3://`,
                           `credentials.json` for `gs://`, or `AZURE_STORAGE_ACCOUNT_KEY` for `az://`. Brokers use
                           changed keys without a restart.
                         maxLength: 253
@@ -261,7 +261,7 @@ spec:
                 properties:
                   authoritySecret:
                     description: |-
-                      A Secret with your own certificate authority, in `tls.crt` and `tls.key`. It signs the
+                      A Secret with your own CA, in `tls.crt` and `tls.key`. It signs the
                       certificate that listeners present to clients. The operator only reads this Secret. Setting
                       or removing the field restarts the brokers, one at a time.
                     maxLength: 253
@@ -274,14 +274,14 @@ spec:
                     type: string
                   renewAuthorityAt:
                     description: |-
-                      At this time, the operator replaces the certificate authority, if the authority was created
-                      before this time. Clients that trust only the old authority continue to work.
+                      At this time, the operator rotates the cluster CA, if that CA was created
+                      before this time. Clients that trust only the old CA continue to work.
                     format: date-time
                     maxLength: 40
                     type: string
                   trustPeriod:
                     description: |-
-                      How long the root of a new own authority is in `ca.crt` before it is used, so that clients
+                      How long the new root of your own CA is in `ca.crt` before it is used, so that clients
                       can read that file again: `72h`, `30m` or `0s`. The default is `24h`.
                     maxLength: 5
                     pattern: ^[0-9]+[hms]$
@@ -305,9 +305,9 @@ spec:
                   maxProperties: 0
                   x-kubernetes-preserve-unknown-fields: true
                 description: |-
-                  Broker configuration, with Kafka's keys. A value is a text, a number or a boolean. A new
-                  value of a dynamic key, such as `log.retention.ms`, needs no restart. The operator refuses
-                  the keys that it sets itself, such as `listeners`, and those of `topicDefaults`.
+                  Broker configs, with Kafka's names. A value is a string, a number or a boolean. A new
+                  value of a dynamic config, like `log.retention.ms`, needs no restart. The operator refuses
+                  the configs that it sets itself, such as `listeners`, and those of `topicDefaults`.
                 maxProperties: 128
                 type: object
               console:
@@ -320,8 +320,8 @@ spec:
                     type: boolean
                   listener:
                     description: |-
-                      The name of the listener whose logins the console uses. By default an internal listener
-                      comes before an external one, and then a listener with a login before one without.
+                      The name of the listener that the console connects to. By default an internal listener
+                      comes before an external one, and then a listener with authentication before one without.
                     maxLength: 11
                     pattern: ^[a-z][a-z0-9]*$
                     type: string
@@ -428,7 +428,7 @@ spec:
                       type: string
                     clientAuthority:
                       description: |-
-                        The authorities of the clients' certificates, in place of the cluster's authority. The
+                        The CAs that sign client certificates for mTLS, in place of the cluster CA. The
                         listener refuses certificates with the subject of a super user.
                       properties:
                         key:
@@ -503,7 +503,7 @@ spec:
                           type: array
                         authority:
                           description: |-
-                            The authorities that brokers trust for `jwksUrl`. The default is the public authorities. A
+                            The CAs that brokers trust for `jwksUrl`. The default is the public CAs. A
                             change of the certificates restarts the brokers.
                           properties:
                             key:
@@ -677,7 +677,7 @@ spec:
                     maxItems: 8
                     type: array
                   env:
-                    description: Environment variables of the broker's container. The broker's keys belong in `config`.
+                    description: Environment variables of the broker's container. Broker configs belong in `config`.
                     items:
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
@@ -805,7 +805,7 @@ spec:
                 default:
                   skewPercent: 10
                   throttleMiBps: 100
-                description: How replicas and leaders move between brokers.
+                description: Partition reassignment and leader balancing.
                 properties:
                   skewPercent:
                     default: 10
@@ -931,7 +931,7 @@ spec:
                   restore begins, and remove it afterwards without a restart.
                 properties:
                   checkpoint:
-                    description: The number of a checkpoint, for a rehearsal. The default is the newest checkpoint.
+                    description: The number of a checkpoint, for a read-only restore. The default is the newest checkpoint.
                     format: int64
                     minimum: 0.0
                     type: integer
@@ -1058,7 +1058,7 @@ spec:
                     type: integer
                 type: object
               volumeClaims:
-                description: Labels and annotations of the volume claims, also of those that exist.
+                description: Labels and annotations of the PVCs, including existing ones.
                 properties:
                   annotations:
                     additionalProperties:
@@ -1113,7 +1113,7 @@ spec:
             properties:
               authoritySwitchAt:
                 description: |-
-                  The time from which listeners present a certificate of the new authority in
+                  The time from which listeners present a certificate of the new CA in
                   `certificates.authoritySecret`. Clients must have read the new `ca.crt` by then.
                 format: date-time
                 maxLength: 40
@@ -1143,7 +1143,7 @@ spec:
                       maxLength: 40
                       type: string
                     message:
-                      description: An explanation for people.
+                      description: A human-readable explanation.
                       maxLength: 4096
                       type: string
                     observedGeneration:
@@ -1151,7 +1151,7 @@ spec:
                       format: int64
                       type: integer
                     reason:
-                      description: 'The reason for the status: one word, for programs.'
+                      description: 'The reason for the status: one machine-readable word.'
                       maxLength: 128
                       type: string
                     status:
@@ -1229,7 +1229,7 @@ spec:
                     format: int64
                     type: integer
                   done:
-                    description: Partitions that have moved.
+                    description: Partitions whose reassignment is complete.
                     format: int64
                     type: integer
                   secondsLeft:
@@ -1237,12 +1237,12 @@ spec:
                     format: int64
                     type: integer
                   since:
-                    description: When the moves began.
+                    description: When the reassignments began.
                     format: date-time
                     maxLength: 40
                     type: string
                   total:
-                    description: Partitions that have moved, are moving, or wait for their turn.
+                    description: Partitions whose reassignment is complete, running or pending.
                     format: int64
                     type: integer
                 required:

@@ -38,7 +38,7 @@ spec:
         description: A user of a KafkaCluster.
         properties:
           spec:
-            description: A user and its rights. The operator writes the credentials to a Secret in its namespace.
+            description: A user and its ACLs. The operator writes the credentials to a Secret in its namespace.
             properties:
               acls:
                 description: The user's ACLs. The operator deletes all other ACLs of the principal.
@@ -108,7 +108,7 @@ spec:
                 description: |-
                   `scram` gives the user a password and the principal `User:NAME`. `tls` gives it a
                   certificate and the principal `User:CN=NAME`. `external` gives `User:NAME` only ACLs and
-                  quotas: the user logs in with a token or a certificate from elsewhere.
+                  quotas: the user authenticates with OAuth, or with a certificate from another CA.
                 enum:
                 - scram
                 - tls
@@ -248,7 +248,7 @@ spec:
                       maxLength: 40
                       type: string
                     message:
-                      description: An explanation for people.
+                      description: A human-readable explanation.
                       maxLength: 4096
                       type: string
                     observedGeneration:
@@ -256,7 +256,7 @@ spec:
                       format: int64
                       type: integer
                     reason:
-                      description: 'The reason for the status: one word, for programs.'
+                      description: 'The reason for the status: one machine-readable word.'
                       maxLength: 128
                       type: string
                     status:

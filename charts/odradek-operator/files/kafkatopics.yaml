@@ -71,7 +71,7 @@ spec:
                   maxProperties: 0
                   x-kubernetes-preserve-unknown-fields: true
                 description: |-
-                  Topic configuration, with Kafka's keys. A key that is not set here has the brokers' default.
+                  Topic configs, with Kafka's names. A config that is not set here has the brokers' default.
                   A value is a text, a number or a boolean. Use `minInSyncReplicas` in place of
                   `min.insync.replicas`.
                 maxProperties: 64
@@ -147,7 +147,7 @@ spec:
                       maxLength: 40
                       type: string
                     message:
-                      description: An explanation for people.
+                      description: A human-readable explanation.
                       maxLength: 4096
                       type: string
                     observedGeneration:
@@ -155,7 +155,7 @@ spec:
                       format: int64
                       type: integer
                     reason:
-                      description: 'The reason for the status: one word, for programs.'
+                      description: 'The reason for the status: one machine-readable word.'
                       maxLength: 128
                       type: string
                     status:

@@ -55,11 +55,11 @@ pub struct Bucket {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63))]
     pub account: Option<String>,
-    /// The authorities that brokers trust for `endpoint`. The default is the public authorities. A
+    /// The CAs that brokers trust for `endpoint`. The default is the public CAs. A
     /// change of the certificates restarts the brokers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub authority: Option<TrustedCertificates>,
-    /// How the brokers log in to the store.
+    /// How the brokers authenticate to the object store.
     pub credentials: BucketCredentials,
 }
 
@@ -74,14 +74,14 @@ impl Bucket {
     }
 }
 
-/// How the brokers log in to the store.
+/// How the brokers authenticate to the object store.
 #[derive(KubeSchema, Deserialize, Serialize, Clone, Debug, PartialEq, Eq)]
 #[x_kube(validation = (
     "has(self.secret) != has(self.identity)",
     "bucket.credentials needs either secret or identity"
 ))]
 pub struct BucketCredentials {
-    /// A Secret with keys: `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY` for `s3://`,
+    /// A Secret with access keys: `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY` for `s3://`,
     /// `credentials.json` for `gs://`, or `AZURE_STORAGE_ACCOUNT_KEY` for `az://`. Brokers use
     /// changed keys without a restart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -123,7 +123,7 @@ pub struct Restore {
     /// the prefix over, and the old cluster can never write to the prefix again.
     #[serde(default)]
     pub rehearsal: bool,
-    /// The number of a checkpoint, for a rehearsal. The default is the newest checkpoint.
+    /// The number of a checkpoint, for a read-only restore. The default is the newest checkpoint.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub checkpoint: Option<i64>,

@@ -178,15 +178,15 @@ pub struct KafkaClusterSpec {
     /// Where the brokers' pods may run, and what else they have.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pod: Option<PodSettings>,
-    /// Labels and annotations of the volume claims, also of those that exist.
+    /// Labels and annotations of the PVCs, including existing ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub volume_claims: Option<Metadata>,
     /// Labels and annotations of all Services. A listener's `serviceAnnotations` take precedence.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub services: Option<Metadata>,
-    /// Broker configuration, with Kafka's keys. A value is a text, a number or a boolean. A new
-    /// value of a dynamic key, such as `log.retention.ms`, needs no restart. The operator refuses
-    /// the keys that it sets itself, such as `listeners`, and those of `topicDefaults`.
+    /// Broker configs, with Kafka's names. A value is a string, a number or a boolean. A new
+    /// value of a dynamic config, like `log.retention.ms`, needs no restart. The operator refuses
+    /// the configs that it sets itself, such as `listeners`, and those of `topicDefaults`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 128))]
     pub config: BTreeMap<String, Scalar>,
@@ -208,7 +208,7 @@ pub struct KafkaClusterSpec {
     /// The next step after all brokers run a newer version.
     #[serde(default)]
     pub upgrade: Upgrade,
-    /// How replicas and leaders move between brokers.
+    /// Partition reassignment and leader balancing.
     #[serde(default)]
     pub rebalance: Rebalance,
     /// The reaction to a lost volume of a broker.
@@ -438,7 +438,7 @@ pub struct KafkaClusterStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 40), extend("format" = "date-time"))]
     pub certificate_expires_at: Option<String>,
-    /// The time from which listeners present a certificate of the new authority in
+    /// The time from which listeners present a certificate of the new CA in
     /// `certificates.authoritySecret`. Clients must have read the new `ca.crt` by then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 40), extend("format" = "date-time"))]

@@ -27,10 +27,10 @@ pub struct Condition {
     pub type_: String,
     /// Whether the condition is true.
     pub status: ConditionStatus,
-    /// The reason for the status: one word, for programs.
+    /// The reason for the status: one machine-readable word.
     #[schemars(length(max = 128))]
     pub reason: String,
-    /// An explanation for people.
+    /// A human-readable explanation.
     #[schemars(length(max = 4096))]
     pub message: String,
     /// The generation of the resource that this condition describes.

@@ -10,8 +10,8 @@ pub struct Console {
     /// If true, each broker serves the console on port 9580 of its pod's loopback address, where
     /// `kubectl port-forward` reaches it.
     pub enabled: bool,
-    /// The name of the listener whose logins the console uses. By default an internal listener
-    /// comes before an external one, and then a listener with a login before one without.
+    /// The name of the listener that the console connects to. By default an internal listener
+    /// comes before an external one, and then a listener with authentication before one without.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 11), regex(pattern = "^[a-z][a-z0-9]*$"))]
     pub listener: Option<String>,

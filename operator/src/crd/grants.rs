@@ -1,4 +1,4 @@
-//! Grants: the names and rights that a cluster's owner offers to the KafkaUsers of other
+//! Grants: the names and ACLs that a cluster's owner offers to the KafkaUsers of other
 //! namespaces.
 
 #![expect(
@@ -18,7 +18,7 @@ use super::{
 /// The placeholder for the user's namespace in a grant.
 pub const NAMESPACE: &str = "{namespace}";
 
-/// Names and rights that KafkaUsers of some namespaces may ask for.
+/// Names and ACLs that KafkaUsers of some namespaces may ask for.
 #[derive(JsonSchema, Deserialize, Serialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct Grant {

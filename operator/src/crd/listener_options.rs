@@ -29,7 +29,7 @@ pub struct Oauth {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256), regex(pattern = r"^\S+$"))]
     pub user_name_claim: Option<String>,
-    /// The authorities that brokers trust for `jwksUrl`. The default is the public authorities. A
+    /// The CAs that brokers trust for `jwksUrl`. The default is the public CAs. A
     /// change of the certificates restarts the brokers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub authority: Option<TrustedCertificates>,

@@ -10,7 +10,7 @@
 //! - [`user`]: the resource `KafkaUser`
 //! - [`namespaces`], [`namespace_pattern`]: the namespaces that a cluster allows
 //! - [`admission`]: decides whether a topic or a user may use its cluster
-//! - [`grants`]: the names and rights that users of these namespaces may have
+//! - [`grants`]: the names and ACLs that users of these namespaces may have
 //! - [`pod`]: additions to a cluster's pods, claims and Services
 //! - `quantity`: the schemas of sizes, CPU and memory
 //! - [`scalar`]: values that YAML may read as numbers or as text

@@ -19,7 +19,7 @@ pub struct AllowedNamespaces {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 256))]
     pub users: Vec<NamespacePattern>,
-    /// More names and rights for the KafkaUsers of these namespaces. Without a grant, they have
+    /// More names and ACLs for the KafkaUsers of these namespaces. Without a grant, they have
     /// only the topics of their namespace, and the names that begin with the namespace and `_`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 256))]

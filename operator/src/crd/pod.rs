@@ -50,7 +50,7 @@ pub struct PodAdditions {
     /// `securityContext` must then set `fsGroup`.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub omit_ids: bool,
-    /// Environment variables of the broker's container. The broker's keys belong in `config`.
+    /// Environment variables of the broker's container. Broker configs belong in `config`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub env: Vec<Open>,

@@ -107,7 +107,7 @@ pub struct Listener {
     /// The identity provider, for the authentication `oauth`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub oauth: Option<Oauth>,
-    /// The authorities of the clients' certificates, in place of the cluster's authority. The
+    /// The CAs that sign client certificates for mTLS, in place of the cluster CA. The
     /// listener refuses certificates with the subject of a super user.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client_authority: Option<TrustedCertificates>,
@@ -215,7 +215,7 @@ pub enum Authentication {
     None,
     /// SCRAM-SHA-512.
     Scram,
-    /// A certificate of the cluster's certificate authority, or of `clientAuthority`.
+    /// mTLS, with a client certificate from the cluster CA or from `clientAuthority`.
     Tls,
     /// A token of an identity provider, with OAUTHBEARER.
     Oauth,
@@ -261,18 +261,18 @@ pub struct Certificates {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 6), regex(pattern = "^[1-9][0-9]*[hm]$"))]
     pub renew_after: Option<String>,
-    /// At this time, the operator replaces the certificate authority, if the authority was created
-    /// before this time. Clients that trust only the old authority continue to work.
+    /// At this time, the operator rotates the cluster CA, if that CA was created
+    /// before this time. Clients that trust only the old CA continue to work.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 40), extend("format" = "date-time"))]
     pub renew_authority_at: Option<String>,
-    /// A Secret with your own certificate authority, in `tls.crt` and `tls.key`. It signs the
+    /// A Secret with your own CA, in `tls.crt` and `tls.key`. It signs the
     /// certificate that listeners present to clients. The operator only reads this Secret. Setting
     /// or removing the field restarts the brokers, one at a time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253), regex(pattern = NAME))]
     pub authority_secret: Option<String>,
-    /// How long the root of a new own authority is in `ca.crt` before it is used, so that clients
+    /// How long the new root of your own CA is in `ca.crt` before it is used, so that clients
     /// can read that file again: `72h`, `30m` or `0s`. The default is `24h`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 5), regex(pattern = "^[0-9]+[hms]$"))]

@@ -130,7 +130,7 @@ pub struct KafkaTopicSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 9))]
     pub min_in_sync_replicas: Option<i32>,
-    /// Topic configuration, with Kafka's keys. A key that is not set here has the brokers' default.
+    /// Topic configs, with Kafka's names. A config that is not set here has the brokers' default.
     /// A value is a text, a number or a boolean. Use `minInSyncReplicas` in place of
     /// `min.insync.replicas`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

@@ -24,7 +24,7 @@ impl Default for Upgrade {
     }
 }
 
-/// How replicas and leaders move between brokers.
+/// Partition reassignment and leader balancing.
 #[derive(JsonSchema, Deserialize, Serialize, Clone, Copy, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Rebalance {
@@ -74,12 +74,12 @@ impl Default for Repair {
 #[derive(JsonSchema, Deserialize, Serialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct Moves {
-    /// When the moves began.
+    /// When the reassignments began.
     #[schemars(length(max = 40), extend("format" = "date-time"))]
     pub since: String,
-    /// Partitions that have moved.
+    /// Partitions whose reassignment is complete.
     pub done: i64,
-    /// Partitions that have moved, are moving, or wait for their turn.
+    /// Partitions whose reassignment is complete, running or pending.
     pub total: i64,
     /// The size of the partitions that are not done.
     pub bytes_left: i64,

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{conditions::Condition, scalar::Scalar};
 
-/// A user and its rights. The operator writes the credentials to a Secret in its namespace.
+/// A user and its ACLs. The operator writes the credentials to a Secret in its namespace.
 #[derive(CustomResource, KubeSchema, Deserialize, Serialize, Clone, Debug, PartialEq)]
 #[kube(
     group = "kafka.odradek.io",
@@ -82,7 +82,7 @@ pub struct KafkaUserSpec {
     pub cluster_namespace: Option<String>,
     /// `scram` gives the user a password and the principal `User:NAME`. `tls` gives it a
     /// certificate and the principal `User:CN=NAME`. `external` gives `User:NAME` only ACLs and
-    /// quotas: the user logs in with a token or a certificate from elsewhere.
+    /// quotas: the user authenticates with OAuth, or with a certificate from another CA.
     pub authentication: Credential,
     /// The NAME in the principal. The default is the name of this resource. Outside the cluster's
     /// namespace, the default begins with the namespace and `_`.
