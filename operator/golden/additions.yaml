@@ -122,6 +122,11 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.name
+        - name: ODRADEK_MEMORY_REQUEST
+          valueFrom:
+            resourceFieldRef:
+              divisor: '1'
+              resource: requests.memory
         - name: SSL_CERT_DIR
           value: /mnt/roots
         - name: SHARD
@@ -133,7 +138,7 @@ spec:
             path: /livez
             port: metrics
           periodSeconds: 10
-          timeoutSeconds: 3
+          timeoutSeconds: 10
         name: broker
         ports:
         - containerPort: 9092

@@ -201,6 +201,11 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.name
+        - name: ODRADEK_MEMORY_REQUEST
+          valueFrom:
+            resourceFieldRef:
+              divisor: '1'
+              resource: requests.memory
         image: registry.example/odradek:0.1.0
         livenessProbe:
           failureThreshold: 6
@@ -208,7 +213,7 @@ spec:
             path: /livez
             port: metrics
           periodSeconds: 10
-          timeoutSeconds: 3
+          timeoutSeconds: 10
         name: broker
         ports:
         - containerPort: 9092

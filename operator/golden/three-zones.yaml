@@ -528,6 +528,11 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.name
+        - name: ODRADEK_MEMORY_REQUEST
+          valueFrom:
+            resourceFieldRef:
+              divisor: '1'
+              resource: requests.memory
         image: registry.example/odradek:0.2.0
         livenessProbe:
           failureThreshold: 6
@@ -535,7 +540,7 @@ spec:
             path: /livez
             port: metrics
           periodSeconds: 10
-          timeoutSeconds: 3
+          timeoutSeconds: 10
         name: broker
         ports:
         - containerPort: 9094
@@ -721,6 +726,11 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.name
+        - name: ODRADEK_MEMORY_REQUEST
+          valueFrom:
+            resourceFieldRef:
+              divisor: '1'
+              resource: requests.memory
         image: registry.example/odradek:0.2.0
         livenessProbe:
           failureThreshold: 6
@@ -728,7 +738,7 @@ spec:
             path: /livez
             port: metrics
           periodSeconds: 10
-          timeoutSeconds: 3
+          timeoutSeconds: 10
         name: broker
         ports:
         - containerPort: 9094
@@ -914,6 +924,11 @@ spec:
           valueFrom:
             fieldRef:
               fieldPath: metadata.name
+        - name: ODRADEK_MEMORY_REQUEST
+          valueFrom:
+            resourceFieldRef:
+              divisor: '1'
+              resource: requests.memory
         image: registry.example/odradek:0.2.0
         livenessProbe:
           failureThreshold: 6
@@ -921,7 +936,7 @@ spec:
             path: /livez
             port: metrics
           periodSeconds: 10
-          timeoutSeconds: 3
+          timeoutSeconds: 10
         name: broker
         ports:
         - containerPort: 9094

@@ -70,6 +70,15 @@ pub struct Trouble {
     pub under_replicated: usize,
 }
 
+/// Why the requests of a broker make no progress.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct Stall {
+    /// The cause in one word.
+    pub reason: String,
+    /// The cause and the remedy.
+    pub message: String,
+}
+
 /// A partition without a leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Leaderless {
@@ -216,6 +225,13 @@ pub trait Brokers: Accounts + Send + Sync + 'static {
         &self,
         address: &str,
     ) -> impl Future<Output = Result<Vec<Leaderless>, kube::Error>> + Send;
+
+    /// The stalls of the broker with this admin port, the most likely cause first. `None` if the
+    /// broker is of an earlier version.
+    fn stalls(
+        &self,
+        address: &str,
+    ) -> impl Future<Output = Result<Option<Vec<Stall>>, kube::Error>> + Send;
 
     /// The state of the bucket, as the broker with this admin port sees it. `None` if the broker
     /// has no bucket, or is of an earlier version.

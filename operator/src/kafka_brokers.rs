@@ -29,7 +29,7 @@ use crate::{
     admin_port::send,
     brokers::{
         Brokers, Duty, Leaderless, Membership, Order, PendingElection, Quorum, Recovery,
-        RestartSafety, Trouble, Voter,
+        RestartSafety, Stall, Trouble, Voter,
     },
     dynamic_configs, kafka_topics,
     step::{Existing, Step},
@@ -172,6 +172,15 @@ impl Brokers for KafkaBrokers {
             })
         });
         Ok(leaderless.collect())
+    }
+
+    async fn stalls(&self, address: &str) -> Result<Option<Vec<Stall>>, kube::Error> {
+        #[derive(Deserialize)]
+        struct Broker {
+            stalls: Option<Vec<Stall>>,
+        }
+        let broker: Broker = self.ask(address, "/v1/broker").await?;
+        Ok(broker.stalls)
     }
 
     async fn tier(&self, address: &str) -> Result<Option<Tier>, kube::Error> {

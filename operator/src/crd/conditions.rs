@@ -84,7 +84,20 @@ impl Finding {
             message: message.into(),
         }
     }
+
+    /// Takes the reason that a broker gave, unless the API server would refuse it.
+    #[must_use]
+    pub fn with_reported_reason(mut self, reason: &str) -> Self {
+        let is_word = reason.chars().all(|it| it.is_ascii_alphanumeric());
+        if is_word && (1..=REASON_MAX).contains(&reason.len()) {
+            self.reason = reason.to_owned().into();
+        }
+        self
+    }
 }
+
+/// The longest reason that a condition can have.
+const REASON_MAX: usize = 128;
 
 /// RFC 3339 in seconds, as everywhere in Kubernetes.
 pub const TIME: &str = "%Y-%m-%dT%H:%M:%SZ";

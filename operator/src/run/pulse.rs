@@ -1,5 +1,5 @@
 //! Polls brokers for changes that cause no Kubernetes event: a replica falls behind or has caught
-//! up, a bucket fails, or a backup is late. It sends no requests to the API server.
+//! up, requests stall, a bucket fails, or a backup is late. It sends no requests to the API server.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -12,7 +12,7 @@ use kube::{ResourceExt, runtime::reflector::Store};
 use tokio::time::sleep;
 
 use crate::{
-    brokers::{Brokers, Trouble},
+    brokers::{Brokers, Stall, Trouble},
     cluster::{
         Context,
         model::{
@@ -26,8 +26,8 @@ use crate::{
 
 /// How often one broker of each cluster is asked.
 const PAUSE: Duration = Duration::from_secs(2);
-/// How often all brokers of each cluster with a bucket are asked.
-const BUCKET_PAUSE: Duration = Duration::from_secs(10);
+/// How often all brokers of each cluster are asked.
+const ALL_BROKERS_PAUSE: Duration = Duration::from_secs(10);
 
 /// Yields an item whenever the clusters must be reconciled.
 pub(super) fn changes<B: Brokers>(
@@ -35,7 +35,7 @@ pub(super) fn changes<B: Brokers>(
     clusters: Store<KafkaCluster>,
 ) -> impl Stream<Item = ()> + Send + 'static {
     let partitions = of_partitions(Arc::clone(&context), clusters.clone());
-    select(partitions, of_buckets(context, clusters))
+    select(partitions, of_brokers(context, clusters))
 }
 
 /// Yields an item whenever the health of a cluster's partitions has changed.
@@ -93,18 +93,24 @@ impl BucketHealth {
     }
 }
 
-/// Yields an item whenever a broker reports another state of its bucket or its backup.
-fn of_buckets<B: Brokers>(
+/// The parts of a broker's report that the conditions show. `None` stands for no answer.
+#[derive(Debug, PartialEq, Eq)]
+struct BrokerHealth {
+    stalls: Option<Vec<Stall>>,
+    bucket: Option<BucketHealth>,
+}
+
+/// Yields an item whenever a broker reports another state of its requests, bucket or backup.
+fn of_brokers<B: Brokers>(
     context: Arc<Context<B>>,
     clusters: Store<KafkaCluster>,
 ) -> impl Stream<Item = ()> + Send + 'static {
     let begin = (context, clusters, HashMap::new());
     unfold(begin, |(context, clusters, mut known)| async move {
         loop {
-            sleep(BUCKET_PAUSE).await;
+            sleep(ALL_BROKERS_PAUSE).await;
             let all = clusters.state();
-            let with_bucket = all.iter().filter(|it| it.spec.bucket.is_some());
-            let answers = join_all(with_bucket.map(|it| ask_all(&context, it))).await;
+            let answers = join_all(all.iter().map(|it| ask_all(&context, it))).await;
             let present: HashMap<_, _> = answers.into_iter().flatten().collect();
             // A first answer is news too, because it may differ from that of the last
             // reconciliation.
@@ -124,7 +130,7 @@ fn of_buckets<B: Brokers>(
 async fn ask_all<B: Brokers>(
     context: &Context<B>,
     cluster: &KafkaCluster,
-) -> Vec<(String, BucketHealth)> {
+) -> Vec<(String, BrokerHealth)> {
     let brokers = &context.brokers.with_access(context.keyring.get(cluster));
     let names = Names::new(
         &cluster.name_any(),
@@ -136,9 +142,14 @@ async fn ask_all<B: Brokers>(
     let answers = pods.iter().map(|pod| {
         let address = format!("{}:{ADMIN_PORT}", names.host(pod));
         async move {
-            let tier = brokers.tier(&address).await.ok()??;
-            Some((address, BucketHealth::of(tier)))
+            let stalls = brokers.stalls(&address).await.ok().flatten();
+            let tier = match cluster.spec.bucket {
+                Some(_) => brokers.tier(&address).await.ok().flatten(),
+                None => None,
+            };
+            let bucket = tier.map(BucketHealth::of);
+            (address, BrokerHealth { stalls, bucket })
         }
     });
-    join_all(answers).await.into_iter().flatten().collect()
+    join_all(answers).await
 }

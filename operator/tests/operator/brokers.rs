@@ -15,8 +15,8 @@ use odradek_operator::{
     access::Access,
     accounts::{Account, Change},
     brokers::{
-        Brokers, Duty, Leaderless, Membership, Order, Quorum, Recovery, RestartSafety, Trouble,
-        Voter,
+        Brokers, Duty, Leaderless, Membership, Order, Quorum, Recovery, RestartSafety, Stall,
+        Trouble, Voter,
     },
     step::{Existing, Step},
     tier::Tier,
@@ -90,6 +90,8 @@ pub(crate) struct MemoryBrokers {
     pub(crate) newer_features: Arc<Mutex<BTreeMap<String, i16>>>,
     /// The number of partitions in each request for elections.
     pub(crate) elections: Arc<Mutex<Vec<usize>>>,
+    /// The field `stalls` of a broker's document, if it is not an empty list.
+    pub(crate) stalls: Arc<Mutex<BTreeMap<usize, Value>>>,
     /// The field `tier` of each broker's document, by its id, in a cluster without zones.
     pub(crate) tiers: Arc<Mutex<BTreeMap<usize, Value>>>,
     /// Everything that was ordered, without repetitions.
@@ -194,6 +196,11 @@ fn take_replicas(existing: &mut Existing, leaving: &[i32]) {
     }
 }
 
+fn is_at(id: usize, address: &str) -> bool {
+    address == World::admin_address(id)
+        || address == format!("demo-broker-{id}.demo-brokers.default.svc:9644")
+}
+
 impl Brokers for MemoryBrokers {
     fn with_access(&self, access: Option<Arc<Access>>) -> Self {
         Self {
@@ -239,16 +246,22 @@ impl Brokers for MemoryBrokers {
         Ok(self.leaderless.lock().clone())
     }
 
+    async fn stalls(&self, address: &str) -> Result<Option<Vec<Stall>>, kube::Error> {
+        if *self.silent.lock() {
+            return Err(kube::Error::Service("connection refused".into()));
+        }
+        match self.stalls.lock().iter().find(|it| is_at(*it.0, address)) {
+            Some((_, it)) => serde_json::from_value(it.clone()).map_err(kube::Error::SerdeError),
+            None => Ok(Some(Vec::new())),
+        }
+    }
+
     async fn tier(&self, address: &str) -> Result<Option<Tier>, kube::Error> {
         if *self.silent.lock() {
             return Err(kube::Error::Service("connection refused".into()));
         }
-        let is_at = |id: usize| {
-            address == World::admin_address(id)
-                || address == format!("demo-broker-{id}.demo-brokers.default.svc:9644")
-        };
         let tiers = self.tiers.lock();
-        let tier = tiers.iter().find(|(id, _)| is_at(**id));
+        let tier = tiers.iter().find(|(id, _)| is_at(**id, address));
         let tier = tier.map(|(_, it)| it.clone()).unwrap_or_default();
         serde_json::from_value(tier).map_err(kube::Error::SerdeError)
     }

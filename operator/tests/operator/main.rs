@@ -57,6 +57,7 @@ mod routes;
 mod running;
 mod safety;
 mod scaling;
+mod stalls;
 mod topic_mistakes;
 mod topic_namespaces;
 mod topic_world;

@@ -155,3 +155,28 @@ async fn a_request_from_before_an_upgrade_of_the_operator_restarts_nobody() {
     request_restart(&world, "demo-broker", "2026-01-01T00:00:00Z");
     assert_eq!(world.settle().await.len(), 3);
 }
+
+#[tokio::test]
+async fn the_memory_request_reaches_an_old_template_without_a_restart_and_can_be_overridden() {
+    let world = World::new(json!({})).await;
+    let container = || {
+        let set = world.server.get(&set_path()).expect("it was created");
+        set["spec"]["template"]["spec"]["containers"][0].clone()
+    };
+    let mut old = container();
+    old["env"] = json!([old["env"][0]]);
+    let template = json!({ "spec": { "containers": [old] } });
+    for id in 0..3 {
+        world.server.patch(&World::pod(id), template.clone());
+    }
+    let set = json!({ "spec": { "template": template } });
+    world.server.patch(&set_path(), set);
+    assert_eq!(world.settle().await, [""; 0]);
+    let source = &container()["env"][1]["valueFrom"]["resourceFieldRef"];
+    assert_eq!(source["resource"], "requests.memory");
+
+    let own = json!({ "name": "ODRADEK_MEMORY_REQUEST", "value": "0" });
+    world.change(json!({ "pod": { "env": [own] } }));
+    world.settle().await;
+    assert_eq!(container()["env"], json!([old["env"][0], own]));
+}

@@ -25,9 +25,6 @@ pub const BUCKET_USABLE: &str = "BucketUsable";
 /// `BackupCurrent`: the backup lacks only the newest data.
 pub const BACKUP_CURRENT: &str = "BackupCurrent";
 
-/// The longest reason that a condition can have.
-const REASON_MAX: usize = 128;
-
 /// The answer of one broker.
 #[derive(Debug, Clone)]
 pub(super) struct Answer<'a> {
@@ -127,11 +124,8 @@ fn ignores_bucket(Answer { pod, tier }: &Answer<'_>) -> bool {
 /// A broker's problem. The earlier message stays if only numbers differ, such as ids of requests.
 fn of_problem(cluster: &KafkaCluster, pod: &str, problem: &Problem) -> Finding {
     let message = format!("{pod}: {}", problem.message);
-    let mut finding = Finding::new(BUCKET_USABLE, false, "BucketFailed", message);
-    let is_word = problem.reason.chars().all(|it| it.is_ascii_alphanumeric());
-    if is_word && (1..=REASON_MAX).contains(&problem.reason.len()) {
-        finding.reason = problem.reason.clone().into();
-    }
+    let mut finding = Finding::new(BUCKET_USABLE, false, "BucketFailed", message)
+        .with_reported_reason(&problem.reason);
     if let Some(earlier) = earlier(cluster, BUCKET_USABLE)
         && earlier.reason == finding.reason
         && earlier.observed_generation == cluster.metadata.generation

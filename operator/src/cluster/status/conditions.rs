@@ -38,12 +38,12 @@ pub struct StatusInput<'a> {
 }
 
 /// The status of a cluster after a step. `reasons` has the reasons why brokers do not serve.
-/// `leaders` says whether all partitions have leaders, if a broker could tell.
+/// `reported` has the conditions that come from the answers of brokers.
 pub fn status(
     input: &StatusInput<'_>,
     outcome: &Outcome,
     reasons: &[Obstacle],
-    leaders: Option<Finding>,
+    reported: impl IntoIterator<Item = Finding>,
 ) -> KafkaClusterStatus {
     let activity = outcome.main_activity();
     let activities = outcome.awaited.iter().chain(&outcome.activity);
@@ -55,7 +55,7 @@ pub fn status(
     let pods = &input.observed.pods;
     let mut findings = progress(outcome, pods, reasons, verdict.overdue.as_ref()).findings();
     findings.extend(outcome.features.finding.clone());
-    findings.extend(leaders);
+    findings.extend(reported);
     findings.extend(outcome.warnings.as_deref().map(warnings::finding));
     let status = with_findings(input, findings);
     let moves = activity.and_then(|activity| match activity.backlog {
@@ -98,7 +98,7 @@ pub fn warnings(
 }
 
 /// The status of a paused cluster.
-pub fn paused(input: &StatusInput<'_>) -> KafkaClusterStatus {
+pub fn paused(input: &StatusInput<'_>, stalls: Finding) -> KafkaClusterStatus {
     let serving = all_serve(&input.observed.pods, input.observed.replicas());
     let message = "spec.paused is true: the operator does not reconcile this cluster";
     let finding = |type_, holds| Finding::new(type_, holds, "Paused", message);
@@ -106,6 +106,7 @@ pub fn paused(input: &StatusInput<'_>) -> KafkaClusterStatus {
         finding(READY, serving),
         finding(RECONCILING, false),
         finding(STALLED, false),
+        stalls,
     ];
     KafkaClusterStatus {
         waits: Vec::new(),

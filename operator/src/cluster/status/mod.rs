@@ -3,6 +3,7 @@
 //! - [`outcome`]: the results of the stages
 //! - [`unready`]: why brokers do not serve
 //! - [`elections`]: why partitions have no leader
+//! - [`stalls`]: why requests make no progress
 //! - `tiering`, with [`bucket`] and [`restore`]: the bucket, the age of the backup, and a restore
 //! - `failures`: the obstacle for each error
 //! - [`patience`]: when a wait has lasted too long
@@ -17,5 +18,6 @@ pub mod outcome;
 pub mod patience;
 pub(crate) mod publish;
 pub mod restore;
+pub mod stalls;
 mod tiering;
 pub mod unready;

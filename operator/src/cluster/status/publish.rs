@@ -14,7 +14,7 @@ use super::{
     conditions::{self, StatusInput},
     elections, failures,
     outcome::Outcome,
-    patience,
+    patience, stalls,
     tiering::Tiering,
     unready,
 };
@@ -47,7 +47,8 @@ pub(crate) async fn paused<B: Brokers>(
     security: &Security,
 ) -> Result<Action, ReconcileError> {
     let tiering = Tiering::enquire(context, input, &Outcome::default()).await;
-    let status = tiering.describe(input, conditions::paused(input));
+    let stalls = stalls::enquire(context, input.observed).await;
+    let status = tiering.describe(input, conditions::paused(input, stalls));
     let status = security.describe(input.names, status);
     write_status(context, input.cluster, input.names, status).await?;
     Ok(Action::requeue(
@@ -65,17 +66,21 @@ pub(crate) async fn outcome<B: Brokers>(
     let of_write = outcome.failed_write.iter().map(failures::of_write);
     outcome.obstacles.splice(..0, of_write);
     outcome.obstacles.extend(outcome.features.obstacle.take());
-    let leaderless = elections::leaderless(context, input.observed).await;
+    let (leaderless, stalls) = tokio::join!(
+        elections::leaderless(context, input.observed),
+        stalls::enquire(context, input.observed)
+    );
     let partitions = leaderless.as_deref().unwrap_or_default();
     outcome.obstacles.extend(elections::obstacle(partitions));
     let leaders = leaderless.as_deref().map(elections::finding);
+    let reported = leaders.into_iter().chain([stalls]);
     let waiting = outcome.quorum.waiting.as_ref();
     let tiering = Tiering::enquire(context, input, &outcome).await;
     let mut reasons = Vec::from_iter(tiering.obstacle());
     reasons.extend(unready::enquire(context, input, waiting).await);
     let status = tiering.describe(
         input,
-        conditions::status(input, &outcome, &reasons, leaders),
+        conditions::status(input, &outcome, &reasons, reported),
     );
     let deadline = patience::next_deadline(&status.waits, input.now);
     let status = security.describe(input.names, status);

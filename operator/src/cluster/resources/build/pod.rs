@@ -3,10 +3,10 @@
 use k8s_openapi::{
     api::core::v1::{
         ConfigMapVolumeSource, Container, EnvVar, EnvVarSource, HTTPGetAction,
-        LocalObjectReference, ObjectFieldSelector, PodSpec, Probe, Toleration,
-        TopologySpreadConstraint, Volume, VolumeMount,
+        LocalObjectReference, ObjectFieldSelector, PodSpec, Probe, ResourceFieldSelector,
+        Toleration, TopologySpreadConstraint, Volume, VolumeMount,
     },
-    apimachinery::pkg::util::intstr::IntOrString,
+    apimachinery::pkg::{api::resource::Quantity, util::intstr::IntOrString},
 };
 
 use super::{
@@ -157,17 +157,47 @@ fn container(startup: &Startup, additions: &Additions, mounts: Vec<VolumeMount>)
         image: Some(startup.image().to_owned()),
         command: Some(vec!["/bin/odradek-broker".to_owned()]),
         args: Some(args.map(str::to_owned).into()),
-        env: Some([vec![pod_name()], additions.env.clone()].concat()),
+        env: Some(variables(additions)),
         ports: Some(container_ports(startup.network())),
         volume_mounts: Some([vec![data], mounts, additions.volume_mounts.clone()].concat()),
         // After a failed start, the pod's status shows the last lines of the log.
         termination_message_policy: Some("FallbackToLogsOnError".to_owned()),
         // The admin port answers immediately, even during a long recovery.
         startup_probe: Some(probe("/livez", 1, 60)),
-        liveness_probe: Some(probe("/livez", 10, 6)),
+        // A container at its CPU limit answers late, and a restart would not help it.
+        liveness_probe: Some(Probe {
+            timeout_seconds: Some(10),
+            ..probe("/livez", 10, 6)
+        }),
         readiness_probe: Some(probe("/readyz", 2, 3)),
         security_context: Some(security_context::of_broker(additions)),
         ..Container::default()
+    }
+}
+
+/// A variable of `spec.pod.env` replaces the operator's variable of the same name.
+fn variables(additions: &Additions) -> Vec<EnvVar> {
+    let mut variables = vec![pod_name(), memory_request()];
+    variables.retain(|own| additions.env.iter().all(|it| it.name != own.name));
+    variables.extend_from_slice(&additions.env);
+    variables
+}
+
+/// A broker without a memory limit sizes its buffers by the request, which its cgroup lacks.
+/// The variable is not in [`Startup`], so a pod that lacks it is not restarted.
+fn memory_request() -> EnvVar {
+    let field = ResourceFieldSelector {
+        resource: "requests.memory".to_owned(),
+        divisor: Some(Quantity("1".to_owned())),
+        container_name: None,
+    };
+    EnvVar {
+        name: "ODRADEK_MEMORY_REQUEST".to_owned(),
+        value: None,
+        value_from: Some(EnvVarSource {
+            resource_field_ref: Some(field),
+            ..EnvVarSource::default()
+        }),
     }
 }
 
