@@ -39,7 +39,10 @@ use crate::{
     machine::Machine,
     network::{Network, listener::Listener},
     node::Node,
-    observation::{ListenerAddress, Observed},
+    observation::{
+        ListenerAddress, Observed,
+        monitor::{self, Monitor},
+    },
     peer::admission,
     preflight,
     shutdown::StopSignals,
@@ -59,6 +62,7 @@ const STOP_RUNTIME_MAX: Duration = Duration::from_secs(1);
 pub struct Broker {
     /// This field is first, because it must end before the runtime.
     console: ConsoleService,
+    monitor: Monitor,
     runtime: Runtime,
     /// Serves followers and other brokers, and changes the roles of partitions.
     replication: Runtime,
@@ -134,7 +138,8 @@ impl Broker {
             Arc::clone(&services.disk),
         ));
         let readiness = Arc::new(Readiness::default());
-        let observed = observed(&node, &ports, &readiness, began);
+        let observed = observed(&node, &ports, &readiness, &runtime, began);
+        let monitor = Monitor::start(&observed).map_err(StartError::system("start the monitor"))?;
         let admin = admin
             .map(|port| observed.serve(port, registry, runtime.handle()))
             .transpose()
@@ -167,6 +172,7 @@ impl Broker {
         warn_of_unnamed_voters(&node, &connections, &runtime);
         Ok(Self {
             console,
+            monitor,
             runtime,
             replication,
             signals,
@@ -223,6 +229,7 @@ impl Broker {
     pub fn stop(self) {
         let Self {
             console,
+            monitor,
             runtime,
             replication,
             mut signals,
@@ -244,7 +251,7 @@ impl Broker {
             std::process::exit(1);
         });
         readiness.stopping();
-        drop(console);
+        drop((console, monitor));
         let disk = Arc::clone(&node.services.disk);
         runtime.block_on(async {
             // Clients are served until other brokers lead the partitions.
@@ -435,6 +442,7 @@ fn observed(
     node: &Node,
     ports: &ClientPorts,
     readiness: &Arc<Readiness>,
+    runtime: &Runtime,
     began: Instant,
 ) -> Arc<Observed> {
     Arc::new(Observed {
@@ -445,6 +453,7 @@ fn observed(
         dialler: node.dialler.clone(),
         heartbeats: Arc::clone(&node.heartbeats),
         readiness: Arc::clone(readiness),
+        watchdog: monitor::watchdog(&node.services, readiness, runtime.handle()),
         addresses: ports.addresses.subscribe(),
         console: Mutex::default(),
         began,

@@ -106,7 +106,7 @@ fn run(began: Instant, flags: Flags) -> anyhow::Result<()> {
         config::load
     };
     let loaded = load(flags.file.as_deref(), &flags.overrides, &surroundings)?;
-    run_loaded(began, flags, &loaded).map_err(|error| masked(&loaded.config, &error))
+    run_loaded(began, &flags, &loaded).map_err(|error| masked(&loaded.config, &error))
 }
 
 /// The error with its causes, without the addresses and paths from config providers.
@@ -115,7 +115,7 @@ fn masked(config: &Config, error: &anyhow::Error) -> anyhow::Error {
     anyhow::Error::msg(config.settings.mask().apply(&text).into_owned())
 }
 
-fn run_loaded(began: Instant, flags: Flags, loaded: &Loaded) -> anyhow::Result<()> {
+fn run_loaded(began: Instant, flags: &Flags, loaded: &Loaded) -> anyhow::Result<()> {
     if flags.ready {
         return Ok(probe::ask(&loaded.config)?);
     }
@@ -124,7 +124,7 @@ fn run_loaded(began: Instant, flags: Flags, loaded: &Loaded) -> anyhow::Result<(
         LogFormat::Json => logging::Format::Json,
     };
     let mask = loaded.config.settings.mask().clone();
-    logging::begin(format, flags.log_filter, mask)?;
+    logging::begin(format, &flags.log_filter, mask)?;
     for warning in config::Warning::lines(&loaded.warnings) {
         tracing::warn!("{warning}");
     }

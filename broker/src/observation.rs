@@ -1,8 +1,9 @@
 //! Collects the data for the admin port and the console from the parts of the broker.
 //!
-//! All data is read on request; nothing is cached.
+//! All data except the stalls is read on request.
 //!
-//! - [`gauges`]: the single values of `/metrics`.
+//! - [`gauges`]: the single values of `/metrics`; [`traffic`]: its series by topic and client.
+//! - [`monitor`]: the thread that looks for stalled requests.
 //! - [`cluster`]: the document of `/v1/cluster`; [`elections`]: its partitions without a leader.
 //! - [`restart_safety`]: the document of `/v1/restart-safety`.
 //! - [`brokers`]: `/v1/brokers`, with the documents from [`duties`] and [`recovery`].
@@ -15,8 +16,10 @@ mod cluster;
 mod duties;
 mod elections;
 mod gauges;
+pub(crate) mod monitor;
 mod recovery;
 mod restart_safety;
+pub(crate) mod traffic;
 mod transaction_names;
 mod transactions;
 pub(crate) mod why_denied;
@@ -34,7 +37,7 @@ use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
 use tokio::{runtime::Handle, sync::watch};
 
-use self::gauges::Gauges;
+use self::{gauges::Gauges, traffic::TrafficMetrics};
 use crate::{
     api::{context::Services, remote_ends},
     config::{listeners::Address, security::ADMIN_LISTENER},
@@ -48,7 +51,7 @@ use crate::{
         admin_port::{AdminPort, Site},
         broker_routes::{self, Soon},
         cluster_status::ClusterStatus,
-        health::{Readiness, Watchdog},
+        health::Readiness,
         membership::{self, Cluster, Membership},
         process::Process,
         restart_safety::RestartSafety,
@@ -56,6 +59,7 @@ use crate::{
             BrokerStatus, ListenerStatus, OfflinePartition, RecoveryReport, StorageStatus,
             UncleanablePartition,
         },
+        watchdog::Watchdog,
     },
     voters::InitialVoters,
 };
@@ -84,6 +88,7 @@ pub(crate) struct Observed {
     pub(crate) dialler: Dialler,
     pub(crate) heartbeats: Arc<Heartbeats>,
     pub(crate) readiness: Arc<Readiness>,
+    pub(crate) watchdog: Arc<Watchdog>,
     pub(crate) addresses: watch::Receiver<Vec<ListenerAddress>>,
     /// The URL of the console, while one runs.
     pub(crate) console: Mutex<Option<String>>,
@@ -92,7 +97,7 @@ pub(crate) struct Observed {
 }
 
 impl Observed {
-    /// Starts the admin port. `/livez` checks `runtime`.
+    /// Starts the admin port. Its requests to other brokers run on `runtime`.
     pub(crate) fn serve(
         self: &Arc<Self>,
         port: Arc<AdminPort>,
@@ -102,8 +107,9 @@ impl Observed {
         let observed = Arc::clone(self);
         registry.register_collector(Box::new(Process));
         registry.register_collector(Box::new(Gauges(Arc::clone(&observed))));
-        let mut watchdog = Watchdog::default();
-        watchdog.watch("network", runtime.clone());
+        registry.register_collector(Box::new(TrafficMetrics(Arc::clone(&self.services))));
+        let watchdog = Arc::clone(&self.watchdog);
+        registry.register_collector(Box::new(Arc::clone(&watchdog)));
         let readiness = Arc::clone(&observed.readiness);
         let of_failure = Arc::clone(&observed);
         let (of_lags, on) = (Arc::clone(&observed.services), runtime.clone());
@@ -120,7 +126,7 @@ impl Observed {
         let runtime = runtime.clone();
         let status = Box::new(move || observed.status_with_names(runtime.clone()));
         let admin = Admin {
-            watchdog,
+            fatal_stall: Box::new(move || watchdog.fatal_stall(Instant::now())),
             readiness,
             failure,
             registry,
@@ -274,6 +280,7 @@ impl Observed {
             metadata_log_failure: self.quorum.failure().map(|it| self.shown(it)),
             deletion_by_age_suspended: self.services.clock.doubt().map(|it| it.to_string()),
             tier: self.services.tier.status(),
+            stalls: self.watchdog.stalls(),
         }
     }
 }

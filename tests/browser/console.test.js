@@ -41,7 +41,7 @@ let browser, clients, admin, reader;
 before(async () => {
   browser = await launch();
   await cluster.start(hostile.ZONES);
-  clients = new Clients(cluster);
+  clients = new Clients(cluster, markup("producer"));
   await hostile.seed(clients);
   admin = await Tab.open(browser, cluster.url);
   const narrowAndDark = { colorScheme: "dark", viewport: { width: 400, height: 800 } };
@@ -129,6 +129,14 @@ for (const [name, address] of Object.entries(PAGES)) {
     await check(admin, ...(SHOWN[name] ?? []));
   });
 }
+
+test("the overview names the busiest topics and clients", async () => {
+  await clients.createTopic("clicks", 1);
+  const producer = await clients.producer();
+  await producer.send({ topic: "clicks", messages: [{ value: "click".repeat(10_000) }] });
+  await admin.visit("/");
+  await check(admin, "Busiest topics", "clicks", "Busiest clients", markup("producer"));
+});
 
 for (const [name, address] of Object.entries(PAGES)) {
   const isAllowed = /^(overview|topics?|topic-readers|records|groups?|create-topic)$/.test(name);

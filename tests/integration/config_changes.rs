@@ -220,7 +220,7 @@ const REFUSED: &[Refused<'_>] = &[
     (BROKER, "1", "ssl.keystore.location", SET, Some("/a"), REQUEST, "listener.name.NAME"),
     (BROKER, "7", "log.retention.ms", SET, Some("1"), REQUEST, "expected 1"),
     (BROKER, "x", "log.retention.ms", SET, Some("1"), REQUEST, "integer"),
-    (8, "1", "root", SET, Some("DEBUG"), REQUEST, "logger"),
+    (8, "99", "root", SET, Some("DEBUG"), REQUEST, "logger"),
     (16, "c", "interval.ms", SET, Some("1"), REQUEST, "client metrics"),
 ];
 
@@ -339,6 +339,40 @@ fn type_name(number: i8) -> &'static str {
     NAMES[usize::try_from(number).unwrap() - 1]
 }
 
+/// The described keys that Kafka's list lacks, apart from those of the bucket.
+const OWN_KEYS: &[&str] = &[
+    "errors.deadletterqueue.group.enable",
+    "admin.bootstrap",
+    "admin.listener",
+    "admin.ssl.enable",
+    "admin.token.file",
+    "allow.everyone.if.no.acl.found",
+    "broker.drained",
+    "broker.leaving",
+    "console.anonymous",
+    "console.hosts",
+    "console.kafka.listener",
+    "console.listener",
+    "console.read.only",
+    "console.ssl.enable",
+    "controller.listener.plaintext",
+    "errors.deadletterqueue.auto.create.topics.enable",
+    "errors.deadletterqueue.topic.name.prefix",
+    "follower.replication.throttled.rate",
+    "group.consumer.regex.refresh.interval.ms",
+    "leader.replication.throttled.rate",
+    "log.recovery.flush.bytes",
+    "log.recovery.flush.interval.ms",
+    "metrics.clients.max",
+    "metrics.partitions.max",
+    "metrics.topics.max",
+    "request.stall.timeout.ms",
+    "share.coordinator.state.topic.prune.interval.ms",
+    "socket.stall.timeout.ms",
+    "storage.min.free.bytes",
+    "super.users",
+];
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_keys_described_are_kafkas_with_kafkas_types() {
     let broker = Broker::start();
@@ -377,35 +411,5 @@ async fn the_keys_described_are_kafkas_with_kafkas_types() {
     }
     assert!(unseen.is_empty(), "{unseen:?}");
     own.retain(|key| !key.starts_with("tier.") && !key.contains("remote.copy.lag."));
-    assert_eq!(
-        own,
-        [
-            "errors.deadletterqueue.group.enable",
-            "admin.bootstrap",
-            "admin.listener",
-            "admin.ssl.enable",
-            "admin.token.file",
-            "allow.everyone.if.no.acl.found",
-            "broker.drained",
-            "broker.leaving",
-            "console.anonymous",
-            "console.hosts",
-            "console.kafka.listener",
-            "console.listener",
-            "console.read.only",
-            "console.ssl.enable",
-            "controller.listener.plaintext",
-            "errors.deadletterqueue.auto.create.topics.enable",
-            "errors.deadletterqueue.topic.name.prefix",
-            "follower.replication.throttled.rate",
-            "group.consumer.regex.refresh.interval.ms",
-            "leader.replication.throttled.rate",
-            "log.recovery.flush.bytes",
-            "log.recovery.flush.interval.ms",
-            "share.coordinator.state.topic.prune.interval.ms",
-            "socket.stall.timeout.ms",
-            "storage.min.free.bytes",
-            "super.users",
-        ]
-    );
+    assert_eq!(own, OWN_KEYS);
 }

@@ -20,6 +20,7 @@ use crate::wire::Wire;
 /// Kinds of resources.
 pub(crate) const TOPIC: i8 = 2;
 pub(crate) const BROKER: i8 = 4;
+pub(crate) const LOGGERS: i8 = 8;
 pub(crate) const GROUP: i8 = 32;
 
 /// The name that stands for all brokers.

@@ -4,10 +4,10 @@ use odradek_metadata::{ConfigResource, ResourceKind, decide::Refusal};
 use odradek_protocol::{BrokerId, ErrorCode};
 
 /// Kafka's resource type for the loggers of a broker.
-const BROKER_LOGGER: i8 = 8;
+pub(super) const BROKER_LOGGER: i8 = 8;
 
 /// Kafka's resource type for a client metrics subscription.
-const CLIENT_METRICS: i8 = 16;
+pub(super) const CLIENT_METRICS: i8 = 16;
 
 /// Returns the resource with this type and name. `node_id` is this broker's id. `is_known` decides
 /// which broker ids a request may name.
@@ -29,11 +29,9 @@ pub(super) fn resolve(
             Err(_) => refuse(format!("Broker id must be an integer, but it is: {name}.")),
         },
         Some(ResourceKind::Group) => Ok(ConfigResource::group(name)),
-        None if resource_type == BROKER_LOGGER => refuse(
-            "This broker cannot show or change the levels of single loggers. Set them with the \
-             broker's flag --log-filter."
-                .to_owned(),
-        ),
+        None if resource_type == BROKER_LOGGER => {
+            refuse("To change a logger, send IncrementalAlterConfigs to its broker.".to_owned())
+        }
         None if resource_type == CLIENT_METRICS => {
             refuse("This broker does not accept client metrics.".to_owned())
         }

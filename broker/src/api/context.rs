@@ -39,6 +39,7 @@ use crate::{
     telemetry::{
         log_limiter::{KeyedLogLimiter, LogLimiter},
         metrics::Metrics,
+        traffic::{ClientKey, Traffic},
     },
     tier::Tier,
 };
@@ -125,6 +126,20 @@ pub(crate) struct RequestContext {
     pub(crate) meter: Option<Arc<Meter>>,
 }
 
+impl RequestContext {
+    /// The counters of the broker and of the client. A connection keeps the client id with which it
+    /// first produced or fetched.
+    pub(super) fn traffic(&self) -> [&Traffic; 2] {
+        let (metrics, connection) = (&self.services.metrics, &self.connection);
+        let client = connection.traffic.get_or_init(|| {
+            let client_id = self.client_id.as_deref().unwrap_or_default();
+            let key = ClientKey::new(connection.principal().name(), client_id);
+            metrics.clients.counters(key)
+        });
+        [&metrics.traffic, client]
+    }
+}
+
 /// The state that all requests of one connection share.
 #[derive(Debug)]
 pub(crate) struct ConnectionInfo {
@@ -155,6 +170,8 @@ pub(crate) struct ConnectionInfo {
     pub(crate) mute: Arc<Mute>,
     /// When the throttle time of the last fetch under a quota ends.
     pub(super) fetch_paid_at: Mutex<Option<Instant>>,
+    /// See [`RequestContext::traffic`].
+    traffic: OnceLock<Arc<Traffic>>,
     /// Ends the share sessions that this connection has opened, when the connection ends.
     pub(super) share_sessions: OnceLock<SessionOwner>,
 }
@@ -182,6 +199,7 @@ impl ConnectionInfo {
             has_waiting_request: AtomicBool::new(false),
             mute: Arc::default(),
             fetch_paid_at: Mutex::new(None),
+            traffic: OnceLock::new(),
             share_sessions: OnceLock::new(),
         }
     }

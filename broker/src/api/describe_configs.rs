@@ -11,7 +11,8 @@ use odradek_protocol::{
 };
 
 use super::{
-    config_resource,
+    broker_loggers,
+    config_resource::{self, BROKER_LOGGER},
     context::{RequestContext, Services},
     effective_config::{self, EffectiveConfig},
 };
@@ -53,6 +54,9 @@ fn describe(
 ) -> Result<Vec<EffectiveConfig>, Refusal> {
     let (config, name) = (&services.config, resource.resource_name.as_str());
     let me = config.node_id;
+    if resource.resource_type == BROKER_LOGGER {
+        return broker_loggers::describe(me, name);
+    }
     let described = config_resource::resolve(me, |id| id == me, resource.resource_type, name)?;
     let image = services.metadata.image();
     let own = image.configs.of(&described);

@@ -29,7 +29,6 @@ use crate::{
         subscription::{PartitionKey, TopicKey, Wanted},
     },
     replica::{FollowerIdentity, Partition, Replicas},
-    telemetry::metrics::Metrics,
 };
 
 /// From this version on, topics are named by id (KIP-516).
@@ -80,7 +79,7 @@ pub(crate) async fn handle(
     if LEADER_HINTS_FROM <= ctx.api_version {
         add_leader_hints(ctx, &mut response);
     }
-    count(&services.metrics, reader, &response, &slices);
+    count(ctx, reader, &response, &slices);
     (response, slices)
 }
 
@@ -236,17 +235,20 @@ fn subscribe(session: &Session, by_topic_id: bool, request: &FetchRequest) -> us
 }
 
 fn count(
-    metrics: &Metrics,
+    ctx: &RequestContext,
     reader: Result<Reader, ErrorCode>,
     response: &FetchResponse,
     slices: &[LogSlice],
 ) {
+    let metrics = &ctx.services.metrics;
     let bytes = slices.iter().map(|slice| u64::from(slice.len)).sum();
     if let Ok(Reader::Follower(_)) = reader {
         metrics.replication_bytes_out.inc_by(bytes);
         return;
     }
-    metrics.bytes_out.inc_by(bytes);
+    for traffic in ctx.traffic() {
+        traffic.count_fetched(bytes);
+    }
     let mut partitions = response
         .responses
         .iter()
@@ -326,6 +328,11 @@ fn respond(session_id: i32, looked: Vec<Looked>, reader: Reader) -> (FetchRespon
             current = Some(topic.clone());
         }
         let partition = partition_data(candidate.key.index, &reading, reader);
+        if let (Ok(source), Some(slice)) = (&candidate.partition, &reading.slice)
+            && !matches!(reader, Reader::Follower(_))
+        {
+            source.traffic().count_fetched(slice.len.into());
+        }
         slices.extend(reading.slice);
         if let Some(response) = responses.last_mut() {
             response.partitions.push(partition);

@@ -53,7 +53,7 @@ pub(super) fn read(ctx: &RequestContext, resource: AlterConfigsResource) -> Aske
     }
 }
 
-fn operation(config: AlterableConfig) -> Result<(String, Operation), Refusal> {
+pub(super) fn operation(config: AlterableConfig) -> Result<(String, Operation), Refusal> {
     let operation = match config.config_operation {
         0 => Operation::Set(config.value),
         1 => Operation::Delete,

@@ -1,6 +1,6 @@
 //! ListConfigResources: the resources whose configuration this broker can describe (KIP-1142).
 //!
-//! A group is listed if it sets a key. Client metrics and loggers have no configuration here.
+//! A group is listed if it sets a key. Client metrics have no configuration here.
 
 use odradek_metadata::{MetadataImage, ResourceKind};
 use odradek_protocol::{
@@ -10,10 +10,10 @@ use odradek_protocol::{
     },
 };
 
-use super::context::RequestContext;
-
-/// Kafka's resource types that are always empty here: loggers, client metrics.
-const EMPTY_KINDS: [i8; 2] = [8, 16];
+use super::{
+    config_resource::{BROKER_LOGGER, CLIENT_METRICS},
+    context::RequestContext,
+};
 
 /// The first version that can ask for other resource types than client metrics.
 const KINDS_VERSION: i16 = 1;
@@ -42,8 +42,9 @@ pub(super) async fn handle(
 }
 
 fn list(image: &MetadataImage, node_id: BrokerId, kinds: &[i8]) -> Option<Vec<ConfigResource>> {
-    let is_known =
-        |kind: &i8| ResourceKind::from_code(*kind).is_some() || EMPTY_KINDS.contains(kind);
+    let is_known = |kind: &i8| {
+        ResourceKind::from_code(*kind).is_some() || [BROKER_LOGGER, CLIENT_METRICS].contains(kind)
+    };
     if !kinds.iter().all(is_known) {
         return None;
     }
@@ -59,6 +60,12 @@ fn list(image: &MetadataImage, node_id: BrokerId, kinds: &[i8]) -> Option<Vec<Co
     }
     if is_wanted(ResourceKind::Broker) {
         listed.push(resource(ResourceKind::Broker, node_id.to_string()));
+    }
+    if kinds.is_empty() || kinds.contains(&BROKER_LOGGER) {
+        listed.push(ConfigResource {
+            resource_name: node_id.to_string(),
+            resource_type: BROKER_LOGGER,
+        });
     }
     if is_wanted(ResourceKind::Group) {
         let groups = image.configs.of_kind(ResourceKind::Group);
@@ -91,10 +98,14 @@ mod tests {
     fn topics_and_this_broker_are_listed_and_of_other_kinds_nothing() {
         let topic = (2, "t".to_owned());
         let broker = (4, "7".to_owned());
-        assert_eq!(listed(&[]), Some(vec![topic.clone(), broker.clone()]));
+        let loggers = (8, "7".to_owned());
+        assert_eq!(
+            listed(&[]),
+            Some(vec![topic.clone(), broker.clone(), loggers.clone()])
+        );
         assert_eq!(listed(&[2]), Some(vec![topic]));
         assert_eq!(listed(&[4, 16]), Some(vec![broker]));
-        assert_eq!(listed(&[8, 16, 32]), Some(Vec::new()));
+        assert_eq!(listed(&[8, 16, 32]), Some(vec![loggers]));
     }
 
     #[test]

@@ -40,6 +40,7 @@ mod authorized_operations;
 pub(crate) mod authorizer;
 mod broker_document;
 mod broker_heartbeat;
+mod broker_loggers;
 mod broker_registration;
 mod client_quotas;
 mod config_resource;
@@ -222,6 +223,9 @@ pub(crate) fn start(
     if is_for_controllers && !connection.is_privileged(&services.config) {
         return Err(CloseConnection::NotABroker { key });
     }
+    if let Some(answer) = broker_loggers::start(services, connection, request)? {
+        return Ok(answer);
+    }
     // A broker's own request is never forwarded, even if this broker is not the controller.
     let is_for_others =
         !services.metadata.is_active_controller() || forward::may_outlast_controller(key);
@@ -364,7 +368,7 @@ fn answer(ctx: RequestContext, reply: Reply, request: &Request) -> Result<Answer
         ApiKey::ReadShareGroupStateSummary => answer!(share_group_state::handle::<wire::Summarize>),
         ApiKey::DescribeConfigs => answer!(describe_configs::handle),
         ApiKey::AlterConfigs => answer!(alter_configs::handle),
-        ApiKey::IncrementalAlterConfigs => answer!(incremental_alter_configs::handle),
+        ApiKey::IncrementalAlterConfigs => answer!(broker_loggers::alter),
         ApiKey::DescribeLogDirs => answer!(describe_log_dirs::handle),
         ApiKey::DescribeProducers => answer!(describe_producers::handle),
         ApiKey::DescribeQuorum => answer!(describe_quorum::handle),

@@ -43,7 +43,7 @@ use super::{
 use crate::{
     error_chain::ErrorChain,
     replica::{AppendError, AppendReply, Drains, Partition, PartitionError, RequiredAcks},
-    telemetry::metrics::Metrics,
+    telemetry::traffic::Traffic,
 };
 
 /// From this version on, topics are named by id (KIP-516).
@@ -63,6 +63,7 @@ pub(super) fn start(
     let deadline = Instant::now() + timeout;
     let started = Started::new(&ctx, request, acks);
     async move {
+        let in_flight = ctx.services.metrics.produces.start();
         let topics = started.topics(&ctx, acks, deadline).await;
         let mut response = ProduceResponse::default();
         response.responses.reserve_exact(topics.len());
@@ -70,6 +71,9 @@ pub(super) fn start(
             response
                 .responses
                 .push(topic.finish(&ctx, acks, deadline).await);
+        }
+        if partitions(&response).any(|it| !it.error_code.is_error()) {
+            in_flight.succeed();
         }
         attend_to_errors(&ctx, &mut response);
         match acks {
@@ -131,9 +135,12 @@ fn attend_to_errors(ctx: &RequestContext, response: &mut ProduceResponse) {
 
 /// The first partition whose records were refused.
 fn first_error(response: &ProduceResponse) -> Option<&PartitionProduceResponse> {
+    partitions(response).find(|partition| partition.error_code.is_error())
+}
+
+fn partitions(response: &ProduceResponse) -> impl Iterator<Item = &PartitionProduceResponse> {
     let topics = response.responses.iter();
-    let mut partitions = topics.flat_map(|topic| &topic.partition_responses);
-    partitions.find(|partition| partition.error_code.is_error())
+    topics.flat_map(|topic| &topic.partition_responses)
 }
 
 /// With `acks=0`, closing the connection is the only way to report an error.
@@ -302,7 +309,7 @@ impl StartedTopic {
             let mut appended = match started.enqueued {
                 Ok(enqueued) => {
                     let partition = Arc::clone(&enqueued.partition);
-                    let mut appended = enqueued.finish(&ctx.services.metrics, acks, deadline).await;
+                    let mut appended = enqueued.finish(&ctx.traffic(), acks, deadline).await;
                     if let Some(span) = started.span {
                         excuse_gap(gaps, span, &partition, &mut appended);
                     }
@@ -385,10 +392,11 @@ fn is_zstd(records: &Bytes) -> bool {
 }
 
 impl Enqueued {
-    /// Waits until the records are stored as `acks` requires.
+    /// Waits until the records are stored as `acks` requires. Counts them for their topic, and in
+    /// `counters`.
     async fn finish(
         self,
-        metrics: &Metrics,
+        counters: &[&Traffic],
         acks: Result<RequiredAcks, ErrorCode>,
         deadline: Instant,
     ) -> Result<Appended, Refusal> {
@@ -408,10 +416,10 @@ impl Enqueued {
         })?;
         let appended = in_log.appended;
         if !appended.duplicate {
-            metrics.bytes_in.inc_by(self.bytes);
-            metrics
-                .messages_in
-                .inc_by(appended.last_offset.abs_diff(appended.base_offset) + 1);
+            let messages = appended.last_offset.abs_diff(appended.base_offset) + 1;
+            for traffic in counters.iter().chain(&[self.partition.traffic()]) {
+                traffic.count_produced(self.bytes, messages);
+            }
         }
         if acks == Ok(RequiredAcks::All)
             && let Some(committed) = self.partition.committed(&in_log)
@@ -504,14 +512,13 @@ mod tests {
             bytes: 0,
             is_confirmed: false,
         };
-        let metrics = Metrics::new(&mut prometheus_client::registry::Registry::default(), []);
         let deadline = Instant::now() + Duration::from_secs(20);
         let depose = async {
-            until(|| metrics.messages_in.get() == 1).await;
+            until(|| partition.traffic().counts().messages_in == 1).await;
             broker.elect("t", 0, 2, &[2]);
         };
         let acks = Ok(RequiredAcks::All);
-        let (answer, ()) = tokio::join!(enqueued.finish(&metrics, acks, deadline), depose);
+        let (answer, ()) = tokio::join!(enqueued.finish(&[], acks, deadline), depose);
         let code = respond(0, answer).error_code;
         assert_eq!(code, ErrorCode::NotLeaderOrFollower);
     }
@@ -522,7 +529,6 @@ mod tests {
         broker.create("t", 1, &[]).await;
         broker.elect("t", 0, 1, &[1, 2]);
         let partition = broker.partition("t", 0);
-        let metrics = Metrics::new(&mut prometheus_client::registry::Registry::default(), []);
         let deadline = Instant::now() + Duration::from_secs(20);
         for (epoch, expected) in [(0, ErrorCode::None), (1, ErrorCode::NotLeaderOrFollower)] {
             let batch = BatchBuilder::new().producer(7, epoch, 0).transactional();
@@ -534,7 +540,7 @@ mod tests {
                 bytes: 0,
                 is_confirmed: true,
             };
-            let answer = enqueued.finish(&metrics, Ok(RequiredAcks::Leader), deadline);
+            let answer = enqueued.finish(&[], Ok(RequiredAcks::Leader), deadline);
             assert_eq!(respond(0, answer.await).error_code, expected);
         }
     }

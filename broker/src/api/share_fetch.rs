@@ -96,7 +96,9 @@ async fn serve(
     let (response, slices) = respond(ctx, &caller, acknowledged, fetched);
     throttle::after_fetch(ctx, &slices);
     let bytes = slices.iter().map(|it| u64::from(it.len)).sum();
-    services.metrics.bytes_out.inc_by(bytes);
+    for traffic in ctx.traffic() {
+        traffic.count_fetched(bytes);
+    }
     Ok((response, slices))
 }
 

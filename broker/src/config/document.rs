@@ -70,7 +70,7 @@ Differences from Kafka:
 - A topic's `retention.ms`, `segment.ms`, `segment.jitter.ms` or `flush.ms` can come from a broker
   key with a larger unit, such as `log.retention.hours`. Odradek then shows that key as the source.
   Kafka shows no source.
-- Logger levels and client metrics cannot be changed or listed.
+- Client metrics cannot be changed or listed.
 ";
 
 const TOPICS: &str = "

@@ -16,6 +16,7 @@
 //! - [`listeners`]: the rules that tie the listener keys together.
 //! - [`security`]: the TLS and SASL settings of each listener.
 //! - [`console`]: the settings of the web console.
+//! - [`monitoring`]: the limits of metrics, and the detection of stalls.
 //! - [`tier`]: the bucket, the backup and a restore.
 //! - [`quorum`]: whether this node votes on the metadata, and with whom.
 //! - [`topic`]: topic keys, their fallbacks, the typed settings of a log.
@@ -37,6 +38,7 @@ pub mod listeners;
 mod load;
 mod machine_size;
 pub mod mask;
+pub mod monitoring;
 pub mod problem;
 pub mod quorum;
 pub mod raw;
@@ -65,6 +67,7 @@ use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 use console::ConsoleConfig;
 use group::{ConsumerGroups, GroupConfig, ShareGroups};
 use listeners::{Address, Listeners};
+use monitoring::Monitoring;
 use odradek_protocol::{BrokerId, records::Compression};
 use odradek_security::tls::TlsSettings;
 pub use problem::Warning;
@@ -100,6 +103,8 @@ pub struct Config {
     /// `admin.bootstrap`: whether an unformatted node gets its cluster id and voters through the
     /// admin port.
     pub admin_bootstrap: bool,
+    /// Metrics, and the detection of stalls.
+    pub monitoring: Monitoring,
     /// The web console; `None` when switched off.
     pub console: Option<ConsoleConfig>,
     /// The bucket and the backup.

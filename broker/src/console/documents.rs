@@ -10,7 +10,7 @@ use odradek_console::{Document, Sample};
 use odradek_protocol::{
     BrokerId, ErrorCode,
     messages::broker_document::{
-        BrokerDocumentRequest, BrokerDocumentResponse, GROUP, SAMPLES, STATUS,
+        BrokerDocumentRequest, BrokerDocumentResponse, GROUP, SAMPLES, STATUS, TRAFFIC,
     },
 };
 use serde::de::DeserializeOwned;
@@ -21,7 +21,7 @@ use super::samples::Samples;
 use crate::{
     api::context::{DocumentOrder, Services},
     coordinator::{Coordinator, internal_topic::OFFSETS_TOPIC, transaction::markers::Lane},
-    observation::{self, Observed, brokers, why_denied},
+    observation::{self, Observed, brokers, traffic, why_denied},
     telemetry::{admin_http::GroupDocument, broker_routes::Brokers, permission::Permission},
 };
 
@@ -61,6 +61,7 @@ impl Documents {
             Document::Cluster => json!(self.observed.cluster()),
             Document::Status(id) | Document::RestartSafety(id) if is_unknown(id) => Value::Null,
             Document::Status(id) => self.read(BrokerId(id), STATUS, String::new()).await?,
+            Document::Traffic(id) => self.read(BrokerId(id), TRAFFIC, String::new()).await?,
             Document::RestartSafety(id) => json!(self.observed.restart_safety(vec![id])),
             Document::Duty(id) => json!((self.brokers.duty)(id)),
             Document::Recovery(id) => json!((self.brokers.recovery)(id).await),
@@ -140,6 +141,7 @@ impl Documents {
         let found = match request.kind {
             STATUS => Ok(json!(self.observed.status_with_names(runtime).await)),
             SAMPLES => Ok(json!(self.samples.all())),
+            TRAFFIC => Ok(traffic::document(&services)),
             GROUP => match observation::group(services, runtime, request.name).await {
                 GroupDocument::Known(document) => Ok(document),
                 GroupDocument::Unknown => Ok(Value::Null),

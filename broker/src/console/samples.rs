@@ -43,11 +43,8 @@ impl Samples {
         self.wanted.notified().await;
         let metrics = &services.metrics;
         let read = || {
-            (
-                Instant::now(),
-                metrics.bytes_in.get(),
-                metrics.bytes_out.get(),
-            )
+            let counts = metrics.traffic.counts();
+            (Instant::now(), counts.bytes_in, counts.bytes_out)
         };
         let mut previous = read();
         metrics.recent_produces.take_ms([]);

@@ -51,6 +51,8 @@ struct State {
     extra: usize,
     extra_max: usize,
     extra_handles: Vec<JoinHandle<()>>,
+    /// The jobs that threads have taken.
+    started: u64,
 }
 
 impl JobQueue {
@@ -132,6 +134,10 @@ impl JobQueue {
         self.state.lock().jobs.len()
     }
 
+    pub(super) fn started(&self) -> u64 {
+        self.state.lock().started
+    }
+
     /// Refuses new jobs. The threads end when the queued jobs are done.
     pub(super) fn close(&self) {
         let mut state = self.state.lock();
@@ -148,6 +154,7 @@ impl JobQueue {
         let mut state = self.state.lock();
         loop {
             if let Some(job) = state.jobs.pop_front() {
+                state.started += 1;
                 self.wake_if_needed(state);
                 return Some(job);
             }

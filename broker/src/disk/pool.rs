@@ -272,6 +272,11 @@ impl DiskPool {
         self.queue(work).len()
     }
 
+    /// The number of jobs that have left the queue of [`queued`](Self::queued).
+    pub(crate) fn started(&self) -> u64 {
+        self.jobs.started()
+    }
+
     /// The values for `/metrics`.
     pub(crate) fn gauges(&self) -> [Gauge; 1] {
         [Gauge {

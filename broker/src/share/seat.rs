@@ -146,6 +146,8 @@ impl Seat {
             .metrics
             .share_redeliveries
             .inc_by(repeated.sum());
+        let bytes = slices.iter().map(|it| u64::from(it.len)).sum();
+        queue.partition.traffic().count_fetched(bytes);
         *room = claim.room;
         Ok(Delivery {
             acquired: claim.acquired,

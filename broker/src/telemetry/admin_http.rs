@@ -28,15 +28,15 @@ use super::{
     broker_routes::Soon,
     cluster_status::ClusterStatus,
     exposition::Format,
-    health::{Readiness, Stage, Watchdog},
+    health::{Readiness, Stage},
     restart_safety::{RestartSafety, brokers_in},
-    status::BrokerStatus,
+    status::{BrokerStatus, Stall},
 };
 
 /// The data sources for the responses.
 pub(crate) struct Admin {
-    /// For `/livez`.
-    pub(crate) watchdog: Watchdog,
+    /// For `/livez`: why the broker needs a restart; must not block.
+    pub(crate) fatal_stall: Box<dyn Fn() -> Option<Stall> + Send + Sync>,
     /// For `/readyz`.
     pub(crate) readiness: Arc<Readiness>,
     /// For `/readyz`: why the broker is not ready although it has started.
@@ -150,10 +150,11 @@ pub(crate) fn routes(mut admin: Admin) -> Router {
 }
 
 async fn livez(State(admin): State<Arc<Admin>>) -> Response {
-    match admin.watchdog.pulse().await {
-        Ok(()) => "ok\n".into_response(),
-        Err(stuck) => (StatusCode::SERVICE_UNAVAILABLE, format!("{stuck}\n")).into_response(),
-    }
+    let Some(stall) = (admin.fatal_stall)() else {
+        return "ok\n".into_response();
+    };
+    let reason = format!("{}\n", stall.cause.message);
+    (StatusCode::SERVICE_UNAVAILABLE, reason).into_response()
 }
 
 async fn readyz(State(admin): State<Arc<Admin>>) -> Response {
@@ -218,15 +219,11 @@ mod tests {
     use super::*;
     use crate::telemetry::{permission::Permission, status::StorageStatus};
 
-    fn start(readiness: &Arc<Readiness>, watchdog: Watchdog) -> AdminServer {
-        start_with(readiness, watchdog, || None)
+    fn start(readiness: &Arc<Readiness>) -> AdminServer {
+        start_with(readiness, || None)
     }
 
-    fn start_with(
-        readiness: &Arc<Readiness>,
-        watchdog: Watchdog,
-        failure: fn() -> Option<String>,
-    ) -> AdminServer {
+    fn start_with(readiness: &Arc<Readiness>, failure: fn() -> Option<String>) -> AdminServer {
         let status = || BrokerStatus {
             version: "9.9.9",
             node_id: 7,
@@ -251,9 +248,10 @@ mod tests {
             metadata_log_failure: None,
             deletion_by_age_suspended: None,
             tier: None,
+            stalls: Vec::new(),
         };
         let admin = Admin {
-            watchdog,
+            fatal_stall: Box::new(|| None),
             readiness: Arc::clone(readiness),
             failure: Box::new(failure),
             registry: Registry::default(),
@@ -302,7 +300,7 @@ mod tests {
     #[test]
     fn alive_and_ready_are_different_questions() {
         let readiness = Arc::new(Readiness::default());
-        let server = start(&readiness, Watchdog::default());
+        let server = start(&readiness);
         readiness.starting("opened 1 of 2 partitions");
         assert!(ask(&server, "GET", "/livez").starts_with("HTTP/1.1 200 "));
         let answer = ask(&server, "GET", "/readyz");
@@ -323,7 +321,7 @@ mod tests {
         let readiness = Arc::new(Readiness::default());
         readiness.ready();
         let failure = || Some("the log directory has failed: sync /d/t-0".to_owned());
-        let server = start_with(&readiness, Watchdog::default(), failure);
+        let server = start_with(&readiness, failure);
         let answer = ask(&server, "GET", "/readyz");
         assert!(answer.starts_with("HTTP/1.1 503 "), "{answer}");
         assert!(answer.ends_with("sync /d/t-0\n"), "{answer}");
@@ -332,7 +330,7 @@ mod tests {
 
     #[test]
     fn the_broker_document_is_json() {
-        let server = start(&Arc::default(), Watchdog::default());
+        let server = start(&Arc::default());
         let answer = ask(&server, "GET", "/v1/broker");
         let (_, body) = answer.split_once("\r\n\r\n").unwrap();
         let document: serde_json::Value = serde_json::from_str(body).unwrap();
@@ -344,14 +342,14 @@ mod tests {
 
     #[test]
     fn the_cluster_document_is_json() {
-        let server = start(&Arc::default(), Watchdog::default());
+        let server = start(&Arc::default());
         let answer = ask(&server, "GET", "/v1/cluster");
         assert!(answer.contains("\"under_replicated\":0"), "{answer}");
     }
 
     #[test]
     fn brokers_are_asked_about_by_their_numbers() {
-        let server = start(&Arc::default(), Watchdog::default());
+        let server = start(&Arc::default());
         let answer = ask(&server, "GET", "/v1/restart-safety?broker=1,3");
         assert!(answer.contains("\"brokers\":[1,3]"), "{answer}");
         for question in ["", "?broker=one", "?broker="] {
@@ -362,7 +360,7 @@ mod tests {
 
     #[test]
     fn metrics_come_in_the_format_that_is_accepted() {
-        let server = start(&Arc::default(), Watchdog::default());
+        let server = start(&Arc::default());
         let answer = ask(&server, "GET", "/metrics");
         let content_type = "content-type: text/plain; version=0.0.4";
         assert!(answer.contains(content_type), "{answer}");
@@ -375,7 +373,7 @@ mod tests {
 
     #[test]
     fn a_group_of_any_name_has_a_document_and_one_that_does_not_exist_has_none() {
-        let server = start(&Arc::default(), Watchdog::default());
+        let server = start(&Arc::default());
         let answer = ask(&server, "GET", "/v1/groups/a%2Fb");
         assert!(answer.ends_with("{\"id\":\"a/b\"}"), "{answer}");
         let answer = ask(&server, "GET", "/v1/groups/other");
@@ -386,7 +384,7 @@ mod tests {
 
     #[test]
     fn nothing_can_be_changed_and_nothing_else_is_there() {
-        let server = start(&Arc::default(), Watchdog::default());
+        let server = start(&Arc::default());
         for method in ["POST", "PUT", "DELETE", "PATCH"] {
             let answer = ask(&server, method, "/v1/broker");
             assert!(answer.starts_with("HTTP/1.1 405 "), "{answer}");
@@ -396,7 +394,7 @@ mod tests {
 
     #[test]
     fn a_stopped_port_is_free_again() {
-        let server = start(&Arc::default(), Watchdog::default());
+        let server = start(&Arc::default());
         let address = server.address();
         drop(server);
         assert!(StdStream::connect(address).is_err());

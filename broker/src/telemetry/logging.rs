@@ -27,6 +27,7 @@ use tracing_subscriber::{
     util::{SubscriberInitExt, TryInitError},
 };
 
+use super::log_levels::{self, CurrentLevels, Levels, PANIC};
 use crate::config::mask::Mask;
 
 /// The format of log lines.
@@ -42,20 +43,17 @@ pub enum Format {
 /// The filter for events.
 pub type Filter = Targets;
 
-/// The target of the line about a panic. Every filter lets it pass.
-const PANIC: &str = "panic";
-
 /// Starts the log of the whole process, with its panics. Fails if there is one already.
-pub fn begin(format: Format, filter: Filter, mask: Mask) -> Result<(), TryInitError> {
-    let filter = without_libraries(filter).with_target(PANIC, LevelFilter::ERROR);
+pub fn begin(format: Format, filter: &Filter, mask: Mask) -> Result<(), TryInitError> {
+    log_levels::update(|levels| *levels = Levels::new(filter));
     let mask = Arc::new(mask);
     let writer = move || Masked(Arc::clone(&mask), io::stderr());
     let lines = tracing_subscriber::fmt::layer().with_writer(writer);
     let layer: Box<dyn Layer<Registry> + Send + Sync> = match format {
         Format::Json => lines.json().flatten_event(true).boxed(),
         Format::Text => {
-            // The module of a line is shown only if debug lines are enabled.
-            let verbose = Some(LevelFilter::INFO) < Layer::<Registry>::max_level_hint(&filter);
+            // The module of a line is shown only if debug lines are enabled at the start.
+            let verbose = Some(LevelFilter::INFO) < Layer::<Registry>::max_level_hint(filter);
             lines
                 .fmt_fields(EscapedFields)
                 .with_ansi(io::stderr().is_terminal())
@@ -64,7 +62,7 @@ pub fn begin(format: Format, filter: Filter, mask: Mask) -> Result<(), TryInitEr
         }
     };
     tracing_subscriber::registry()
-        .with(layer.with_filter(filter))
+        .with(layer.with_filter(CurrentLevels))
         .try_init()?;
     panic::set_hook(Box::new(|info| log_panic(&info.to_string())));
     Ok(())
@@ -126,19 +124,6 @@ impl Write for Escaping<'_> {
     }
 }
 
-/// Leaves out the lines of two libraries. The consensus library also reports normal events, such as
-/// a stopped voter, as problems. The client of the bucket logs each repeated request. The broker
-/// itself reports everything that an operator must know. A library's lines appear only if the
-/// filter names it.
-fn without_libraries(mut filter: Filter) -> Filter {
-    for library in ["openraft", "object_store"] {
-        if !filter.iter().any(|(target, _)| target.starts_with(library)) {
-            filter = filter.with_target(library, LevelFilter::OFF);
-        }
-    }
-    filter
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
@@ -163,16 +148,6 @@ mod tests {
         let line = text.strip_suffix('\n').unwrap();
         assert!(!line.contains(['\n', '\r', '\u{1b}', '\u{2028}']), "{line}");
         assert_eq!(line.matches("\u{e9}\\n\\r").count(), 3, "{line}");
-    }
-
-    #[test]
-    fn the_retries_of_the_bucket_s_client_are_logged_only_on_request() {
-        let is_logged = |filter: &str| {
-            let filter = without_libraries(filter.parse().unwrap());
-            filter.would_enable("object_store::client::retry", &tracing::Level::INFO)
-        };
-        assert!(!is_logged("debug"));
-        assert!(is_logged("warn,object_store=info"));
     }
 
     #[test]

@@ -3,8 +3,9 @@
 //! Metrics that also exist in Kafka have the names of the usual JMX exporter rules, such as
 //! `kafka_server_brokertopicmetrics_bytesin_total`. All other names begin with `odradek_`. That
 //! prefix is also used if the Kafka name breaks Prometheus' rules (a unit of milliseconds, a gauge
-//! that ends in `_count`). Labels have a fixed set of values (APIs, error codes, listeners) and
-//! never come from clients, so clients cannot fill the memory or the scrape.
+//! that ends in `_count`). The labels here have a fixed set of values (APIs, error codes,
+//! listeners), so clients cannot fill the memory or the scrape. Series by topic and by client have
+//! limits: see `observation/traffic.rs`.
 //!
 //! There are two kinds. *Counters and histograms* are created at the start, and requests only add
 //! to them, without a lookup or an allocation. *Values* that a part of the broker knows anyway (the
@@ -29,8 +30,12 @@ use prometheus_client::{
     },
     registry::Registry,
 };
+use tokio::time::Instant;
 
-use super::percentiles::Percentiles;
+use super::{
+    percentiles::Percentiles,
+    traffic::{ClientKey, TopicKey, Traffic, TrafficTable},
+};
 
 /// Upper bounds of the duration histograms, in seconds. The buckets are dense for responses from
 /// the page cache. The last ones cover the longest wait of a fetch or a flush.
@@ -53,10 +58,11 @@ pub(crate) struct Metrics {
     denials: Family<DenialLabels, Counter>,
     /// The durations of the latest produce requests.
     pub(crate) recent_produces: Arc<Percentiles>,
-    /// Bytes of record batches appended.
-    pub(crate) bytes_in: Counter,
-    /// Bytes of record batches sent to clients.
-    pub(crate) bytes_out: Counter,
+    pub(crate) produces: Progress,
+    /// The total of all topics.
+    pub(crate) traffic: Traffic,
+    pub(crate) topics: TrafficTable<TopicKey>,
+    pub(crate) clients: TrafficTable<ClientKey>,
     /// Bytes of record batches copied from the leaders of other partitions.
     pub(crate) replication_bytes_in: Counter,
     /// Bytes of record batches sent to followers.
@@ -67,8 +73,6 @@ pub(crate) struct Metrics {
     pub(crate) isr_shrinks: Counter,
     /// ISR expansions that this broker requested.
     pub(crate) isr_expands: Counter,
-    /// Records appended.
-    pub(crate) messages_in: Counter,
     /// Produce requests of which at least one partition failed.
     pub(crate) produce_requests_failed: Counter,
     /// Fetch requests of which at least one partition failed.
@@ -98,6 +102,39 @@ pub(crate) struct RequestMetrics {
     duration: Histogram,
     /// Only Produce has this.
     recent: Option<Arc<Percentiles>>,
+}
+
+/// Counts the requests of one API for the watchdog.
+#[derive(Debug, Default)]
+pub(crate) struct Progress {
+    pub(crate) started: Counter,
+    /// Includes failed and cancelled requests.
+    pub(crate) ended: Counter,
+    /// Requests that succeeded at least in part.
+    pub(crate) succeeded: Counter,
+}
+
+/// A request ends when this value is dropped.
+#[derive(Debug)]
+pub(crate) struct InFlight<'a>(&'a Progress);
+
+impl Progress {
+    pub(crate) fn start(&self) -> InFlight<'_> {
+        self.started.inc();
+        InFlight(self)
+    }
+}
+
+impl InFlight<'_> {
+    pub(crate) fn succeed(self) {
+        self.0.succeeded.inc();
+    }
+}
+
+impl Drop for InFlight<'_> {
+    fn drop(&mut self) {
+        self.0.ended.inc();
+    }
 }
 
 /// Why a connection was closed before its first request.
@@ -185,14 +222,10 @@ impl Metrics {
                 "odradek_authorization_denials",
                 "Client operations that were denied",
             ),
-            bytes_in: add.metric(
-                "kafka_server_brokertopicmetrics_bytesin",
-                "Bytes of record batches appended",
-            ),
-            bytes_out: add.metric(
-                "kafka_server_brokertopicmetrics_bytesout",
-                "Bytes of record batches sent to clients",
-            ),
+            produces: Progress::default(),
+            traffic: Traffic::default(),
+            topics: TrafficTable::new(Instant::now()),
+            clients: TrafficTable::new(Instant::now()),
             replication_bytes_in: add.metric(
                 "kafka_server_brokertopicmetrics_replicationbytesin",
                 "Bytes of record batches copied from other leaders",
@@ -212,10 +245,6 @@ impl Metrics {
             isr_expands: add.metric(
                 "kafka_server_replicamanager_isrexpands",
                 "Additions of a replica to an in-sync set",
-            ),
-            messages_in: add.metric(
-                "kafka_server_brokertopicmetrics_messagesin",
-                "Records appended",
             ),
             produce_requests_failed: add.metric(
                 "kafka_server_brokertopicmetrics_failedproducerequests",
@@ -466,7 +495,7 @@ mod tests {
             .request(ApiKey::Produce)
             .answered(Duration::from_micros(700));
         metrics.request(ApiKey::JoinGroup).received();
-        metrics.bytes_in.inc_by(1000);
+        metrics.replication_bytes_in.inc_by(1000);
         metrics.error(ApiKey::Fetch, ErrorCode::UnknownTopicOrPartition);
         metrics.connections("PLAINTEXT").inc();
         metrics.connection_refused(Refusal::TooMany);
@@ -479,7 +508,7 @@ mod tests {
             "kafka_network_requestmetrics_errors_total{request=\"Fetch\",error=\"3\"} 1",
             "odradek_request_duration_seconds_bucket{le=\"0.0005\",request=\"Produce\"} 0",
             "odradek_request_duration_seconds_bucket{le=\"0.001\",request=\"Produce\"} 1",
-            "kafka_server_brokertopicmetrics_bytesin_total 1000",
+            "kafka_server_brokertopicmetrics_replicationbytesin_total 1000",
             "odradek_connections{listener=\"PLAINTEXT\"} 1",
             "odradek_connections_refused_total{reason=\"max_connections\"} 1",
             "odradek_log_flush_duration_seconds_count 1",

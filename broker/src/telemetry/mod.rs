@@ -1,10 +1,12 @@
 //! Metrics, logs and health: information for the people who run the broker.
 //!
 //! - [`metrics`]: counters, and values that are read for each scrape.
+//! - [`traffic`]: counters by topic and by client.
 //! - [`exposition`]: the text formats of metrics.
 //! - [`percentiles`]: recent durations, for the charts of the console.
 //! - [`process`]: process metrics from the operating system.
-//! - [`health`]: alive (the process works) and ready (clients can connect).
+//! - [`health`]: whether clients can connect.
+//! - [`watchdog`]: whether requests make progress, and the process is alive; [`stall`] decides.
 //! - [`probe`]: asks a running broker whether it is ready.
 //! - [`status`]: the document of `/v1/broker`; [`cluster_status`]: the document of `/v1/cluster`.
 //! - [`restart_safety`]: `/v1/restart-safety`, which says whether brokers can be stopped safely.
@@ -14,7 +16,7 @@
 //! - [`membership`]: `/v1/bootstrap`, where a new node is told its cluster.
 //! - [`admin_http`]: the paths and the thread of the admin port; [`admin_port`]: its socket, TLS
 //!   and read access.
-//! - [`logging`]: log lines for people and for machines.
+//! - [`logging`]: log lines for people and for machines; [`log_levels`]: their filter.
 //! - [`log_limiter`]: limits the log lines that clients can cause.
 //!
 //! **Invariant:** requests of clients never wait for this module, and it does not use their
@@ -27,6 +29,7 @@ pub(crate) mod broker_routes;
 pub(crate) mod cluster_status;
 pub(crate) mod exposition;
 pub(crate) mod health;
+pub(crate) mod log_levels;
 pub(crate) mod log_limiter;
 pub mod logging;
 pub(crate) mod membership;
@@ -36,4 +39,7 @@ pub(crate) mod permission;
 pub mod probe;
 pub(crate) mod process;
 pub(crate) mod restart_safety;
+pub(crate) mod stall;
 pub(crate) mod status;
+pub(crate) mod traffic;
+pub(crate) mod watchdog;

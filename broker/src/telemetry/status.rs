@@ -43,6 +43,26 @@ pub(crate) struct BrokerStatus {
     pub(crate) deletion_by_age_suspended: Option<String>,
     /// The bucket, if there is one.
     pub(crate) tier: Option<TierStatus>,
+    /// Why requests make no progress. The most likely cause comes first.
+    pub(crate) stalls: Vec<Stall>,
+}
+
+/// A queue in which requests wait without progress.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+pub(crate) struct Stall {
+    #[serde(flatten)]
+    pub(crate) cause: StallCause,
+    /// The time without progress.
+    pub(crate) duration_ms: u64,
+}
+
+/// The meaning of a stall of one queue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+pub(crate) struct StallCause {
+    /// One word, for a label and for a Kubernetes condition.
+    pub(crate) reason: &'static str,
+    /// The cause and the remedy.
+    pub(crate) message: &'static str,
 }
 
 /// The bucket. The sizes are those of the partitions that this broker leads.

@@ -53,6 +53,8 @@ pub enum Document {
     Cluster,
     /// `/v1/broker` of this broker.
     Status(i32),
+    /// The busiest topics and clients of this broker. The admin port has them as metrics.
+    Traffic(i32),
     /// `/v1/brokers/{id}`.
     Duty(i32),
     /// `/v1/brokers/{id}/recovery`.

@@ -48,6 +48,39 @@ pub(crate) struct Status {
     pub(crate) deletion_by_age_suspended: Option<String>,
     /// `None` without a bucket, and from a broker of an earlier version.
     pub(crate) tier: Option<Tier>,
+    /// A broker of an earlier version reports none.
+    #[serde(default)]
+    pub(crate) stalls: Vec<Stall>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct Stall {
+    pub(crate) message: String,
+    pub(crate) duration_ms: f64,
+}
+
+/// The busiest topics and clients of one broker. A broker of an earlier version has no such
+/// document.
+#[derive(Debug, Deserialize)]
+pub(crate) struct Traffic {
+    pub(crate) topics: Vec<Rates<String>>,
+    pub(crate) clients: Vec<Rates<Client>>,
+}
+
+/// All numbers are per second.
+#[derive(Debug, Deserialize)]
+pub(crate) struct Rates<K> {
+    pub(crate) key: K,
+    pub(crate) bytes_in: f64,
+    pub(crate) bytes_out: f64,
+    pub(crate) messages_in: f64,
+}
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+pub(crate) struct Client {
+    pub(crate) user: String,
+    #[serde(rename = "client_id")]
+    pub(crate) id: String,
 }
 
 /// The sizes are those of the partitions that the broker leads.

@@ -18,9 +18,10 @@ export class Clients {
   #producers = [];
 
   /** @param {import("./cluster.js").Cluster} cluster */
-  constructor(cluster) {
+  constructor(cluster, clientId = "shop") {
     this.#cluster = cluster;
     this.#kafka = new kafkajs.Kafka({
+      clientId,
       brokers: cluster.bootstrapServers,
       sasl: { mechanism: "scram-sha-512", username: "admin", password: PASSWORD },
       connectionTimeout: PATIENCE_MS,

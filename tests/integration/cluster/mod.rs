@@ -45,6 +45,7 @@ mod listeners;
 mod liveness;
 mod long_absence;
 mod membership;
+mod monitoring;
 mod moves;
 mod operating;
 mod overload;

@@ -9,14 +9,14 @@ use rdkafka::{Message, Offset, TopicPartitionList, consumer::Consumer as _};
 
 use super::{Cluster, NODES};
 use crate::{
-    admin::metric,
     client::{self, send_all, values},
     closable::Closable,
+    traffic::{BYTES_OUT, series},
 };
 
 /// Bytes of records that a broker has sent to consumers.
 fn sent(broker: &Broker) -> f64 {
-    metric(broker, "kafka_server_brokertopicmetrics_bytesout_total")
+    series(broker, BYTES_OUT)[""] as f64
 }
 
 /// The brokers that have sent something to consumers since `before`.

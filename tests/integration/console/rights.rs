@@ -60,6 +60,14 @@ fn no_page_names_a_topic_or_a_group_that_the_person_may_not_list() {
     alice
         .get("/brokers")
         .shows("would pause, for lack of other replicas");
+    admin
+        .get("/")
+        .shows("Busiest clients")
+        .shows("console-producer");
+    alice
+        .get("/")
+        .shows("Busiest topics")
+        .hides("Busiest clients");
     alice.get("/topics").shows("orders");
     alice.get("/groups").shows("billing");
     for page in LISTS {

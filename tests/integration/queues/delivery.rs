@@ -19,6 +19,7 @@ use super::{
 use crate::{
     client::{producer, read_to_end, send_all, values},
     produce_raw::{batch_at, batch_of, now_ms},
+    traffic::{BYTES_OUT, series},
     wire::Wire,
 };
 
@@ -41,6 +42,8 @@ async fn every_acquired_offset_has_its_batch_in_the_response() {
     bob.tell(30..43, REJECT);
     assert_eq!(jobs.metric("redeliveries_total"), 2);
     assert_eq!(jobs.metric("group_lag"), 60 - 26 - 13);
+    let sent = series(&jobs.broker, BYTES_OUT);
+    assert!(0 < sent[""] && sent[""] == sent["topic=jobs"], "{sent:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -84,7 +84,7 @@ fn declared(declaration: &Regex, source: &str) -> anyhow::Result<BTreeMap<String
         return Ok(metrics);
     }
     for found in declaration.captures_iter(source) {
-        let before = &source[..found.get_match().start()];
+        let (before, after) = source.split_at(found.get_match().start());
         let argument = |name| found.name(name).map(|it| value_of(it.as_str(), before));
         let (name, call) = (&found["name"], &found["call"]);
         let variable = found.name("variable").or_else(|| found.name("metric"));
@@ -109,7 +109,8 @@ fn declared(declaration: &Regex, source: &str) -> anyhow::Result<BTreeMap<String
         let help = argument("help").unwrap_or_default().trim_matches('"');
         let metric = Metric {
             kind,
-            labels: labels(rust_type, source).with_context(|| format!("find labels of {name}"))?,
+            labels: labels(rust_type, source, after)
+                .with_context(|| format!("find labels of {name}"))?,
             help: help.replace("\\\n", ""),
         };
         metrics.insert(name, metric);
@@ -130,15 +131,19 @@ fn type_of<'a>(variable: &str, source: &'a str) -> Option<&'a str> {
     all(&pattern, source).first().copied()
 }
 
-/// Labels are the fields of a struct, or an array of pairs in a variable `labels`.
-fn labels(rust_type: &str, source: &str) -> Option<Vec<String>> {
+/// Labels are the fields of a struct, or an array of pairs in a variable `labels`: the first one
+/// `after` the declaration, or else the first one of the file.
+fn labels(rust_type: &str, source: &str, after: &str) -> Option<Vec<String>> {
     const PAIR: &str = r#"\("(\w+)", "#;
     let has_labels = rust_type.contains("Family") || rust_type.starts_with("MetricType::");
     let set = all(r"Family(?:::)?<(\w+)", rust_type).pop();
     let fields = set.and_then(|set| all(&format!(r"struct {set} \{{([^}}]*)"), source).pop());
     let names = match fields {
         Some(fields) => all(r"(?m)^ +(\w+): ", fields),
-        None if has_labels => all(PAIR, all(r"let labels = \[([^;]*)", source).first()?),
+        None if has_labels => {
+            let arrays = [after, source].map(|text| all(r"let labels = \[([^;]*)", text));
+            all(PAIR, arrays.concat().first()?)
+        }
         None if rust_type.contains("Info") => all(PAIR, rust_type),
         None => Vec::new(),
     };

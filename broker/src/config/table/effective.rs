@@ -5,6 +5,7 @@
 mod console;
 mod consumer_groups;
 mod log;
+mod monitoring;
 mod quotas;
 mod security;
 mod share_groups;
@@ -37,6 +38,7 @@ pub const SECTIONS: &[(&str, &[Key])] = &[
     ("Listeners", LISTENERS),
     ("TLS, SASL and ACLs", security::KEYS),
     ("The web console", console::KEYS),
+    ("Monitoring", monitoring::KEYS),
     ("Sockets, threads and memory", RESOURCES),
     ("Heartbeats and leader balance", CLUSTER),
     ("Topics", TOPICS),

@@ -77,7 +77,7 @@ use crate::{
     clock::Clock,
     disk::DiskPool,
     replica::cold_cache::ColdCache,
-    telemetry::{log_limiter::LogLimiter, metrics::Metrics},
+    telemetry::{log_limiter::LogLimiter, metrics::Metrics, traffic::Traffic},
 };
 use append_queue::{AppendError, AppendQueue, AppendReply, InLog, PendingAppend};
 use assignment::{Assignment, InBucket};
@@ -156,6 +156,8 @@ impl PartitionServices {
 pub(crate) struct Partition {
     identity: PartitionIdentity,
     append_for: AppendFor,
+    /// Shared by the partitions of the topic.
+    traffic: Arc<Traffic>,
     services: PartitionServices,
     standing: Standing,
     view: LogView,
@@ -208,7 +210,9 @@ impl Partition {
             AppendFor::Clients
         };
         let config = log.config().clone();
+        let topic = (Arc::clone(&identity.topic), identity.topic_id);
         let partition = Arc::new(Self {
+            traffic: services.metrics.topics.counters(topic),
             identity,
             append_for,
             services,
@@ -248,6 +252,17 @@ impl Partition {
     /// The partition's number in the topic.
     pub(crate) fn index(&self) -> i32 {
         self.identity.index
+    }
+
+    /// The counters of the whole topic.
+    pub(crate) fn traffic(&self) -> &Traffic {
+        &self.traffic
+    }
+
+    /// Whether this broker leads, and records wait for the disk or for followers.
+    pub(crate) fn has_unfinished_writes(&self) -> bool {
+        let is_appending = self.queue.stuck_since().is_some();
+        self.is_leader() && (is_appending || self.high_watermark() < self.view.log_end_offset())
     }
 
     /// Whether this broker leads the partition. Only the leader accepts writes of clients.

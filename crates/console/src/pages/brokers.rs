@@ -123,7 +123,9 @@ impl<'a> Report<'a> {
             )
         });
         let unknown = || Cell::text("–");
+        let is_stalled = self.status.as_ref().is_some_and(|it| !it.stalls.is_empty());
         let state = match duty {
+            _ if is_stalled => Cell::badge(Tone::Bad, "Stalled"),
             Some(duty) if !silent.contains(&id) => state(visit, duty),
             _ => Cell::badge(Tone::Warning, "No answer"),
         };

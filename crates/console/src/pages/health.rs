@@ -150,6 +150,11 @@ pub(super) fn of_broker(id: i32, status: &Status, sees: Sees<'_>) -> Vec<Finding
         let advice = "Its log names the file. Repair the disk, and restart the broker.";
         findings.push(finding(Tone::Bad, "has a failed disk").detail(advice));
     }
+    if let Some(first) = status.stalls.first() {
+        let what = format!("has been stalled for {}", duration(first.duration_ms));
+        let causes = status.stalls.iter().map(|it| sentence(&it.message));
+        findings.push(finding(Tone::Bad, &what).details(causes));
+    }
     let [free, reserve] = [storage.free_bytes, storage.reserve_bytes].map(bytes);
     let space =
         format!("{free} are free, and writes stop at {reserve}. Add space, or delete data.");

@@ -3,6 +3,7 @@
 //!
 //! - [`health`], [`bucket_health`]: say in words what is wrong; pure
 //! - [`transactions`]: the open transactions of a topic
+//! - [`busiest`]: the topics and clients with the most traffic
 //! - [`listing`]: filters, sorts and divides long tables
 //!
 //! **Invariant:** a page that lacks a part, because of a right or a broker, shows the other parts.
@@ -11,6 +12,7 @@ mod access;
 mod brokers;
 mod bucket;
 mod bucket_health;
+mod busiest;
 mod group;
 mod groups;
 mod health;

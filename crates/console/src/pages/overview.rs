@@ -2,7 +2,7 @@
 
 use futures_util::future::join_all;
 
-use super::{bucket, bucket_health, health};
+use super::{bucket, bucket_health, busiest, health};
 use crate::{
     broker::{Document, Sample},
     documents::{Duty, Status},
@@ -36,9 +36,12 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
         visit.sees_topic(topic)
     }));
     let mut missing: Vec<_> = down.iter().map(|it| it.id).collect();
-    let mut tiers = Vec::new();
+    let (mut tiers, mut busiest) = (Vec::new(), Vec::new());
     let load = if visit.sees_cluster() {
-        let reports = join_all(up.iter().map(|it| report(visit, it.id))).await;
+        let reports = join_all(up.iter().map(|it| report(visit, it.id)));
+        let tables = busiest::tables(visit, up.iter().map(|it| it.id).collect());
+        let (reports, tables) = tokio::join!(reports, tables);
+        busiest.extend(tables.into_iter().map(Block::Table));
         let (statuses, samples): (Vec<_>, Vec<_>) = reports.into_iter().unzip();
         for (broker, status) in up.iter().zip(statuses) {
             missing.extend(status.is_err().then_some(broker.id));
@@ -52,10 +55,8 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
             findings.splice(..0, lost);
         }
         findings.extend(quorum_warning(visit).await);
-        Block::Charts(chart::charts(
-            &samples,
-            jiff::Timestamp::now().as_millisecond(),
-        ))
+        let now_ms = jiff::Timestamp::now().as_millisecond();
+        Block::Charts(chart::charts(&samples, now_ms))
     } else {
         let note = "This page covers only your topics. Charts and disks need DESCRIBE on \
             the cluster.";
@@ -73,18 +74,17 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     view.add(Block::Verdict(verdict(&findings)));
     findings.extend(topics.is_empty().then(|| no_topics(visit)));
     view.add(Block::Findings(findings));
+    let controller = cluster.controller.map(|id| format!("Broker {id}"));
     let mut facts = vec![
         ("Brokers up", Cell::text(brokers_up)),
-        (
-            "Controller",
-            Cell::optional(cluster.controller.map(|id| format!("Broker {id}"))),
-        ),
+        ("Controller", Cell::optional(controller)),
         ("Topics", Cell::count(Some(topics.len()))),
         ("Partitions", Cell::count(Some(partitions.len()))),
     ];
     facts.extend((!tiers.is_empty()).then(|| ("Backup age", bucket_health::backup_age(&tiers))));
     view.add(Block::Facts(facts));
     view.add(load);
+    view.blocks.extend(busiest);
     if !partitions.is_empty() {
         view.add(Block::Map(Map::new(&described, partitions)));
     }

@@ -49,6 +49,14 @@ pub(crate) fn duration(ms: f64) -> String {
     format!("{} {unit}", rounded(ms / size))
 }
 
+/// Events per second. Only a small rate has decimals.
+pub(crate) fn rate(per_second: f64) -> String {
+    match rounded(per_second) {
+        small @ ..100.0 => format!("{small}/s"),
+        large => format!("{}/s", count(large)),
+    }
+}
+
 fn rounded(number: f64) -> f64 {
     let scale = match number {
         ..1.0 => 100.0,

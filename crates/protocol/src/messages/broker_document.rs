@@ -14,6 +14,8 @@ pub const STATUS: i8 = 0;
 pub const GROUP: i8 = 1;
 /// The broker's samples for the charts of the console.
 pub const SAMPLES: i8 = 2;
+/// The broker's busiest topics and clients.
+pub const TRAFFIC: i8 = 3;
 
 message! {
     /// Names one document.
