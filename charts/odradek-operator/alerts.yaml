@@ -32,6 +32,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.namespace }}/{{ $labels.pod }} leads partitions that refuse acks=all."
+      - alert: OdradekRequestsStalled
+        expr: max by (namespace, pod) (odradek_requests_stalled{container="broker"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Requests to {{ $labels.namespace }}/{{ $labels.pod }} make no progress. The condition RequestsProgressing says why."
       - alert: OdradekDiskFull
         expr: max by (namespace, pod) (odradek_storage_produces_refused{container="broker"}) > 0
         for: 1m
@@ -57,7 +63,7 @@ groups:
         annotations:
           summary: "{{ $labels.namespace }}/{{ $labels.pod }} cannot use its bucket. The condition BucketUsable says why."
       - alert: OdradekUploadsBehind
-        expr: max by (namespace, pod) (odradek_tier_upload_lag_bytes{container="broker"}) > clamp_min(600 * max by (namespace, pod) (rate(kafka_server_brokertopicmetrics_bytesin_total{container="broker"}[10m])), 2 ^ 30)
+        expr: max by (namespace, pod) (odradek_tier_upload_lag_bytes{container="broker"}) > clamp_min(600 * max by (namespace, pod) (rate(kafka_server_brokertopicmetrics_bytesin_total{container="broker", topic=""}[10m])), 2 ^ 30)
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -95,6 +95,10 @@ impl Series {
                 .get(name)
                 .ok_or_else(|| format!("no metric {name}"))?;
             let matched = find_all(r"(\w+)", matchers);
+            let has_total = name.contains("brokertopicmetrics") && labels.contains("topic");
+            if has_total && !matched.iter().any(|it| it == "topic") {
+                return Err("the total and the topics are counted together".to_owned());
+            }
             let mut used = matched.iter().chain(&grouped).chain(shown);
             if let Some(label) = used.find(|label| !labels.contains(*label)) {
                 return Err(format!("{name} has no label {label}"));
@@ -179,6 +183,10 @@ fn a_mistake_in_a_query_is_found() {
         ("rate(upp{job=\"a\"}[5m])", "no metric upp"),
         ("up{pod=\"a\", zone!~\"b\"}", "up has no label zone"),
         ("sum by (pod, le) (up)", "up has no label le"),
+        (
+            "sum by (pod) (kafka_server_brokertopicmetrics_bytesin_total)",
+            "the total and the topics are counted together",
+        ),
         ("sum by (job) (up)", "the result has no label pod"),
     ] {
         let found = series.check(query, &["pod".to_owned()]);

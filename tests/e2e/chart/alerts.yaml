@@ -3,6 +3,18 @@ rule_files: [../../../charts/odradek-operator/alerts.yaml]
 tests:
   - interval: 1m
     input_series:
+      - series: odradek_requests_stalled{namespace="kafka",pod="demo-broker-0",container="broker",reason="ProduceStalled"}
+        values: 0+0x89 1+0x90
+    alert_rule_test:
+      - {alertname: OdradekRequestsStalled, eval_time: 90m, exp_alerts: []}
+      - alertname: OdradekRequestsStalled
+        eval_time: 91m
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: kafka, pod: demo-broker-0}
+            exp_annotations:
+              summary: Requests to kafka/demo-broker-0 make no progress. The condition RequestsProgressing says why.
+  - interval: 1m
+    input_series:
       - series: odradek_operator_cluster_condition{namespace="kafka",name="demo",condition="Stalled"}
         values: 0+0x89 1+0x90
     alert_rule_test:
