@@ -100,10 +100,7 @@ impl Broker {
         let (config, descriptors) = (Arc::new(config), descriptors::raise_limit());
         let files_max = descriptors::files_max(descriptors);
         let connections_max = descriptors::connections_max(descriptors, files_max);
-        heap::configure(config.memory.budget);
-        let threads = config.network.worker_threads;
-        let runtime = start_runtime("network", threads)?;
-        let replication = start_runtime("replication", threads.div_ceil(2))?;
+        let [runtime, replication] = start_runtimes(&config)?;
         let in_runtime = runtime.enter();
         let mut signals =
             StopSignals::listen().map_err(StartError::system("listen for signals"))?;
@@ -117,26 +114,13 @@ impl Broker {
             addresses(&config, &listeners, controller.as_ref())
                 .map_err(StartError::system("get the address of a listener"))?;
 
-        let opened = Node::open(
-            &config,
-            &machine,
-            controller_address.clone(),
-            files_max,
-            &mut registry,
-        );
+        let own = controller_address.clone();
+        let opened = Node::open(&config, &machine, own, files_max, &mut registry);
         let node = runtime.block_on(opened)?;
         let (services, connections) = (&node.services, Tasks::default());
-        let ports = client_ports(
-            services,
-            &connections,
-            connections_max,
-            &addresses,
-            &replication,
-        );
-        runtime.spawn(heap::trim_regularly(
-            config.memory.budget,
-            Arc::clone(&services.disk),
-        ));
+        let (threads, stop) = (replication.handle().clone(), connections.stop.clone());
+        let network = Network::new(services, connections_max, Some(threads), stop);
+        let ports = client_ports(services, network, &connections, &addresses);
         let readiness = Arc::new(Readiness::default());
         let observed = observed(&node, &ports, &readiness, &runtime, began);
         let monitor = Monitor::start(&observed).map_err(StartError::system("start the monitor"))?;
@@ -148,16 +132,9 @@ impl Broker {
         // port.
         let control = Control::start(controller, services, connections_max)
             .map_err(StartError::system("open the port for controllers"))?;
-        let apart = control
-            .as_ref()
-            .map_or(&runtime, |control| &control.runtime);
-        let joining = join(
-            &node,
-            &addresses,
-            &controller_address,
-            &readiness,
-            [apart, &replication],
-        );
+        let of_control = control.as_ref().map_or(&runtime, |it| &it.runtime);
+        let apart = [of_control, &replication];
+        let joining = join(&node, &addresses, &controller_address, &readiness, apart);
         let joined = node.unless_disk_fails(joining);
         runtime.block_on(unless_stopped(joined, &mut signals))?;
         let (open, entrances) = (ports.addresses.subscribe(), ports.entrances.subscribe());
@@ -305,20 +282,13 @@ impl Control {
 
 fn client_ports(
     services: &Arc<Services>,
+    network: Arc<Network>,
     tasks: &Tasks,
-    connections_max: usize,
     addresses: &[ListenerAddress],
-    replication: &Runtime,
 ) -> ClientPorts {
-    let broker_threads = Some(replication.handle().clone());
     ClientPorts {
         services: Arc::clone(services),
-        network: Network::new(
-            services,
-            connections_max,
-            broker_threads,
-            tasks.stop.clone(),
-        ),
+        network,
         tasks: tasks.clone(),
         addresses: watch::Sender::new(addresses.to_vec()),
         entrances: watch::Sender::default(),
@@ -333,6 +303,16 @@ fn machine(config: &Config, store: Option<Arc<dyn Store>>) -> Machine {
         store,
         ..Machine::real()
     }
+}
+
+/// Starts the first threads of the broker: those for clients, and those for replication.
+fn start_runtimes(config: &Config) -> Result<[Runtime; 2], StartError> {
+    heap::configure(config.memory.budget);
+    let threads = config.network.worker_threads;
+    Ok([
+        start_runtime("network", threads)?,
+        start_runtime("replication", threads.div_ceil(2))?,
+    ])
 }
 
 fn start_runtime(name: &str, threads: usize) -> Result<Runtime, StartError> {
@@ -410,6 +390,8 @@ async fn join(
     readiness: &Readiness,
     [apart, replication]: [&Runtime; 2],
 ) -> Result<(), StartError> {
+    let (budget, disk) = (node.services.config.memory.budget, &node.services.disk);
+    apart.spawn(heap::trim_regularly(budget, Arc::clone(disk)));
     node.watch_over_others(apart.handle());
     node.enter_static_quorum(apart.handle()).await;
     if node.waits_for_admission() {
@@ -453,7 +435,7 @@ fn observed(
         dialler: node.dialler.clone(),
         heartbeats: Arc::clone(&node.heartbeats),
         readiness: Arc::clone(readiness),
-        watchdog: monitor::watchdog(&node.services, readiness, runtime.handle()),
+        watchdog: monitor::watchdog(&node.services, &ports.network, readiness, runtime.handle()),
         addresses: ports.addresses.subscribe(),
         console: Mutex::default(),
         began,

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::time::{Instant, sleep};
 
-use crate::disk::DiskPool;
+use crate::disk::{DiskPool, pool::Work};
 
 /// Trimmed pages cost a page fault at their next use, so a busy broker trims rarely.
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -30,7 +30,11 @@ pub(crate) async fn trim_regularly(budget: usize, disk: Arc<DiskPool>) {
         sleep(URGENT_INTERVAL).await;
         let before = odradek_heap::resident_bytes().unwrap_or_default();
         if budget / 2 < before || (SMALL_HEAP_BYTES < before && INTERVAL <= trimmed_at.elapsed()) {
-            if disk.run(odradek_heap::trim).await.is_err() {
+            if disk
+                .submit_as(Work::Checkpoint, odradek_heap::trim)
+                .await
+                .is_err()
+            {
                 return;
             }
             trimmed_at = Instant::now();

@@ -60,9 +60,6 @@ use crate::{
     voters::InitialVoters,
 };
 
-/// Memory for the producer state of all replicas.
-const PRODUCER_BYTES_MAX: usize = 32 * 1024 * 1024;
-
 /// The time limit for a client's request that is forwarded to the active controller.
 const FORWARDED_TIME_MAX: Duration = Duration::from_mins(1);
 
@@ -369,7 +366,7 @@ fn logs(config: &Config, machine: &Machine, dir: &Arc<LogDir>, files_max: usize)
     Logs {
         dir: Arc::clone(dir),
         context: log_context(config, dir, files_max),
-        producer_bytes_max: PRODUCER_BYTES_MAX,
+        producer_bytes_max: config.memory.producer_state,
         random: machine.random.clone(),
     }
 }

@@ -116,7 +116,7 @@ async fn large_responses_wait_for_memory_and_small_ones_pass_them() {
             .filter(|it: &DescribeConfigsResponse| it.results.len() == 60)
             .count()
     });
-    // Those that had memory and did not read may have been closed.
+    // Clients that had memory and did not read may have been closed.
     assert!(30 < served, "{served}");
 }
 

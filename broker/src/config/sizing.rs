@@ -16,7 +16,7 @@ const BUDGET_MIN: usize = 64 * MIB;
 /// A busy thread needs its stack, its heap, and room to decompress.
 const BYTES_PER_CORE: usize = 32 * MIB;
 
-/// What a busy TLS connection may cost: its session, one record in each direction, and its task.
+/// The cost of a busy TLS connection: its session, one record in each direction, and its task.
 const BYTES_PER_TLS_CONNECTION: u64 = 64 << 10;
 
 /// A part of the budget in 64ths, and the size in MiB beyond which more memory gains nothing.

@@ -43,7 +43,7 @@ pub(crate) struct Budgets {
     reserves_work: bool,
 }
 
-/// What a request has to reserve before its body is read.
+/// The memory that a request has to reserve before its body is read.
 #[derive(Debug)]
 pub(crate) struct Need<'a> {
     pub(crate) budget: &'a Arc<MemoryBudget>,

@@ -15,12 +15,12 @@ use crate::{
 };
 
 /// The descriptors that are kept for brokers: a quarter, but no more than a large cluster needs.
-const RESERVE_MAX: usize = 1024;
+const RESERVE_MAX: usize = 512;
 
 /// The time for a TLS handshake, a login and the exchange of identities on a busy broker.
 const PROBATION_TIME: Duration = Duration::from_secs(10);
 
-/// Who connects to a listener.
+/// The peers of a listener.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Audience {
     Clients,

@@ -72,7 +72,7 @@ impl Frame {
     }
 }
 
-/// What [`FrameReader::fill`] has found.
+/// The result of [`FrameReader::fill`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Input {
     /// Bytes have arrived, or memory for them.

@@ -33,6 +33,7 @@ fn resources(budget_bytes: usize) -> Resources {
         pool: BufferPool::new(1 << 24),
         disk: DiskPool::start(NonZeroUsize::MIN, Threads::System).unwrap(),
         request_bytes_max: REQUEST_BYTES_MAX,
+        is_for_brokers: false,
         stall_timeout: Duration::from_secs(30),
     }
 }

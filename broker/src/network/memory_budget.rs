@@ -50,7 +50,6 @@ pub(crate) struct MemoryBudget {
     oversized: Pool,
     used_bytes: AtomicUsize,
     waiting: AtomicUsize,
-    /// The number of waits that have ended with a reservation.
     served: AtomicU64,
 }
 
@@ -91,6 +90,7 @@ impl MemoryBudget {
             let permits = Arc::clone(&pool.permits);
             permits.try_acquire_many_owned(pool.permits_for(bytes)).ok()
         })?;
+        self.served.fetch_add(1, Ordering::Relaxed);
         Some(self.reservation(bytes, Some(permit)))
     }
 
@@ -133,8 +133,7 @@ impl MemoryBudget {
         self.waiting.load(Ordering::Relaxed)
     }
 
-    /// The number of waits that have ended with a reservation.
-    #[cfg(test)]
+    /// The number of reservations so far.
     pub(crate) fn served(&self) -> u64 {
         self.served.load(Ordering::Relaxed)
     }
@@ -248,7 +247,7 @@ mod tests {
             assert!(budget.try_reserve(MIB, Small).is_none());
         }
         assert!(slow.now_or_never().is_some());
-        assert_eq!((budget.waiting(), budget.served()), (0, 1));
+        assert_eq!((budget.waiting(), budget.served()), (0, 17));
     }
 
     #[test]

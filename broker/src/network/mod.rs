@@ -51,7 +51,7 @@ use crate::{
     error_chain::ErrorChain,
     gauge::Gauge,
     newcomers::Newcomers,
-    telemetry::{log_limiter::LogLimiter, metrics::Refusal},
+    telemetry::{log_limiter::LogLimiter, metrics::Refusal, stall::QueueSample},
 };
 use budgets::Budgets;
 use buffer_pool::BufferPool;
@@ -107,6 +107,7 @@ struct Resources {
     pool: Arc<BufferPool>,
     /// Reads the file ranges that may not be in the page cache.
     disk: Arc<DiskPool>,
+    is_for_brokers: bool,
     /// `socket.request.max.bytes`.
     request_bytes_max: usize,
     /// `socket.stall.timeout.ms`.
@@ -124,10 +125,11 @@ impl Network {
     ) -> Arc<Self> {
         let (config, memory) = (&services.config.network, &services.config.memory);
         let pool = BufferPool::new(memory.idle_buffers);
-        let resources = |budgets| Resources {
+        let resources = |budgets, is_for_brokers| Resources {
             budgets,
             pool: Arc::clone(&pool),
             disk: Arc::clone(&services.disk),
+            is_for_brokers,
             request_bytes_max: config.request_bytes_max,
             stall_timeout: config.stall_timeout,
         };
@@ -135,8 +137,8 @@ impl Network {
         let newcomers_max = (memory.budget / BYTES_PER_NEWCOMER).min(connections_max / 2);
         Arc::new(Self {
             services: Arc::clone(services),
-            clients: resources(Budgets::of_clients(&services.config)),
-            brokers: resources(Budgets::of_brokers(&services.config)),
+            clients: resources(Budgets::of_clients(&services.config), false),
+            brokers: resources(Budgets::of_brokers(&services.config), true),
             broker_threads,
             limits: ConnectionLimits::new(connections_max),
             next_id: AtomicU64::new(0),
@@ -152,7 +154,7 @@ impl Network {
         })
     }
 
-    /// Who connects to this listener.
+    /// The peers of this listener.
     fn audience(&self, listener: &str) -> Audience {
         let (config, image) = (&self.services.config, self.services.metadata.image());
         let is_alone = config.quorum == QuorumRole::Alone && image.brokers.len() <= 1;
@@ -178,8 +180,8 @@ impl Network {
             .filter(|_| CROWD <= self.limits.clients())
     }
 
-    /// How many unsent bytes the kernel may keep for a new client: the fewer, the more clients there
-    /// are. `None` leaves it to the kernel.
+    /// How many unsent bytes the kernel may keep for a new client: the fewer, the more clients
+    /// there are. `None` leaves it to the kernel.
     fn unsent_bytes_max(&self) -> Option<u32> {
         let share = self.services.config.memory.budget / 64 / self.limits.clients().max(1);
         (share < UNSENT_BYTES_MAX).then(|| share.max(UNSENT_BYTES_MIN) as u32)
@@ -260,6 +262,15 @@ impl Network {
                 value: budgets.map(|it| it.waiting() as u64).sum(),
             },
         ]
+    }
+
+    /// The Produce requests that wait for memory, and the number of those that have got it.
+    pub(crate) fn produce_queue(&self) -> QueueSample {
+        let budget = &self.clients.budgets.produce;
+        QueueSample {
+            waiting: budget.waiting() as u64,
+            served: budget.served(),
+        }
     }
 
     /// Frees unused buffers, until the broker stops.

@@ -363,7 +363,7 @@ impl ResponseWriter {
         } else {
             let transport = Arc::clone(&self.transport);
             let send = move || range.send(transport.socket());
-            resources.disk.run(send).await?
+            resources.disk.read(resources.is_for_brokers, send).await?
         };
         match self.or_wait(outcome, pace, resources).await? {
             None => {}
@@ -386,7 +386,9 @@ impl ResponseWriter {
         } else {
             resources
                 .disk
-                .run(move || range.read(&pool, bytes_max))
+                .read(resources.is_for_brokers, move || {
+                    range.read(&pool, bytes_max)
+                })
                 .await?
         };
         let read = read.map_err(WriteError::Read)?;

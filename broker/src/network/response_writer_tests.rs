@@ -22,6 +22,7 @@ fn resources(stall_timeout: Duration) -> Arc<Resources> {
         pool: BufferPool::new(1 << 24),
         disk: DiskPool::start(NonZeroUsize::new(2).unwrap(), Threads::System).unwrap(),
         request_bytes_max: 1 << 20,
+        is_for_brokers: false,
         stall_timeout,
     })
 }

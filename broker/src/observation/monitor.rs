@@ -17,6 +17,7 @@ use tokio::runtime::Handle;
 use super::Observed;
 use crate::{
     api::context::Services,
+    network::Network,
     telemetry::{
         health::{Readiness, Stage},
         stall::{QueueSample, SAMPLE_INTERVAL},
@@ -38,10 +39,17 @@ const PRODUCE: StallCause = StallCause {
               followers, and the network between them",
 };
 
+const REQUEST_MEMORY: StallCause = StallCause {
+    reason: "RequestMemoryExhausted",
+    message: "produce requests wait for memory, and none gets any. Look for slow producers with \
+              large requests, or raise queued.max.request.bytes",
+};
+
 /// The watchdog of a broker. A queue comes before the queues that its stall would hold up, so that
 /// the first stall of a report is the most likely cause.
 pub(crate) fn watchdog(
     services: &Arc<Services>,
+    network: &Arc<Network>,
     readiness: &Arc<Readiness>,
     runtime: &Handle,
 ) -> Arc<Watchdog> {
@@ -57,6 +65,8 @@ pub(crate) fn watchdog(
         Stage::Starting(_) | Stage::Stopping => QueueSample::default(),
     });
     watchdog.watch(PRODUCE, produces(Arc::clone(services)));
+    let network = Arc::clone(network);
+    watchdog.watch(REQUEST_MEMORY, move || network.produce_queue());
     Arc::new(watchdog)
 }
 

@@ -1,4 +1,4 @@
-//! Makes glibc's allocator return free memory to the system. With another C library it does nothing.
+//! Makes glibc's allocator return free memory to the system. Other C libraries are left alone.
 //!
 //! glibc keeps every freed page that lies below a live allocation, so a process stays as large as
 //! its last burst; the test below measures that. This crate has the only `unsafe` block of the
