@@ -12,6 +12,7 @@ use crate::{life::Machines, machine::Surroundings};
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// Writes and reads until `is_over`.
+#[allow(clippy::needless_for_each)]
 pub(crate) async fn run(
     client: u64,
     machines: Machines,

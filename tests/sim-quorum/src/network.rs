@@ -128,6 +128,7 @@ impl Network {
     }
 
     /// Waits for the delay of a message. Returns `None` if the message is lost.
+    #[allow(clippy::duration_suboptimal_units)]
     async fn travel(&self, from: i32, to: i32) -> Option<()> {
         match self.fate(from, to) {
             Fate::Arrives(delay) => {
