@@ -5,6 +5,7 @@
 //!
 //! If a response does not come in time, the whole connection is closed. Responses come in order, so
 //! the next ones would not come either, and a late response could be taken for another one.
+//! Between brokers, a time limit measures silence: it begins again whenever bytes move.
 //!
 //! After a response with a throttle time, no request is written until that time is over, and the
 //! time limits of waiting requests begin again at its end (KIP-219).
@@ -20,27 +21,26 @@ use std::{
 
 use bytes::Bytes;
 use odradek_protocol::{
-    Decoder, EncodeError, ErrorCode, Message, RequestHeader, ResponseHeader, frame,
-    request::Request,
+    Decoder, EncodeError, Message, RequestHeader, ResponseHeader, frame, request::Request,
 };
 use parking_lot::Mutex;
 use tokio::{
     io::{AsyncRead, AsyncWrite, AsyncWriteExt},
-    net::TcpStream,
     sync::{mpsc, oneshot},
-    time::{Instant, sleep_until, timeout, timeout_at},
+    time::{Instant, sleep_until, timeout_at},
 };
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use crate::{
     address::Address,
-    dial::{dial, encrypt},
-    error::{CallError, ConnectError, Lost},
+    budget::{Account, ResponseBudget},
+    error::{CallError, Lost},
     frames::FrameReader,
     in_flight::{InFlight, Waiter},
     network::Network,
-    security::{Security, log_in},
-    versions::{Expected, ServedVersions, negotiate},
+    security::Security,
+    versions::{Expected, ServedVersions},
+    watchdog::{Activity, Watchdog},
 };
 
 /// The most requests that are queued for the writer. Senders wait while the queue is full.
@@ -108,8 +108,8 @@ struct Shared {
     address: Address,
     client_id: String,
     request_timeout: Duration,
-    /// False between brokers, where the throttle time of a fetch applies to single partitions.
-    obeys_throttle_time: bool,
+    /// Between brokers, the throttle time of a fetch applies to single partitions.
+    between_brokers: bool,
     versions: ServedVersions,
     outgoing: mpsc::Sender<Outgoing>,
     in_flight: Arc<InFlight>,
@@ -161,115 +161,12 @@ pub struct PendingAnswer<R> {
 }
 
 impl Connection {
-    /// Connects to a broker and asks for its API versions.
-    pub async fn open(
-        address: &Address,
-        options: &ConnectionOptions,
-    ) -> Result<Self, ConnectError> {
-        match &options.network {
-            Network::System => {
-                let stream = dial(address, options.connect_timeout).await?;
-                let Some(tls) = &options.security.tls else {
-                    return Self::introduce(stream, TcpStream::into_split, address, options).await;
-                };
-                let encrypting = encrypt(Arc::clone(tls), &address.host, stream);
-                let encrypted = match timeout(options.connect_timeout, encrypting).await {
-                    Ok(encrypted) => encrypted
-                        .map_err(|error| ConnectError::of_handshake(address, error.into()))?,
-                    Err(_) => {
-                        return Err(ConnectError::TimedOut {
-                            address: address.clone(),
-                            after: options.connect_timeout,
-                        });
-                    }
-                };
-                Self::introduce(encrypted, tokio::io::split, address, options).await
-            }
-            #[cfg(feature = "simulation")]
-            Network::Simulated(network) => {
-                let dialled = crate::network::dial(&**network, address, options.connect_timeout);
-                Self::introduce(dialled.await?, tokio::io::split, address, options).await
-            }
-        }
-    }
-
-    /// Asks the broker for its API versions, and logs in. `split` splits the stream into a reader
-    /// and a writer.
-    async fn introduce<S, R, W>(
-        stream: S,
-        split: impl FnOnce(S) -> (R, W),
-        address: &Address,
-        options: &ConnectionOptions,
-    ) -> Result<Self, ConnectError>
-    where
-        S: AsyncRead + AsyncWrite + Unpin,
-        R: AsyncRead + Send + Unpin + 'static,
-        W: AsyncWrite + Send + Unpin + 'static,
-    {
-        let mut reader = FrameReader::new(stream, options.answer_bytes_max);
-        let handshake = timeout(
-            options.connect_timeout,
-            negotiate(&mut reader, &options.client_id, options.expected.as_ref()),
-        );
-        let versions = match handshake.await {
-            Ok(Err(Lost::Refused(ErrorCode::RebootstrapRequired))) => {
-                return Err(ConnectError::Misrouted {
-                    address: address.clone(),
-                });
-            }
-            Ok(negotiated) => {
-                negotiated.map_err(|reason| ConnectError::of_handshake(address, reason))?
-            }
-            Err(_) => {
-                return Err(ConnectError::TimedOut {
-                    address: address.clone(),
-                    after: options.connect_timeout,
-                });
-            }
-        };
-        let usable_until = Self::log_in(&mut reader, address, options, &versions).await?;
-        let versions = if options.between_brokers {
-            versions.with_those_between_brokers()
-        } else {
-            versions
-        };
-        let halves = reader.map_stream(split);
-        Ok(Self::start(
-            address,
-            options,
-            (versions, usable_until),
-            halves,
-        ))
-    }
-
-    /// Logs in, if the options have a login. Returns the time at which the login must be renewed.
-    async fn log_in<S: AsyncRead + AsyncWrite + Unpin>(
-        reader: &mut FrameReader<S>,
-        address: &Address,
-        options: &ConnectionOptions,
-        versions: &ServedVersions,
-    ) -> Result<Option<Instant>, ConnectError> {
-        let Some(login) = &options.security.login else {
-            return Ok(None);
-        };
-        let logging_in = log_in(login, reader, &options.client_id, versions);
-        match timeout(options.connect_timeout, logging_in).await {
-            Ok(logged_in) => logged_in.map_err(|source| ConnectError::Login {
-                address: address.clone(),
-                source,
-            }),
-            Err(_) => Err(ConnectError::TimedOut {
-                address: address.clone(),
-                after: options.connect_timeout,
-            }),
-        }
-    }
-
-    fn start<R, W>(
+    pub(crate) fn start<R, W>(
         address: &Address,
         options: &ConnectionOptions,
         (versions, usable_until): (ServedVersions, Option<Instant>),
         (reader, writer): (FrameReader<R>, W),
+        budget: Option<&Arc<ResponseBudget>>,
     ) -> Self
     where
         R: AsyncRead + Send + Unpin + 'static,
@@ -281,13 +178,19 @@ impl Connection {
         let spare = Arc::<SpareBuffer>::default();
         let sent = (queue, Arc::clone(&spare));
         tokio::spawn(write(writer, sent, Arc::clone(&in_flight), closed.clone()));
-        tokio::spawn(read(reader, Arc::clone(&in_flight), closed.clone()));
+        let account = budget.map(Account::open);
+        tokio::spawn(read(
+            reader,
+            account,
+            Arc::clone(&in_flight),
+            closed.clone(),
+        ));
         Self {
             shared: Arc::new(Shared {
                 address: address.clone(),
                 client_id: options.client_id.clone(),
                 request_timeout: options.request_timeout,
-                obeys_throttle_time: !options.between_brokers,
+                between_brokers: options.between_brokers,
                 versions,
                 outgoing,
                 in_flight,
@@ -334,6 +237,26 @@ impl Connection {
     /// Closes the connection for all clones. Requests in flight fail.
     pub fn close(&self) {
         self.lose(Lost::ClosedHere);
+    }
+
+    /// Starts a [`Watchdog`], which ends with the connection. `ask` must not use this connection.
+    pub fn watch<F>(&self, watchdog: Watchdog, ask: impl Fn() -> F + Send + 'static)
+    where
+        F: Future<Output = Activity> + Send + 'static,
+    {
+        let (in_flight, closed) = (
+            Arc::clone(&self.shared.in_flight),
+            self.shared.closed.clone(),
+        );
+        tokio::spawn(async move {
+            if let Some(reason) = closed
+                .run_until_cancelled(watchdog.run(&in_flight, ask))
+                .await
+            {
+                in_flight.lose(reason);
+                closed.cancel();
+            }
+        });
     }
 
     /// Sends a request and waits for its response.
@@ -386,6 +309,7 @@ impl Connection {
         let (answer, receiver) = oneshot::channel();
         let waiter = Waiter {
             correlation_id,
+            undelivered_bytes: frame.len(),
             answer,
         };
         self.enqueue(Outgoing {
@@ -478,7 +402,7 @@ impl<R: Message> PendingAnswer<R> {
             connection.lose(Lost::Decode(error));
             connection.lost_error()
         })?;
-        if connection.shared.obeys_throttle_time
+        if !connection.shared.between_brokers
             && let Some(time_ms @ 1..) = response.throttle_time_ms_mut().copied()
         {
             let until = Instant::now() + Duration::from_millis(time_ms as u64);
@@ -494,7 +418,13 @@ impl<R: Message> PendingAnswer<R> {
             if let Ok(frame) = timeout_at(since + self.after, &mut self.answer).await {
                 return frame.map_err(|_| connection.lost_error());
             }
-            match connection.shared.in_flight.throttled_until() {
+            let in_flight = &connection.shared.in_flight;
+            let restart = if connection.shared.between_brokers {
+                in_flight.silent_since()
+            } else {
+                in_flight.throttled_until()
+            };
+            match restart {
                 Some(until) if since < until => since = until,
                 _ => break,
             }
@@ -525,7 +455,13 @@ async fn write(
             if let Some(waiter) = outgoing.waiter {
                 in_flight.push(waiter);
             }
-            stream.write_all(&outgoing.frame).await?;
+            let mut rest = outgoing.frame.as_slice();
+            while !rest.is_empty() {
+                if stream.write_buf(&mut rest).await? == 0 {
+                    return Err(std::io::ErrorKind::WriteZero.into());
+                }
+                in_flight.note_write();
+            }
             // TLS may keep some bytes in its buffer.
             stream.flush().await?;
             spare.put(outgoing.frame);
@@ -547,12 +483,16 @@ async fn write(
 /// Reads responses and passes them to the waiters, until the connection is lost.
 async fn read(
     mut reader: FrameReader<impl AsyncRead + Unpin>,
+    mut account: Option<Account>,
     in_flight: Arc<InFlight>,
     closed: CancellationToken,
 ) {
     let reading = async {
         loop {
-            let frame = reader.next().await?;
+            let frame = match &mut account {
+                Some(account) => account.read(&mut reader, &in_flight).await?,
+                None => reader.next_with(|| in_flight.note_read()).await?,
+            };
             // The correlation id comes first in every version of the header.
             let correlation_id = Decoder::new(&frame).read_i32()?;
             in_flight.answer(correlation_id, frame)?;

@@ -2,7 +2,7 @@
 //! A scripted broker on a socket of its own answers as each test needs.
 
 use odradek_protocol::{
-    ApiKey, Decoder, RequestHeader, VersionRange,
+    ApiKey, Decoder, ErrorCode, RequestHeader, VersionRange,
     frame::encode_response,
     messages::{
         api_versions::{ApiVersion, ApiVersionsResponse},
@@ -12,10 +12,12 @@ use odradek_protocol::{
 };
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpListener,
+    net::{TcpListener, TcpStream},
+    time::timeout,
 };
 
 use super::*;
+use crate::error::ConnectError;
 
 /// The broker's end of the one connection that is made to it.
 struct Peer {

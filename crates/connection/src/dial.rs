@@ -29,6 +29,22 @@ pub(crate) async fn dial(address: &Address, timeout: Duration) -> Result<TcpStre
             .map_err(|_| timed_out())?
             .map_err(resolve_error)?
             .collect();
+    let left = deadline.saturating_duration_since(Instant::now());
+    connect(address, &found, left)
+        .await
+        .map_err(|error| match error {
+            ConnectError::TimedOut { .. } => timed_out(),
+            error => error,
+        })
+}
+
+/// Like [`dial`], for a name that is resolved already.
+pub(crate) async fn connect(
+    address: &Address,
+    found: &[SocketAddr],
+    timeout: Duration,
+) -> Result<TcpStream, ConnectError> {
+    let deadline = Instant::now() + timeout;
     let mut last = None;
     for (index, candidate) in found.iter().enumerate() {
         let left = deadline.saturating_duration_since(Instant::now());
@@ -50,12 +66,17 @@ pub(crate) async fn dial(address: &Address, timeout: Duration) -> Result<TcpStre
                     source,
                 });
             }
-            Err(_) => last = Some(timed_out()),
+            Err(_) => {
+                last = Some(ConnectError::TimedOut {
+                    address: address.clone(),
+                    after: timeout,
+                });
+            }
         }
     }
-    Err(last.unwrap_or_else(|| {
-        let message = "the name has no address";
-        resolve_error(io::Error::new(io::ErrorKind::NotFound, message))
+    Err(last.unwrap_or_else(|| ConnectError::Resolve {
+        address: address.clone(),
+        source: io::Error::new(io::ErrorKind::NotFound, "the name has no address"),
     }))
 }
 

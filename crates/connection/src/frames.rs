@@ -1,7 +1,7 @@
 //! Reads whole frames from a stream of bytes.
 //!
 //! **Invariant:** the memory is at most twice the bytes that have arrived. It does not depend on
-//! the declared length.
+//! the declared length, unless the caller reserves that length.
 
 use std::{future::poll_fn, io, pin::pin};
 
@@ -12,7 +12,7 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 use crate::error::Lost;
 
 /// The buffer grows by at least this many bytes.
-const READ_BYTES_MIN: usize = 16 * 1024;
+pub(crate) const READ_BYTES_MIN: usize = 16 * 1024;
 
 /// Reads frames, one after the other.
 #[derive(Debug)]
@@ -36,6 +36,11 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
     ///
     /// Cancellation safe: bytes that were read are kept for the next call.
     pub(crate) async fn next(&mut self) -> Result<Bytes, Lost> {
+        self.next_with(|| {}).await
+    }
+
+    /// Like [`Self::next`], and calls `progress` whenever bytes have arrived.
+    pub(crate) async fn next_with(&mut self, progress: impl Fn()) -> Result<Bytes, Lost> {
         loop {
             let wanted = match self.arrived.first_chunk::<LENGTH_PREFIX_LEN>() {
                 Some(prefix) => {
@@ -56,7 +61,36 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
             if self.read().await? == 0 {
                 return Err(Lost::ClosedByPeer);
             }
+            progress();
         }
+    }
+
+    /// Waits for the length of the next frame. Cancellation safe.
+    pub(crate) async fn next_len(&mut self) -> Result<usize, Lost> {
+        loop {
+            if let Some(prefix) = self.arrived.first_chunk::<LENGTH_PREFIX_LEN>() {
+                return Ok(frame::frame_len(*prefix, self.frame_bytes_max)?);
+            }
+            self.reserve(0);
+            if self.read().await? == 0 {
+                return Err(Lost::ClosedByPeer);
+            }
+        }
+    }
+
+    /// Makes room for a frame of `len` bytes with one allocation.
+    pub(crate) fn reserve(&mut self, len: usize) {
+        if self.arrived.capacity() < LENGTH_PREFIX_LEN + len {
+            self.reallocate(len);
+        }
+    }
+
+    /// Replaces the buffer by one for a frame of `len` bytes. The old buffer is freed with its
+    /// last frame.
+    pub(crate) fn reallocate(&mut self, len: usize) {
+        let mut buffer = BytesMut::with_capacity(len + READ_BYTES_MIN);
+        buffer.extend_from_slice(&self.arrived);
+        self.arrived = buffer;
     }
 
     /// Reads once. A new frame gets the memory of the earlier ones, if they are dropped by then.

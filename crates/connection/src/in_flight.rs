@@ -3,18 +3,30 @@
 //! A broker answers the requests of one connection in order, so a queue is enough. The correlation
 //! id only checks this.
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, time::Duration};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use tokio::{sync::oneshot, time::Instant};
+use tokio::{
+    sync::{Notify, oneshot},
+    time::Instant,
+};
 
 use crate::error::Lost;
+
+/// The buffers of kernels and proxies take up to this much of a request at once. The sender sees no
+/// progress while they drain.
+const BUFFERED_BYTES_MAX: usize = 4 << 20;
+
+/// The slowest rate at which these buffers are assumed to drain.
+const DRAINED_BYTES_PER_MS: usize = 64;
 
 /// A caller that waits for a response.
 #[derive(Debug)]
 pub(crate) struct Waiter {
     pub(crate) correlation_id: i32,
+    /// The bytes of the request that may not have reached the broker yet.
+    pub(crate) undelivered_bytes: usize,
     /// Receives the whole response frame. It is dropped when the connection is lost.
     pub(crate) answer: oneshot::Sender<Bytes>,
 }
@@ -23,6 +35,7 @@ pub(crate) struct Waiter {
 #[derive(Debug, Default)]
 pub(crate) struct InFlight {
     state: Mutex<State>,
+    pushed: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -32,6 +45,9 @@ struct State {
     lost: Option<Lost>,
     /// The end of the last throttle time that the broker has reported.
     throttled_until: Option<Instant>,
+    /// When bytes of the oldest request or of a response last moved. `None` while this side does
+    /// not read.
+    progress_at: Option<Instant>,
 }
 
 impl InFlight {
@@ -39,7 +55,59 @@ impl InFlight {
     pub(crate) fn push(&self, waiter: Waiter) {
         let mut state = self.state.lock();
         if state.lost.is_none() {
+            if state.waiting.is_empty() {
+                state.progress_at = Some(Instant::now());
+            }
             state.waiting.push_back(waiter);
+            self.pushed.notify_one();
+        }
+    }
+
+    /// Notes that the socket has taken bytes. Later requests prove nothing: they only fill the
+    /// buffer of a dead connection.
+    pub(crate) fn note_write(&self) {
+        let mut state = self.state.lock();
+        if state.waiting.len() == 1 {
+            state.progress_at = state.progress_at.map(|_| Instant::now());
+        }
+    }
+
+    /// Notes that bytes of a response have arrived.
+    pub(crate) fn note_read(&self) {
+        let mut state = self.state.lock();
+        state.progress_at = Some(Instant::now());
+        if let Some(oldest) = state.waiting.front_mut() {
+            oldest.undelivered_bytes = 0;
+        }
+    }
+
+    /// Notes that this side stops reading, until [`Self::note_read`].
+    pub(crate) fn pause(&self) {
+        self.state.lock().progress_at = None;
+    }
+
+    /// Since when the broker owes bytes and sends none. The time may be in the future. `None` if
+    /// no request waits.
+    pub(crate) fn silent_since(&self) -> Option<Instant> {
+        let state = self.state.lock();
+        let buffered = state
+            .waiting
+            .front()?
+            .undelivered_bytes
+            .min(BUFFERED_BYTES_MAX);
+        let draining = Duration::from_millis((buffered / DRAINED_BYTES_PER_MS) as u64);
+        Some(state.progress_at.unwrap_or_else(Instant::now) + draining)
+    }
+
+    /// Waits until the broker has been silent for `time`, and returns since when. May be cancelled.
+    pub(crate) async fn silent_for(&self, time: Duration) -> Instant {
+        loop {
+            let now = Instant::now();
+            match self.silent_since() {
+                Some(since) if since + time <= now => return since,
+                Some(since) => tokio::time::sleep_until(since.min(now) + time).await,
+                None => self.pushed.notified().await,
+            }
         }
     }
 
@@ -92,6 +160,7 @@ mod tests {
         let (answer, receiver) = oneshot::channel();
         let waiter = Waiter {
             correlation_id,
+            undelivered_bytes: 0,
             answer,
         };
         (waiter, receiver)

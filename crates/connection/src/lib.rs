@@ -6,9 +6,12 @@
 //! - `dial`: resolves the host name for each connection, and connects
 //! - [`security`]: encryption and login; [`login`]: the `sasl.*` keys; [`oauth`]: tokens
 //! - `frames`: reads whole frames from a stream of bytes
-//! - [`versions`]: the handshake, and the API versions that both sides support
+//! - [`versions`]: the API versions that both sides support
+//! - `handshake`: opens a connection with the steps above
 //! - [`connection`]: sends requests on one socket, and gives each its response
 //! - `in_flight`: the queue of requests that wait for a response
+//! - [`budget`]: one memory limit for the responses of several connections
+//! - [`watchdog`]: closes a connection whose packets are dropped
 //! - [`error`]: the errors
 //! - [`http`]: single HTTP requests, to admin ports and identity providers
 //!
@@ -19,6 +22,7 @@
 //! The crates that use this one choose the broker and know the meaning of a request.
 
 pub mod address;
+pub mod budget;
 pub mod connection;
 pub mod error;
 pub mod http;
@@ -27,10 +31,14 @@ pub mod network;
 pub mod oauth;
 pub mod security;
 pub mod versions;
+pub mod watchdog;
 
 mod dial;
 mod frames;
+mod handshake;
 mod in_flight;
+#[cfg(test)]
+mod silence_tests;
 
 pub use address::Address;
 pub use connection::{Connection, ConnectionOptions, PendingAnswer};
