@@ -38,6 +38,8 @@ struct State {
     contact: Option<Instant>,
     /// The time of the last vote, and how long its election may take. A leader's message ends it.
     election: Option<(Instant, Duration)>,
+    /// This voter has resigned, and is no candidate before this time.
+    abstains_until: Option<Instant>,
     /// The number of [`Writing`] values.
     writing: usize,
 }
@@ -97,6 +99,11 @@ impl Patience {
         self.state.lock().election = Some((Instant::now(), time));
     }
 
+    /// Keeps this voter from starting an election for `time`. It still votes.
+    pub(crate) fn abstain(&self, time: Duration) {
+        self.state.lock().abstains_until = Some(Instant::now() + time);
+    }
+
     /// Notes that this voter has accepted a message from a leader.
     pub(crate) fn note_leader(&self) {
         let mut state = self.state.lock();
@@ -135,7 +142,7 @@ impl Patience {
         let for_election = state
             .election
             .map(|(at, time)| at + time + time.mul_f64(share));
-        let end = for_leader.max(for_election);
+        let end = for_leader.max(for_election).max(state.abstains_until);
         end.map_or(Duration::ZERO, |end| {
             end.saturating_duration_since(Instant::now())
         })

@@ -51,6 +51,9 @@ const LATE_RESULT_MAX: Duration = Duration::from_secs(2);
 /// A leader that stops waits at most this long for another voter to take over.
 const HAND_OVER_TIME_MAX: Duration = Duration::from_millis(500);
 
+/// A leader that has resigned leaves the elections to the other voters for this time.
+const ABSTENTION: Duration = Duration::from_secs(5);
+
 /// A running voter. Clones are the same voter.
 #[derive(Clone)]
 pub struct Quorum {
@@ -309,6 +312,13 @@ impl Quorum {
         };
         // If this were interrupted, this voter could never lead again. So it is always completed.
         self.to_its_end(transfer).await;
+    }
+
+    /// Like [`Self::transfer_leadership`], for a leader that is unfit. If the transfer fails, this
+    /// voter is no candidate in the election that follows.
+    pub async fn resign(&self, to: ReplicaKey) {
+        self.shared.view.patience.abstain(ABSTENTION);
+        self.transfer_leadership(Some(to)).await;
     }
 
     /// Hands over if this voter leads other voters, and closes the log. Blocks until it is closed.

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::{
-    Lane, PeerRequest, PeerResponse, Quorum, ReplicaKey, Transport, TransportError,
+    Lane, PeerMessage, PeerRequest, PeerResponse, Quorum, ReplicaKey, Transport, TransportError,
     blocking::{Blocking, Delays},
     quorum::open,
     test_support::{Lines, config, disk, key, members, payloads},
@@ -30,6 +30,7 @@ struct State {
     /// Calls from and to this voter fail, after this time.
     gone: Option<(ReplicaKey, Duration)>,
     draws: u64,
+    time_per_byte: Duration,
 }
 
 impl World {
@@ -105,6 +106,8 @@ impl World {
 }
 
 impl Transport for World {
+    const DETECTS_SILENCE: bool = true;
+
     async fn send(
         &self,
         _address: &Bytes,
@@ -118,6 +121,13 @@ impl Transport for World {
             return Err(TransportError::Unreachable { to, source });
         }
         let receiver = self.0.lock().voters[&to].clone();
+        if let PeerMessage::AppendEntries { entries, .. } = &request.message {
+            let bytes: usize = entries.iter().map(|it| it.payload.len()).sum();
+            let time = self.0.lock().time_per_byte * bytes as u32;
+            if !time.is_zero() {
+                sleep(time).await;
+            }
+        }
         let one_way = self.draw(|it| &it.round_trip_ms) / 2;
         sleep(one_way).await;
         let answer = receiver.handle(request).await;
@@ -189,4 +199,36 @@ async fn a_leader_that_is_cut_off_cannot_confirm_its_epoch() {
     world.cut_off(&leader, Duration::MAX);
     assert_eq!(leader.view().active_epoch(), Some(epoch));
     leader.proposer().confirm(epoch).await.unwrap_err();
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_entry_is_committed_although_its_transfer_takes_twenty_seconds() {
+    let _errors = ErrorCheck::begin();
+    let world = World::start(FAST_MS).await;
+    let (leader, epoch) = world.commit().await;
+    world.0.lock().time_per_byte = Duration::from_micros(200);
+    let proposed = leader
+        .proposer()
+        .propose(vec!["x".repeat(100_000).into()], epoch);
+    timeout(Duration::from_secs(25), proposed)
+        .await
+        .unwrap()
+        .unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_leader_that_resigns_is_not_elected_again_if_the_transfer_fails() {
+    let _errors = ErrorCheck::begin();
+    let world = World::start(FAST_MS).await;
+    let (leader, _) = world.commit().await;
+    sleep(Duration::from_secs(1)).await;
+    let me = leader.view().me();
+    let successor = world
+        .voters()
+        .into_iter()
+        .find(|it| it.view().me() != me)
+        .unwrap();
+    world.cut_off(&successor, Duration::ZERO);
+    leader.resign(successor.view().me()).await;
+    assert_ne!(world.commit().await.0.view().me(), me);
 }

@@ -45,6 +45,10 @@ pub enum TransportError {
 /// Called on the quorum's own runtime, with several calls at the same time. The quorum drops a call
 /// after a time limit. Then the transport must not use a late answer for a later message.
 pub trait Transport: Send + Sync + 'static {
+    /// Whether a call fails by itself when its bytes stop moving. Then a large message may take
+    /// any time.
+    const DETECTS_SILENCE: bool = false;
+
     /// Sends `request` to the voter `request.to` and returns its response. `address` may
     /// change between two calls for the same voter.
     fn send(

@@ -36,7 +36,7 @@ pub struct QuorumView {
     /// This voter does not act as a leader in epochs up to this one. It has asked another voter to
     /// take over, and that voter does not wait for the end of the lease.
     given_up: Arc<AtomicU64>,
-    patience: Patience,
+    pub(crate) patience: Patience,
 }
 
 /// A hand-over in progress. While it exists, this voter does not act as a leader in any epoch. If

@@ -7,6 +7,7 @@
 
 use std::{
     future::Future,
+    pin::pin,
     sync::{Arc, OnceLock},
     time::Duration,
 };
@@ -45,7 +46,11 @@ use crate::{
 /// receiver's disk.
 const CALL_TIME_MAX: Duration = Duration::from_millis(500);
 
-/// The slowest accepted connection, in bytes per millisecond.
+/// The time of a larger message depends on the bandwidth.
+const SMALL_BYTES_MAX: usize = 16 << 10;
+
+/// The slowest accepted connection of a transport that cannot detect silence, in bytes per
+/// millisecond.
 const BYTES_PER_MS_MIN: usize = 5_000;
 
 /// The size of one part of a snapshot, in bytes.
@@ -247,6 +252,35 @@ impl<T: Transport> Peer<T> {
         }
     }
 
+    /// Sends entries or a part of a snapshot. The receiver must process `bytes`.
+    async fn transfer(
+        &self,
+        lane: Lane,
+        message: PeerMessage,
+        bytes: usize,
+    ) -> Result<PeerResponse, Failed> {
+        if !T::DETECTS_SILENCE || bytes <= SMALL_BYTES_MAX {
+            return self.call(lane, message, time_for(bytes)).await;
+        }
+        let epoch = || {
+            self.shared
+                .metrics
+                .get()
+                .map(|it| it.borrow_watched().current_term)
+        };
+        let (address, began_in) = (self.address(), epoch());
+        let request = self.shared.request(self.to, message);
+        let mut answer = pin!(self.shared.transport.send(&address, lane, request));
+        loop {
+            match timeout(CALL_TIME_MAX, &mut answer).await {
+                Ok(Ok(PeerResponse::Refused(refusal))) => return Err(Failed::new(&refusal)),
+                Ok(answer) => return answer.map_err(|error| Failed::new(&error)),
+                Err(_) if address == self.address() && began_in == epoch() => {}
+                Err(elapsed) => return Err(Failed::new(&elapsed)),
+            }
+        }
+    }
+
     /// `None` if the voter is gone, silent or not ready.
     pub(crate) async fn ask_for_pre_vote(&self, candidacy: Candidacy) -> Option<PeerResponse> {
         let message = PeerMessage::RequestPreVote(candidacy);
@@ -306,12 +340,12 @@ impl<T: Transport> Peer<T> {
             } else {
                 0
             };
-            let time_max = time_for(chunk.data.len() + work);
+            let bytes = chunk.data.len() + work;
             let message = PeerMessage::InstallSnapshot {
                 vote: vote_from_raft(&vote),
                 chunk,
             };
-            match self.call(Lane::Snapshot, message, time_max).await? {
+            match self.transfer(Lane::Snapshot, message, bytes).await? {
                 PeerResponse::Received => {}
                 PeerResponse::Installed => return Ok(SnapshotResponse::new(vote)),
                 PeerResponse::HigherVote(vote) => {
@@ -349,12 +383,13 @@ impl<T: Transport> RaftNetworkV2<TypeConfig> for Peer<T> {
             committed: rpc.leader_commit.as_ref().map(id_from_raft),
             acknowledged: self.acknowledged(rpc.vote.leader_id.term),
         };
-        let time_max = if self.replication == Lane::Heartbeat {
-            self.shared.patience.timing.heartbeat
+        let response = if self.replication == Lane::Heartbeat {
+            let time_max = self.shared.patience.timing.heartbeat;
+            self.call(Lane::Heartbeat, message, time_max).await?
         } else {
-            time_for(bytes)
+            self.transfer(self.replication, message, bytes).await?
         };
-        match self.call(self.replication, message, time_max).await? {
+        match response {
             PeerResponse::Appended => Ok(AppendEntriesResponse::Success),
             PeerResponse::AppendedUpTo(last) => {
                 Ok(AppendEntriesResponse::PartialSuccess(last.map(id_to_raft)))
