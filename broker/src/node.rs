@@ -44,8 +44,8 @@ use crate::{
     metadata::{Founders, Metadata, MetadataHandle, VoterAddresses, epoch_file, registration},
     observation::ListenerAddress,
     peer::{
-        active_controller::ActiveController, dial::Dialler, identity::PeerIdentity,
-        security::PeerSecurity, static_quorum::StaticQuorum,
+        active_controller::ActiveController, dial::Dialler, directory, identity::PeerIdentity,
+        inbound::InboundConnections, security::PeerSecurity, static_quorum::StaticQuorum,
     },
     quota::Quotas,
     replica::{self, Endpoints, Incarnation, Logs},
@@ -89,6 +89,8 @@ pub(crate) struct Node {
     static_quorum: Option<StaticQuorum>,
     replicas: Arc<replica::Manager>,
     pub(crate) heartbeats: Arc<Heartbeats>,
+    /// The memory of the replica fetchers.
+    pub(crate) fetched_bytes_max: usize,
     background: Tasks,
     /// Sends heartbeats, and receives those of other brokers. Ends after the services for clients.
     liveness: Tasks,
@@ -116,6 +118,9 @@ impl Node {
         let dialler = Dialler {
             me: identity,
             network: machine.network.clone(),
+            resolver: Arc::default(),
+            setup_timeout: config.replication.connection_setup_timeout,
+            budget: None,
             security: PeerSecurity::open(&config.peers).map_err(StartError::state(
                 "read the certificates for connections to other brokers",
             ))?,
@@ -159,6 +164,7 @@ impl Node {
             static_quorum,
             replicas,
             heartbeats: Arc::new(heartbeats),
+            fetched_bytes_max: config.memory.replica_fetchers,
             background: Tasks::default(),
             liveness: Tasks::default(),
         })
@@ -211,10 +217,11 @@ impl Node {
             authorizer.metadata_is_loaded();
         }
         let endpoints = Endpoints::over_connections(
-            self.dialler.clone(),
+            &self.dialler,
             services.config.listeners.inter_broker.clone(),
             services.metadata.watch(),
             services.metadata.quorum().clone(),
+            self.fetched_bytes_max,
         );
         let following = Arc::clone(&self.replicas).run(
             services.metadata.watch(),
@@ -222,6 +229,7 @@ impl Node {
             background.stop.clone(),
         );
         background.tracker.spawn_on(following, replication);
+        self.watch_peers();
         let tiering = Arc::clone(&services.tier).run(background.stop.clone());
         background.tracker.spawn(tiering);
         background.tracker.spawn(initial_users::add(
@@ -245,6 +253,20 @@ impl Node {
         let coordinating = Arc::clone(&services.share_states).run(background.stop.clone());
         background.tracker.spawn(coordinating);
         Ok(())
+    }
+
+    /// Keeps the addresses of other brokers at hand, and checks that their leaders can be reached.
+    fn watch_peers(&self) {
+        let (metadata, dialler) = (&self.services.metadata, &self.dialler);
+        let listener = &self.services.config.listeners.inter_broker;
+        let Tasks { tracker, stop } = &self.background;
+        let (images, quorum) = (metadata.watch(), metadata.quorum().clone());
+        let resolving =
+            directory::prefetch_names(dialler.clone(), listener.clone(), images, quorum);
+        tracker.spawn(stop.clone().run_until_cancelled_owned(resolving));
+        let probing =
+            Arc::clone(&self.heartbeats.reachability).run(dialler.clone(), listener.clone());
+        tracker.spawn(stop.clone().run_until_cancelled_owned(probing));
     }
 
     /// Starts the work of an active controller. This broker may become the controller before it has
@@ -440,6 +462,7 @@ fn start_services(
         queues: Queues::new(
             &metadata, &replicas, &disk, &states, &tier, &metrics, dialler,
         ),
+        inbound: InboundConnections::default(),
         identity: dialler.me.clone(),
         config: Arc::clone(config),
         replicas,

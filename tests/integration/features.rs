@@ -59,6 +59,7 @@ fn register(broker: &Broker, controller_port: u16, broker_id: i32, features: Vec
         directory_id,
         incarnation_id,
         purpose: peer_hello::CONTROLLER,
+        ..Default::default()
     };
     let answer: PeerHelloResponse = wire.call(0, &hello);
     assert_eq!(answer.error_code, ErrorCode::None);

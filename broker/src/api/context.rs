@@ -31,7 +31,11 @@ use crate::{
     fetch::SessionCache,
     liveness::observer::{LifeLine, Observer},
     metadata::MetadataHandle,
-    peer::{active_controller::ActiveController, identity::PeerIdentity},
+    peer::{
+        active_controller::ActiveController,
+        identity::PeerIdentity,
+        inbound::{Inbound, InboundConnections},
+    },
     quota::{Meter, Mute, Quotas},
     random::Random,
     replica::Replicas,
@@ -61,6 +65,8 @@ pub(crate) struct Services {
     pub(crate) identity: PeerIdentity,
     /// Tracks whether the other brokers are alive, while this broker is the active controller.
     pub(crate) observer: Arc<Observer>,
+    /// The connections from other brokers.
+    pub(crate) inbound: InboundConnections,
     /// Forwards client requests to the active controller.
     pub(crate) forwarding: ActiveController,
     /// The cluster's metadata, and ways to change it.
@@ -159,6 +165,8 @@ pub(crate) struct ConnectionInfo {
     pub(super) is_forwarded: bool,
     /// Set if the peer is a broker that sends its heartbeats on this connection.
     pub(crate) life_line: OnceLock<LifeLine>,
+    /// Set together with `broker`.
+    pub(super) inbound: OnceLock<Inbound>,
     /// Keeps the connection's transactional Produce requests in order.
     pub(crate) transactional_produces: Turns,
     /// The connection's batches that are in flight, or that were refused and will be retried.
@@ -194,6 +202,7 @@ impl ConnectionInfo {
             broker: OnceLock::new(),
             is_forwarded: false,
             life_line: OnceLock::new(),
+            inbound: OnceLock::new(),
             transactional_produces: Turns::default(),
             sequence_gaps: SequenceGaps::default(),
             has_waiting_request: AtomicBool::new(false),

@@ -245,7 +245,15 @@ pub(crate) fn start(
             forward::forward(&ctx, key, request.frame).await
         }));
     }
-    start_here(services, connection, request)
+    let answer = start_here(services, connection, request)?;
+    Ok(match connection.inbound.get().cloned() {
+        Some(working) => Box::pin(async move {
+            let outcome = answer.await;
+            drop(working);
+            outcome
+        }),
+        None => answer,
+    })
 }
 
 fn context(

@@ -12,6 +12,7 @@ use crate::peer::identity::PeerIdentity;
 /// Responds with this broker's identity. Remembers the peer if it belongs to the same cluster.
 pub(super) async fn handle(ctx: &RequestContext, hello: PeerHelloRequest) -> PeerHelloResponse {
     let (me, peer) = (&ctx.services.identity, PeerIdentity::of(&hello));
+    let (mut connection_id, mut is_working) = (-1, false);
     let error_code = if !authorize::may_be_broker(ctx) {
         // The authorizer has already logged the denial.
         ErrorCode::ClusterAuthorizationFailed
@@ -42,11 +43,18 @@ pub(super) async fn handle(ctx: &RequestContext, hello: PeerHelloRequest) -> Pee
             // This cannot fail: `life_line` is unset, because `broker` was unset until now.
             let _ = ctx.connection.life_line.set(line);
         }
+        let all = &ctx.services.inbound;
+        is_working = all.is_working(hello.silent_connection_id);
+        if hello.purpose != PROBE {
+            connection_id = ctx.connection.inbound.get_or_init(|| all.register()).id();
+        }
         ErrorCode::None
     };
     PeerHelloResponse {
         error_code,
         node_id: me.node_id.0,
         incarnation_id: me.incarnation_id,
+        connection_id,
+        is_working,
     }
 }

@@ -269,6 +269,10 @@ pub struct Replication {
     pub fetch_response_bytes_max: i32,
     /// `replica.fetch.backoff.ms`: the longest pause after errors.
     pub fetch_pause_max: Duration,
+    /// `num.replica.fetchers`, at least 1.
+    pub fetchers: u32,
+    /// `socket.connection.setup.timeout.ms`.
+    pub connection_setup_timeout: Duration,
     /// `replica.selector.class`: whether consumers are sent to replicas in their own rack.
     pub is_rack_aware: bool,
     /// `leader.replication.throttled.rate`.

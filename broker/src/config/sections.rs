@@ -125,6 +125,14 @@ impl Replication {
             fetch_partition_bytes_max: settings.number("replica.fetch.max.bytes"),
             fetch_response_bytes_max: settings.number("replica.fetch.response.max.bytes"),
             fetch_pause_max: settings.milliseconds("replica.fetch.backoff.ms"),
+            fetchers: settings
+                .number::<i32>("num.replica.fetchers")
+                .max(1)
+                .unsigned_abs(),
+            connection_setup_timeout: {
+                let time_ms: i64 = settings.number("socket.connection.setup.timeout.ms");
+                Duration::from_millis(time_ms.clamp(100, i32::MAX.into()).unsigned_abs())
+            },
             is_rack_aware: settings.text("replica.selector.class").is_some(),
             sent_bytes_per_second_max: settings.number("leader.replication.throttled.rate"),
             received_bytes_per_second_max: settings.number("follower.replication.throttled.rate"),

@@ -333,6 +333,11 @@ async fn look(
     if let Err(code) = reading.find(partition, wanted, reader, pool).await {
         return Reading::error(code);
     }
+    if reading.starved
+        && let Reader::Follower(follower) = reader
+    {
+        partition.held_back(follower);
+    }
     if is_far_behind {
         partition.sends(reading.len());
     }

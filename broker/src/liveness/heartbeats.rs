@@ -22,6 +22,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     observer::{Heartbeat, Observer, Standing, Wish},
+    reachability::{Reachability, Report},
     times,
 };
 use crate::{
@@ -80,6 +81,7 @@ pub(crate) struct Heartbeats {
     /// The controller in this process.
     observer: Arc<Observer>,
     replicas: Arc<Replicas>,
+    pub(crate) reachability: Arc<Reachability>,
     /// Whether this broker's logs can still be written.
     health: Arc<DirHealth>,
     interval: Duration,
@@ -104,6 +106,7 @@ impl Heartbeats {
         let quorum = metadata.quorum().clone();
         Self {
             me: dialler.me.clone(),
+            reachability: Arc::new(Reachability::new(metadata.clone(), Arc::clone(&replicas))),
             controller: ActiveController::new(
                 dialler,
                 quorum,
@@ -255,6 +258,7 @@ impl Heartbeats {
             broker_epoch: me.broker_epoch,
             acted_index,
             busy: self.replicas.busy(BUSY_PARTITIONS_MAX),
+            reachability: self.reachability.report(),
             wants: match wants {
                 Wish::Serve if self.health.offline().is_some() && !is_needed(&image, me.id) => {
                     Wish::BeFenced
@@ -311,6 +315,8 @@ fn to_wire(beat: Heartbeat, time_ms: i64) -> BrokerHeartbeatRequest {
         want_fence: beat.wants == Wish::BeFenced,
         want_shut_down: beat.wants == Wish::Stop,
         time_ms,
+        unreachable_brokers: BrokerId::list_to_wire(&beat.reachability.unreachable),
+        is_responsive: beat.reachability.is_responsive,
         ..Default::default()
     }
 }
@@ -321,6 +327,15 @@ pub(crate) fn from_wire(request: &BrokerHeartbeatRequest) -> Heartbeat {
     Heartbeat {
         busy: busy.map(|it| (it.topic_id, it.partition)).collect(),
         broker: BrokerId(request.broker_id),
+        reachability: Report {
+            unreachable: request
+                .unreachable_brokers
+                .iter()
+                .copied()
+                .map(BrokerId)
+                .collect(),
+            is_responsive: request.is_responsive,
+        },
         broker_epoch: request.broker_epoch.max(0).cast_unsigned(),
         acted_index: request.current_metadata_offset.max(0).cast_unsigned(),
         wants: match (request.want_shut_down, request.want_fence) {

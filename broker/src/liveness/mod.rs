@@ -4,6 +4,10 @@
 //! - [`observer`]: on the active controller: unfences live brokers, and fences dead ones.
 //! - [`sessions`]: each broker's last heartbeat, and the session timeouts.
 //! - [`probe`]: checks whether a broker is still alive after its connection broke.
+//! - [`isolation`]: finds out whether brokers are silent because they cannot reach the controller.
+//! - [`reachability`]: on every broker: finds the leaders that this broker cannot reach.
+//! - [`leaders`]: on the active controller: replaces such leaders, and restores preferred ones.
+//! - [`probation`]: how long a broker must serve before its leaders return.
 //! - [`predecessor`]: keeps the copy of a data folder from replacing a living broker.
 //! - [`times`]: lets the brokers compare their clocks.
 //! - [`removals`]: on the active controller: removes brokers permanently.
@@ -15,9 +19,13 @@
 //! record is lost: other brokers refuse its requests because of the new leader epochs.
 
 pub(crate) mod heartbeats;
+mod isolation;
+mod leaders;
 pub(crate) mod observer;
 mod predecessor;
+mod probation;
 mod probe;
+mod reachability;
 pub(crate) mod removals;
 mod sessions;
 pub(crate) mod times;

@@ -30,14 +30,17 @@ use parking_lot::Mutex;
 use tokio::{
     sync::Notify,
     task::JoinSet,
-    time::{Instant, Interval, MissedTickBehavior, interval, interval_at, sleep, timeout},
+    time::{Instant, MissedTickBehavior, interval, sleep, timeout},
 };
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use super::{
+    isolation::Isolation,
+    leaders::Leaders,
     predecessor::LastProcess,
     probe::{Verdict, probe},
+    reachability::Report,
     sessions::{Lost, Sessions},
 };
 use crate::{
@@ -65,6 +68,8 @@ pub(crate) struct Observer {
     /// The busy partitions in the last heartbeat of each broker.
     busy: Mutex<BTreeMap<BrokerId, Vec<(Uuid, i32)>>>,
     life_lines: Arc<LifeLines>,
+    isolation: Isolation,
+    leaders: Leaders,
 }
 
 /// Tells the active controller that a broker is alive, and which state it requests.
@@ -78,6 +83,7 @@ pub(crate) struct Heartbeat {
     pub(crate) wants: Wish,
     /// Partitions that recently received records on that broker, by topic id and index.
     pub(crate) busy: Vec<(Uuid, i32)>,
+    pub(crate) reachability: Report,
 }
 
 /// The state that a broker asks for in its heartbeat.
@@ -173,6 +179,8 @@ impl Observer {
         Self {
             dialler,
             listener,
+            isolation: Isolation::new(metadata.clone(), &config),
+            leaders: Leaders::new(metadata.clone(), config.clone()),
             metadata,
             sessions: Mutex::new(Sessions::new(config.session_timeout, LOOK_INTERVAL, 0, now)),
             config,
@@ -213,6 +221,7 @@ impl Observer {
                 .lock()
                 .heard(id, epoch, AppliedIndex(beat.acted_index));
             self.busy.lock().insert(id, beat.busy);
+            self.leaders.note(id, beat.reachability);
         }
         let may_serve = is_reached && epoch <= beat.acted_index;
         let change = match beat.wants {
@@ -310,7 +319,7 @@ impl Observer {
         let last = LastProcess {
             registered,
             address,
-            voter_address: voter.and_then(|it| str::from_utf8(&it.address).ok()?.parse().ok()),
+            voter_address: voter.and_then(directory::address_of_member),
             is_connected,
             was_just_heard: self.sessions.lock().was_heard_within(id, lately),
         };
@@ -376,6 +385,7 @@ impl Observer {
         tokio::select! {
             () = stop.cancelled() => {}
             () = self.observe() => {}
+            () = self.leaders.count_failures() => {}
         }
     }
 
@@ -404,12 +414,17 @@ impl Observer {
                 tracing::debug!(%error, "could not review the partitions");
             }
         });
-        let restores = self.config.preferred_leaders_interval;
-        let mut restores = restores.map(|every| interval_at(Instant::now() + every, every));
-        if let Some(restores) = &mut restores {
-            restores.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        }
-        let mut serving = self.serving();
+        let is_applied = |index| self.heard().iter().all(|it| index <= it.acted_index);
+        tokio::join!(
+            self.fence_the_dead(probes),
+            self.isolation
+                .probe_overdue(&self.sessions, &self.dialler, &self.listener),
+            self.leaders.replace_unreachable(),
+            self.leaders.restore_preferred(is_applied),
+        );
+    }
+
+    async fn fence_the_dead(self: &Arc<Self>, mut probes: JoinSet<()>) {
         let mut looks = interval(LOOK_INTERVAL);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -426,28 +441,9 @@ impl Observer {
                         }
                     }
                 }
-                () = next(&mut restores) => self.restore_leaders(&mut serving).await,
                 Some(_) = probes.join_next() => {}
             }
             self.fence_lost(None).await;
-        }
-    }
-
-    /// The unfenced brokers, each with the epoch of its registration.
-    fn serving(&self) -> BTreeSet<(BrokerId, u64)> {
-        let image = self.metadata.image();
-        let unfenced = image.brokers.values().filter(|broker| !broker.fenced);
-        unfenced.map(|it| (it.id, it.broker_epoch)).collect()
-    }
-
-    /// Restores preferred leaders on the brokers that have been unfenced since the last check, and
-    /// updates `serving` for the next one. Clients may still be in reconnect backoff for a broker
-    /// that has just returned: librdkafka waits up to 10 s (ADR 0018).
-    async fn restore_leaders(&self, serving: &mut BTreeSet<(BrokerId, u64)>) {
-        let before = mem::replace(serving, self.serving());
-        let candidates = before.intersection(serving).map(|(id, _)| *id).collect();
-        if let Err(error) = self.metadata.restore_preferred_leaders(candidates).await {
-            tracing::debug!(%error, "could not restore preferred leaders");
         }
     }
 
@@ -507,7 +503,12 @@ impl Observer {
     /// Fences the dead brokers. If only the last process of `newcomer` is dead, the registration of
     /// `newcomer` fences it.
     async fn fence_lost(&self, newcomer: Option<BrokerId>) {
-        let lost = self.sessions.lock().lost();
+        let mut lost = self.sessions.lock().lost();
+        let overdue = self.sessions.lock().overdue(self.isolation.overdue_after);
+        if lost.iter().any(|it| overdue.contains(&it.broker)) {
+            let excused = self.isolation.excuse(&overdue).await;
+            lost.retain(|it| !excused.contains(&it.broker));
+        }
         if lost.iter().all(|it| Some(it.broker) == newcomer) {
             return;
         }
@@ -540,16 +541,6 @@ impl Observer {
                 tracing::warn!(%broker, "fenced a broker: {reason}");
             }
         }
-    }
-}
-
-/// Waits for the next tick, or forever if `ticks` is `None`.
-async fn next(ticks: &mut Option<Interval>) {
-    match ticks {
-        Some(ticks) => {
-            ticks.tick().await;
-        }
-        None => std::future::pending().await,
     }
 }
 

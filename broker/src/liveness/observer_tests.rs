@@ -4,7 +4,10 @@
 use std::net::TcpListener;
 
 use odradek_logged_errors::ErrorCheck;
-use odradek_metadata::records::{BrokerEndpoint, RegisterBrokerRecord};
+use odradek_metadata::{
+    decide::{create_topics::NewTopic, reassign_partitions::Reassignment},
+    records::{BrokerEndpoint, RegisterBrokerRecord},
+};
 use odradek_quorum::ReplicaKey;
 use tempfile::TempDir;
 use tokio_util::sync::DropGuard;
@@ -12,6 +15,7 @@ use tokio_util::sync::DropGuard;
 use super::*;
 use crate::metadata::{
     Metadata,
+    request::TopicSettings,
     test_support::{dialler, start_alone},
 };
 
@@ -112,4 +116,73 @@ async fn a_controller_with_a_new_disk_can_join_its_own_cluster() {
     });
     let epoch = joined.await.unwrap();
     assert_eq!(handle.image().brokers[&ME].broker_epoch, epoch);
+}
+
+#[tokio::test]
+async fn all_preferred_leaders_return_in_one_check() {
+    const PARTITIONS: i32 = 1100;
+    let _errors = ErrorCheck::begin();
+    // Brokers without an address are not probed.
+    let ids = [OTHER, BrokerId(3)];
+    let brokers = ids.map(|id| RegisterBrokerRecord {
+        endpoints: Vec::new(),
+        ..dead(id, id.0 as u128)
+    });
+    let hour = Duration::from_hours(1);
+    let controller = Controller::start(&brokers, 9 * hour).await;
+    let handle = controller.metadata.handle();
+    let topic = NewTopic {
+        name: "t".to_owned(),
+        partitions: -1,
+        replication_factor: -1,
+        assignments: (0..PARTITIONS)
+            .map(|it| (it, vec![ids[1], OTHER]))
+            .collect(),
+        ..Default::default()
+    };
+    let settings = TopicSettings {
+        default_partitions: 1,
+        default_replication_factor: 1,
+        validate_only: false,
+    };
+    handle
+        .create_topics(vec![topic], settings, Duration::ZERO)
+        .await
+        .unwrap();
+    let moves = (0..PARTITIONS).map(|partition| Reassignment {
+        topic: "t".to_owned(),
+        partition,
+        replicas: Some(ids.to_vec()),
+    });
+    handle
+        .reassign_partitions(moves.collect(), false)
+        .await
+        .unwrap();
+    let leads_all = |image: &odradek_metadata::MetadataImage, id| {
+        image
+            .topic("t")
+            .unwrap()
+            .partitions
+            .iter()
+            .all(|it| it.leader == Some(id))
+    };
+    assert!(leads_all(&handle.image(), ids[1]));
+
+    let config = Liveness {
+        preferred_leaders_interval: Some(hour),
+        ..controller.observer.config
+    };
+    let leaders = Leaders::new(handle.clone(), config);
+    let mut restoring = Box::pin(async move { leaders.restore_preferred(|_| true).await });
+    timeout(Duration::ZERO, &mut restoring).await.unwrap_err();
+    tokio::time::pause();
+    tokio::time::advance(hour).await;
+    tokio::time::resume();
+    tokio::spawn(restoring);
+    let mut images = handle.watch();
+    let restored = images.wait_for(|image| leads_all(image, OTHER));
+    timeout(Duration::from_mins(1), restored)
+        .await
+        .unwrap()
+        .unwrap();
 }

@@ -69,7 +69,7 @@ impl LastProcess<'_> {
             // The session timeout decides.
             return true;
         }
-        if !dialler.network.accepts(&self.address, ANSWER_MAX).await {
+        if !dialler.is_accepted(&self.address, ANSWER_MAX).await {
             return false;
         }
         self.is_connected

@@ -4,7 +4,10 @@
 //! stopped for a minute, no broker was silent in this minute, because nobody received heartbeats.
 //! Pure: time is an argument.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use odradek_metadata::decide::fencing::AppliedIndex;
 use odradek_protocol::BrokerId;
@@ -163,6 +166,14 @@ impl Sessions {
             })
         });
         lost.collect()
+    }
+
+    /// The brokers that have been silent for longer than `time`, and are not known as dead.
+    pub(super) fn overdue(&self, time: Duration) -> BTreeSet<BrokerId> {
+        let overdue = self.by_broker.iter().filter(|(_, it)| {
+            it.evidence != Evidence::Gone && time < self.listened.saturating_sub(it.heard_at)
+        });
+        overdue.map(|(id, _)| *id).collect()
     }
 
     /// Removes a broker. Returns whether it had a session with this epoch.

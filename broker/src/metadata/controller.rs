@@ -19,7 +19,7 @@ use odradek_metadata::{
         create_topics::{self, CreatedTopic, NewTopic, TopicRules},
         delete_topics::{self, DeletedTopic, TopicReference},
         duties,
-        elect_leaders::{self},
+        elect_leaders::{self, Election},
         election::ElectionRules,
         election_configs, fencing,
         internal_topics::{self, InternalTopic},
@@ -30,6 +30,7 @@ use odradek_metadata::{
         removal, scram,
         shortage::{Short, falling_short},
         tier::{claim, pointers, restore},
+        unreachable_leaders::{self, Unreachable},
         unregistration,
         update_features::{self},
     },
@@ -37,12 +38,12 @@ use odradek_metadata::{
 };
 use odradek_protocol::{BrokerId, TopicPartition};
 use odradek_quorum::{ProposeError, Quorum};
-use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use super::{
     Images,
     initial_levels::InitialLevels,
+    queue,
     request::{ChangeError, LifeChange, Reply, Request, TierRequest, TopicSettings},
 };
 use crate::{config::schema::Schema, error_chain::ErrorChain, random::Random};
@@ -50,8 +51,9 @@ use crate::{config::schema::Schema, error_chain::ErrorChain, random::Random};
 /// The most partitions that get their preferred leaders back in one request.
 const RESTORED_LEADERS_MAX: usize = 1000;
 
-/// The most requests that are committed together. If the commit fails, all of them fail.
-const GROUP_REQUESTS_MAX: usize = 64;
+/// A group takes no more requests after this many bytes of records, because fencing may wait for
+/// its commit.
+const GROUP_BYTES_MAX: usize = 256 * 1024;
 
 /// A decided request: the records to commit, and the function that answers.
 struct Decided {
@@ -113,20 +115,10 @@ impl Controller {
     }
 
     /// Serves requests until `stop`, or until all senders are dropped.
-    pub(super) async fn run(self, mut queue: mpsc::Receiver<Request>, stop: CancellationToken) {
-        let mut group = Vec::new();
-        loop {
-            tokio::select! {
-                // Decided requests are committed and answered before the loop checks `stop` again.
-                biased;
-                () = stop.cancelled() => return,
-                received = queue.recv_many(&mut group, GROUP_REQUESTS_MAX) => {
-                    if received == 0 {
-                        return;
-                    }
-                }
-            }
-            self.serve(group.drain(..)).await;
+    pub(super) async fn run(self, mut queue: queue::Receiver, stop: CancellationToken) {
+        // Decided requests are committed and answered before the loop checks `stop` again.
+        while let Some(Some(group)) = stop.run_until_cancelled(queue.next_group()).await {
+            self.serve(group).await;
         }
     }
 
@@ -158,6 +150,9 @@ impl Controller {
                 image
                     .apply(record, ahead)
                     .expect("decisions fit the image they were made on");
+            }
+            if GROUP_BYTES_MAX <= payloads.iter().map(Bytes::len).sum() {
+                break;
             }
         }
         // If this broker is not the active controller, its image may be stale. So even a refusal
@@ -325,15 +320,7 @@ fn decide(
             partitions,
             election,
             reply,
-        } => {
-            let elect = |TopicPartition { topic, partition }: &TopicPartition| {
-                let elected =
-                    elect_leaders::change_leader(image, topic, *partition, election, rules);
-                elected.map(|record| vec![record])
-            };
-            let (records, outcome) = collected(partitions.iter().map(elect).collect());
-            Decided::new(records, outcome, reply)
-        }
+        } => elect(image, &partitions, election, rules, reply),
         Request::ReassignPartitions {
             partitions,
             may_change_factor,
@@ -344,10 +331,13 @@ fn decide(
             Decided::new(records, outcome, reply)
         }
         Request::RestorePreferredLeaders { candidates, reply } => {
-            let most = RESTORED_LEADERS_MAX;
-            let records = elect_leaders::restore_preferred_leaders(image, &candidates, most, rules);
-            Decided::new(records, (), reply)
+            restore_leaders(image, &candidates, rules, reply)
         }
+        Request::ReplaceUnreachableLeader {
+            leader,
+            unreachable,
+            reply,
+        } => replace_leader(image, leader, &unreachable, rules, reply),
         Request::ReviewPartitions { reply } => {
             Decided::new(election_configs::review_all(image, rules), (), reply)
         }
@@ -394,6 +384,45 @@ fn decide(
         Request::AllocateProducerIds { reply } => allocate_producer_ids(image, reply),
         Request::Tier(_) => unreachable!("decide_tier has these"),
     }
+}
+
+fn elect(
+    image: &MetadataImage,
+    partitions: &[TopicPartition],
+    election: Election,
+    rules: ElectionRules,
+    reply: Reply<Vec<Result<(), Refusal>>>,
+) -> Decided {
+    let elect = |TopicPartition { topic, partition }: &TopicPartition| {
+        let elected = elect_leaders::change_leader(image, topic, *partition, election, rules);
+        elected.map(|record| vec![record])
+    };
+    let (records, outcome) = collected(partitions.iter().map(elect).collect());
+    Decided::new(records, outcome, reply)
+}
+
+fn restore_leaders(
+    image: &MetadataImage,
+    candidates: &[BrokerId],
+    rules: ElectionRules,
+    reply: Reply<bool>,
+) -> Decided {
+    let most = RESTORED_LEADERS_MAX;
+    let records = elect_leaders::restore_preferred_leaders(image, candidates, most, rules);
+    let has_more = records.len() == most;
+    Decided::new(records, has_more, reply)
+}
+
+fn replace_leader(
+    image: &MetadataImage,
+    leader: BrokerId,
+    unreachable: &Unreachable,
+    rules: ElectionRules,
+    reply: Reply<usize>,
+) -> Decided {
+    let records = unreachable_leaders::replace(image, leader, unreachable, rules);
+    let partitions = records.len();
+    Decided::new(records, partitions, reply)
 }
 
 fn decide_tier(

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use odradek_metadata::decide::unreachable_leaders::Unreachable;
 use odradek_protocol::BrokerId;
 use uuid::Uuid;
 
@@ -30,5 +31,19 @@ impl MetadataHandle {
         }
         self.ask(|reply| Request::Fence { brokers, reply }).await?;
         Ok(())
+    }
+
+    /// Takes the partitions from `leader` in which no follower reaches it. Returns their number.
+    pub(crate) async fn replace_unreachable_leader(
+        &self,
+        leader: BrokerId,
+        unreachable: Unreachable,
+    ) -> Result<usize, ChangeError> {
+        let request = |reply| Request::ReplaceUnreachableLeader {
+            leader,
+            unreachable,
+            reply,
+        };
+        Ok(self.ask(request).await?.0)
     }
 }

@@ -26,15 +26,13 @@ use odradek_protocol::{
     messages::alter_partition::{AlterPartitionRequest, AlterPartitionResponse},
 };
 use odradek_quorum::{ProposeError, Quorum, QuorumHealth};
-use tokio::{
-    sync::{mpsc, oneshot},
-    time::Instant,
-};
+use tokio::{sync::oneshot, time::Instant};
 
 use super::{
     Images,
     producer_ids::ProducerIds,
     publisher::ActedIndex,
+    queue,
     remote::RemoteController,
     request::{ChangeError, Committed, LifeChange, Request, TopicSettings},
 };
@@ -59,7 +57,7 @@ pub(crate) struct MetadataHandle {
 pub(super) struct LocalController {
     pub(super) voter: Quorum,
     /// Requests for the controller loop, used while this broker is the active controller.
-    pub(super) requests: mpsc::Sender<Request>,
+    pub(super) requests: queue::Sender,
 }
 
 /// Why this broker may not register.
@@ -412,13 +410,14 @@ impl MetadataHandle {
         Ok(outcome)
     }
 
-    /// Makes the preferred replicas on these brokers leaders again, where they are in sync.
+    /// Makes the preferred replicas on these brokers leaders again, where they are in sync. Returns
+    /// whether more partitions may wait, and the index of the change.
     pub(crate) async fn restore_preferred_leaders(
         &self,
         candidates: Vec<BrokerId>,
-    ) -> Result<(), ChangeError> {
+    ) -> Result<(bool, u64), ChangeError> {
         let request = |reply| Request::RestorePreferredLeaders { candidates, reply };
-        self.ask(request).await.map(|_| ())
+        self.ask(request).await
     }
 
     /// Updates the partitions' state to match this broker's configuration, if this broker is the
@@ -550,11 +549,7 @@ impl MetadataHandle {
             }));
         };
         let (reply, answer) = oneshot::channel();
-        let requests = &local.requests;
-        requests
-            .send(request(reply))
-            .await
-            .map_err(|_| ChangeError::Stopped)?;
+        local.requests.send(request(reply)).await?;
         answer.await.map_err(|_| ChangeError::Stopped)?
     }
 

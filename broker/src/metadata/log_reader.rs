@@ -26,7 +26,9 @@ use crate::{
 /// If there is nothing new, the controller answers after this time.
 const WAIT_MS: i32 = 1000;
 
-/// The time limit for an answer, in addition to [`WAIT_MS`]. Then the next controller is asked.
+/// The limits of the allowed silence, in addition to [`WAIT_MS`]. Then the next controller is
+/// asked. By default this broker so learns of a new controller before that one fences it.
+const ANSWER_TIME_MIN: Duration = Duration::from_secs(1);
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// The pause before the next controller is asked. It doubles while no controller can be used.
@@ -139,7 +141,11 @@ impl LogReader {
         let dialled = self.dialler.dial(None, address, purpose, ANSWER_TIME_MAX);
         let peer = dialled.await?;
         self.copy.begin_with_another();
-        let time_max = ANSWER_TIME_MAX + Duration::from_millis(WAIT_MS.unsigned_abs().into());
+        let silence = self
+            .dialler
+            .setup_timeout
+            .clamp(ANSWER_TIME_MIN, ANSWER_TIME_MAX);
+        let time_max = silence + Duration::from_millis(WAIT_MS.unsigned_abs().into());
         let mut is_new = true;
         loop {
             let request = self.copy.request(WAIT_MS);

@@ -3,13 +3,13 @@
 //! A change passes these modules in this order:
 //!
 //! - [`handle`]: the interface for other modules: read the image, ask for a change.
-//! - [`request`]: the requests to the controller.
+//! - [`request`]: the requests to the controller; [`queue`]: their order.
 //! - [`controller`]: decides one request after the other, and commits the result.
 //! - [`publisher`]: applies committed records to the image, and publishes it.
 //!
 //! The other modules:
 //!
-//! - [`fencing`]: fences brokers, busy partitions first.
+//! - [`fencing`]: fences brokers, busy partitions first, and replaces unreachable leaders.
 //! - [`gauges`]: values for `/metrics`.
 //! - [`initial_levels`]: the feature levels of a new cluster.
 //! - [`producer_ids`]: hands out producer ids from the block this broker was given.
@@ -37,6 +37,7 @@ mod log_copy;
 mod log_reader;
 mod producer_ids;
 pub(crate) mod publisher;
+mod queue;
 pub(crate) mod registration;
 mod remote;
 pub(crate) mod request;
@@ -49,7 +50,7 @@ use bytes::Bytes;
 use odradek_connection::Address;
 use odradek_metadata::decide::{election::ElectionRules, internal_topics::InternalTopic};
 use odradek_quorum::{Quorum, QuorumConfig, QuorumHealth, ReplicaKey};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use handle::LocalController;
@@ -178,7 +179,7 @@ impl Metadata {
             // For example, the disk is full. The next start tries again.
             tracing::debug!(%error, "cannot record that the metadata log exists");
         }
-        let (requests, queue) = mpsc::channel(request::QUEUE_REQUESTS_MAX);
+        let (requests, queue) = queue::channel();
         let stop = CancellationToken::new();
         let controller = controller::Controller::new(
             images.clone(),

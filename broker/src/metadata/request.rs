@@ -16,6 +16,7 @@ use odradek_metadata::decide::{
     registration::Registration,
     scram::ScramChange,
     tier::{claim::ClaimChange, restore::Backup},
+    unreachable_leaders::Unreachable,
     update_features::FeatureUpdate,
 };
 use odradek_protocol::{
@@ -28,9 +29,6 @@ use odradek_protocol::{
 use odradek_quorum::ProposeError;
 use tokio::sync::oneshot;
 use uuid::Uuid;
-
-/// The length of the request queue. When it is full, callers wait.
-pub(super) const QUEUE_REQUESTS_MAX: usize = 256;
 
 /// A change of the metadata.
 #[derive(Debug)]
@@ -95,7 +93,14 @@ pub(super) enum Request {
     },
     RestorePreferredLeaders {
         candidates: Vec<BrokerId>,
-        reply: Reply<()>,
+        /// Whether more partitions may wait.
+        reply: Reply<bool>,
+    },
+    ReplaceUnreachableLeader {
+        leader: BrokerId,
+        unreachable: Unreachable,
+        /// The number of partitions with a new leader.
+        reply: Reply<usize>,
     },
     /// The first request to a new controller.
     ReviewPartitions {

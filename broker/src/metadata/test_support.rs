@@ -1,6 +1,6 @@
 //! The metadata of a node that is a quorum by itself, for tests.
 
-use std::path::Path;
+use std::{path::Path, sync::Arc, time::Duration};
 
 use odradek_metadata::decide::election::ElectionRules;
 use odradek_protocol::BrokerId;
@@ -24,6 +24,9 @@ pub(crate) fn dialler(voter: ReplicaKey) -> Dialler {
         },
         network: Machine::real().network,
         security: PeerSecurity::default(),
+        resolver: Arc::default(),
+        setup_timeout: Duration::from_secs(1),
+        budget: None,
     }
 }
 

@@ -6,12 +6,13 @@
 use std::time::Duration;
 
 use odradek_connection::{Address, CallError};
-use odradek_protocol::{BrokerId, request::Request};
+use odradek_protocol::{BrokerId, messages::peer_hello::LIFECYCLE, request::Request};
 use odradek_quorum::{QuorumStatus, ReplicaKey};
 use tokio::{sync::Mutex, time::sleep};
 
 use super::{
     dial::{DialError, Dialler, PeerConnection},
+    directory,
     known_quorum::KnownQuorum,
 };
 
@@ -77,7 +78,10 @@ impl ActiveController {
         // A controller that hangs neither answers nor closes the connection.
         let given_up = async {
             self.replacement_of(Some(leader)).await;
-            sleep(LAST_ANSWER_MAX).await;
+            // The next controller already counts the time without a heartbeat.
+            if self.purpose != LIFECYCLE {
+                sleep(LAST_ANSWER_MAX).await;
+            }
         };
         tokio::select! {
             biased; // The answer first.
@@ -117,7 +121,11 @@ impl ActiveController {
         }
         let (to, timeout) = (Some(BrokerId(leader.node_id)), self.request_timeout);
         let dialled = self.dialler.dial(to, &address, self.purpose, timeout);
-        let peer = dialled.await?;
+        let peer = tokio::select! {
+            biased; // A caller may have waited for the lock since an earlier controller.
+            () = self.replacement_of(Some(leader)) => return Err(AskError::Nobody),
+            peer = dialled => peer?,
+        };
         *connected = Some((leader, peer.clone()));
         Ok((leader, peer))
     }
@@ -127,6 +135,5 @@ impl ActiveController {
 fn leader(status: &QuorumStatus) -> Option<(ReplicaKey, Address)> {
     let leader = status.leader?;
     let member = status.members.iter().find(|member| member.key == leader)?;
-    let address = std::str::from_utf8(&member.address).ok()?;
-    Some((leader, address.parse().ok()?))
+    Some((leader, directory::address_of_member(member)?))
 }

@@ -1,21 +1,36 @@
 //! Opens connections to other brokers of the cluster.
 //!
-//! Host names are resolved for each connection, because a broker may come back with another
-//! address.
+//! Each connection has a watchdog. If a response is missing, the watchdog asks the other broker on
+//! a new connection, and closes the old one unless that broker works on the request.
 
 use std::{sync::Arc, time::Duration};
 
 use odradek_connection::{
     Address, CallError, ConnectError, Connection, ConnectionOptions, Expected, Network,
+    budget::ResponseBudget,
+    watchdog::{Activity, Watchdog},
 };
-use odradek_protocol::{BrokerId, ErrorCode};
+use odradek_protocol::{
+    BrokerId, ErrorCode,
+    messages::peer_hello::{
+        LIFECYCLE, PROBE, PeerHelloRequest, PeerHelloResponse, QUORUM, REPLICATION,
+    },
+};
 use uuid::Uuid;
 
-use super::{identity::PeerIdentity, security::PeerSecurity};
+use super::{identity::PeerIdentity, resolver::Resolver, security::PeerSecurity};
 
-/// The time limit for connecting, and again for the exchange of identities. A living broker of the
-/// same cluster needs a few milliseconds.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// A dropped connection is closed after twice this time. Longer than the default long polls.
+const WATCHDOG_INTERVAL: Duration = Duration::from_millis(1500);
+
+/// The same for heartbeats, which must arrive again before their session ends.
+const HEARTBEAT_WATCHDOG_INTERVAL: Duration = Duration::from_millis(500);
+
+/// A fetch fails after this silence if its leader does not answer on a new connection either.
+const LEADER_SILENCE_MAX: Duration = Duration::from_secs(4);
+
+/// The shortest setup timeout of a [patient](Dialler::patient) dialler.
+const PATIENT_SETUP_MIN: Duration = Duration::from_secs(3);
 
 /// Connects to other brokers with the identity of this one. Clones do the same.
 #[derive(Debug, Clone)]
@@ -25,6 +40,11 @@ pub(crate) struct Dialler {
     pub(crate) network: Network,
     /// How this broker authenticates to other brokers.
     pub(crate) security: PeerSecurity,
+    pub(crate) resolver: Arc<Resolver>,
+    /// `socket.connection.setup.timeout.ms`, for each step after the lookup of the name.
+    pub(crate) setup_timeout: Duration,
+    /// Limits the memory for the responses on all connections of this dialler.
+    pub(crate) budget: Option<Arc<ResponseBudget>>,
 }
 
 /// A connection on which both sides have exchanged their identities.
@@ -60,7 +80,7 @@ impl Dialler {
     /// Connects to the broker `to` at `address`, and exchanges identities. If `to` is `None`, any
     /// broker of the cluster is accepted, and the caller checks which one it is. `purpose` is one
     /// of the constants in [`odradek_protocol::messages::peer_hello`]. `request_timeout` is the
-    /// time limit for each request on the connection.
+    /// longest silence after a request on the connection.
     pub(crate) async fn dial(
         &self,
         to: Option<BrokerId>,
@@ -68,9 +88,105 @@ impl Dialler {
         purpose: i8,
         request_timeout: Duration,
     ) -> Result<PeerConnection, DialError> {
-        let options = ConnectionOptions {
+        let (hello, options) = (
+            self.me.hello(purpose),
+            self.options(to, purpose, request_timeout),
+        );
+        let (connection, greeting) = self.greet(address, &options, &hello).await?;
+        let peer = PeerConnection {
+            connection,
+            node_id: BrokerId(greeting.node_id),
+            incarnation_id: greeting.incarnation_id,
+        };
+        let watchdog = Watchdog {
+            interval: match purpose {
+                LIFECYCLE | QUORUM => HEARTBEAT_WATCHDOG_INTERVAL,
+                _ => WATCHDOG_INTERVAL,
+            },
+            silence_max: match purpose {
+                REPLICATION if 0 <= greeting.connection_id => LEADER_SILENCE_MAX,
+                _ => request_timeout,
+            },
+        };
+        let asking = Arc::new((
+            Self {
+                budget: None,
+                ..self.patient()
+            },
+            address.clone(),
+            greeting,
+        ));
+        peer.connection.watch(watchdog, move || {
+            let asking = Arc::clone(&asking);
+            // Boxed, so that an idle watchdog does not have the size of a TLS handshake.
+            Box::pin(async move {
+                let (dialler, address, greeting) = &*asking;
+                dialler.activity(address, purpose, greeting).await
+            })
+        });
+        Ok(peer)
+    }
+
+    /// Whether the machine at `address` accepts a connection `within` this time.
+    pub(crate) async fn is_accepted(&self, address: &Address, within: Duration) -> bool {
+        if !self.uses_dns() {
+            return self.network.accepts(address, within).await;
+        }
+        for found in self.resolver.resolve(address).await.unwrap_or_default() {
+            let found = Address::new(found.ip().to_string(), found.port());
+            if self.network.accepts(&found, within).await {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// A dialler for callers that have no other broker to try, and must not take load for a fault.
+    pub(crate) fn patient(&self) -> Self {
+        Self {
+            setup_timeout: self.setup_timeout.max(PATIENT_SETUP_MIN),
+            ..self.clone()
+        }
+    }
+
+    /// False in a simulation.
+    pub(crate) const fn uses_dns(&self) -> bool {
+        matches!(self.network, Network::System)
+    }
+
+    /// Asks a broker about the connection that it has accepted with `greeting`.
+    async fn activity(
+        &self,
+        address: &Address,
+        purpose: i8,
+        greeting: &PeerHelloResponse,
+    ) -> Activity {
+        if greeting.connection_id < 0 {
+            return Activity::Unknown;
+        }
+        let question = PeerHelloRequest {
+            silent_connection_id: greeting.connection_id,
+            ..self.me.hello(PROBE)
+        };
+        let options = self.options(None, purpose, self.setup_timeout);
+        match self.greet(address, &options, &question).await {
+            Ok((_, it)) if it.is_working && it.incarnation_id == greeting.incarnation_id => {
+                Activity::Working
+            }
+            Ok(_) => Activity::Idle,
+            Err(_) => Activity::Unknown,
+        }
+    }
+
+    fn options(
+        &self,
+        to: Option<BrokerId>,
+        purpose: i8,
+        request_timeout: Duration,
+    ) -> ConnectionOptions {
+        ConnectionOptions {
             client_id: format!("broker-{}", self.me.node_id),
-            connect_timeout: CONNECT_TIMEOUT,
+            connect_timeout: self.setup_timeout,
             request_timeout,
             between_brokers: true,
             expected: to.map(|node_id| Expected {
@@ -80,20 +196,34 @@ impl Dialler {
             network: self.network.clone(),
             security: self.security.of(purpose),
             ..ConnectionOptions::default()
+        }
+    }
+
+    async fn greet(
+        &self,
+        address: &Address,
+        options: &ConnectionOptions,
+        hello: &PeerHelloRequest,
+    ) -> Result<(Connection, PeerHelloResponse), DialError> {
+        let resolved = if self.uses_dns() {
+            let found = self.resolver.resolve(address).await;
+            Some(found.map_err(|source| ConnectError::Resolve {
+                address: address.clone(),
+                source,
+            })?)
+        } else {
+            None
         };
-        let connection = Connection::open(address, &options).await?;
-        let hello = self.me.hello(purpose);
-        let answer = connection.call_within(&hello, CONNECT_TIMEOUT).await?;
+        let opening =
+            Connection::open_with(address, resolved.as_deref(), options, self.budget.as_ref());
+        let connection = Box::pin(opening).await?;
+        let answer = connection.call_within(hello, self.setup_timeout).await?;
         if answer.error_code.is_error() {
             return Err(DialError::Refused {
                 address: address.clone(),
                 code: answer.error_code,
             });
         }
-        Ok(PeerConnection {
-            connection,
-            node_id: BrokerId(answer.node_id),
-            incarnation_id: answer.incarnation_id,
-        })
+        Ok((connection, answer))
     }
 }

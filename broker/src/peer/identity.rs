@@ -28,6 +28,7 @@ impl PeerIdentity {
             directory_id: self.directory_id,
             incarnation_id: self.incarnation_id,
             purpose,
+            ..Default::default()
         }
     }
 

@@ -2,6 +2,8 @@
 //!
 //! - [`identity`]: the identity that this broker sends to others.
 //! - [`dial`]: opens a connection to another broker, and exchanges identities.
+//! - [`resolver`]: looks up host names, and keeps their last addresses.
+//! - [`inbound`]: tells another broker whether its request has arrived here.
 //! - [`security`]: how this broker authenticates to others.
 //! - [`directory`]: the addresses of other brokers.
 //! - [`brokers`]: a cache of connections to them.
@@ -21,8 +23,10 @@ pub(crate) mod brokers;
 pub(crate) mod dial;
 pub(crate) mod directory;
 pub(crate) mod identity;
+pub(crate) mod inbound;
 pub(crate) mod known_quorum;
 pub(crate) mod quorum_messages;
 pub(crate) mod quorum_transport;
+pub(crate) mod resolver;
 pub(crate) mod security;
 pub(crate) mod static_quorum;

@@ -23,7 +23,7 @@ use super::{
 };
 use crate::telemetry::log_limiter::LogLimiter;
 
-/// An upper limit. The quorum sets a shorter time limit for each message.
+/// The longest silence. The quorum sets a shorter time limit for each small message.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// See the module's documentation.
@@ -152,6 +152,8 @@ fn is_refusal(error: &DialError) -> bool {
 }
 
 impl Transport for QuorumTransport {
+    const DETECTS_SILENCE: bool = true;
+
     async fn send(
         &self,
         address: &Bytes,

@@ -17,7 +17,7 @@ const LISTED_FOR: Duration = Duration::from_secs(2);
 /// its pause between connections to a listed broker, up to 10 s. It resets the pause 10 s later.
 const STABLE_AFTER: Duration = Duration::from_secs(20);
 
-/// The last change of the connection to each leader. Only replication writes it.
+/// The last change of the connection to each leader.
 #[derive(Debug, Default)]
 pub(crate) struct LostLeaders(Mutex<BTreeMap<BrokerId, Contact>>);
 
@@ -45,8 +45,8 @@ impl LostLeaders {
         );
     }
 
-    /// Notes that `leader` has answered a fetch.
-    pub(super) fn find(&self, leader: BrokerId, now: Instant) {
+    /// Notes that `leader` has answered a fetch or a probe.
+    pub(crate) fn find(&self, leader: BrokerId, now: Instant) {
         if let Some(contact @ Contact::Lost { .. }) = self.0.lock().get_mut(&leader) {
             *contact = Contact::Back { at: now };
         }

@@ -72,5 +72,5 @@ pub(crate) use replicas::Replicas;
 pub(crate) use replication::endpoints::Endpoints;
 #[cfg(test)]
 pub(crate) use replication::endpoints::{
-    Asking, ControllerEndpoint, Lane, LeaderEndpoint, Unreachable,
+    Asking, ControllerEndpoint, Lane, LeaderEndpoint, Route, Unreachable,
 };

@@ -43,8 +43,8 @@ use uuid::Uuid;
 
 pub(crate) use super::probed_disk::ProbedDisk;
 use super::{
-    AppendReply, Asking, ControllerEndpoint, Endpoints, Incarnation, Lane, LeaderEndpoint, Logs,
-    Manager, Partition, Replicas, RequiredAcks, Unreachable, apply::StoredByPartition,
+    AppendReply, Asking, ControllerEndpoint, Endpoints, Incarnation, LeaderEndpoint, Logs, Manager,
+    Partition, Replicas, RequiredAcks, Route, Unreachable, apply::StoredByPartition,
     partition::following::LeaderOffsets,
 };
 use crate::{
@@ -362,7 +362,7 @@ impl TestBroker {
 struct Alone;
 
 impl LeaderEndpoint for Alone {
-    fn fetch(&self, _: BrokerId, _: Lane, _: FetchRequest) -> Asking<'_, FetchResponse> {
+    fn fetch(&self, _: Route, _: FetchRequest) -> Asking<'_, FetchResponse> {
         Box::pin(async { Err(Unreachable("there is nobody else".to_owned())) })
     }
 }

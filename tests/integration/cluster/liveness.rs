@@ -69,6 +69,7 @@ impl Controller {
             directory_id: Uuid::new_v4(),
             incarnation_id: Uuid::new_v4(),
             purpose: peer_hello::LIFECYCLE,
+            ..Default::default()
         };
         let greeted: PeerHelloResponse = wire.call(0, &hello);
         assert_eq!(greeted.error_code, ErrorCode::None);

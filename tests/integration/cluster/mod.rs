@@ -10,6 +10,7 @@
 //! - [`coordination`]: groups and new topics while a coordinator or the controller is gone.
 //! - [`transactions`]: transactions stay atomic when any broker is killed.
 //! - [`liveness`]: how dead brokers and slow followers are found.
+//! - [`grey_failures`]: blocked ports, dropped connections and slow links, made by [`proxy`].
 //! - [`copies`]: the copy of a data folder displaces no broker.
 //! - [`bucket`]: new replicas and restores with tiered storage.
 //! - [`clocks`]: a wrong clock deletes nothing.
@@ -40,6 +41,7 @@ mod disks;
 mod encryption;
 mod failover;
 mod followers;
+mod grey_failures;
 mod host_names;
 mod listeners;
 mod liveness;
@@ -50,6 +52,7 @@ mod moves;
 mod operating;
 mod overload;
 mod protected;
+mod proxy;
 mod queues;
 mod quotas;
 mod racks;

@@ -41,7 +41,7 @@ use crate::{
     random::Random,
     replica::{
         Asking, ControllerEndpoint, Endpoints, FollowerIdentity, Lane, LeaderEndpoint, Partition,
-        Replicas, Unreachable,
+        Replicas, Route, Unreachable,
         test_support::{ProbedDisk, TestBroker, until},
     },
 };
@@ -88,7 +88,7 @@ struct Listening {
 struct Dialler {
     me: BrokerId,
     network: Arc<Network>,
-    connections: Mutex<BTreeMap<(BrokerId, Lane), Connection>>,
+    connections: Mutex<BTreeMap<Route, Connection>>,
 }
 
 /// Locked while a request is in flight.
@@ -410,13 +410,9 @@ fn commit(image: &mut Arc<MetadataImage>, records: Vec<Record>) {
 }
 
 impl LeaderEndpoint for Dialler {
-    fn fetch(
-        &self,
-        leader: BrokerId,
-        lane: Lane,
-        request: FetchRequest,
-    ) -> Asking<'_, FetchResponse> {
-        let connection = Arc::clone(self.connections.lock().entry((leader, lane)).or_default());
+    fn fetch(&self, route: Route, request: FetchRequest) -> Asking<'_, FetchResponse> {
+        let connection = Arc::clone(self.connections.lock().entry(route).or_default());
+        let Route { leader, lane, .. } = route;
         Box::pin(async move {
             let _one_after_the_other = connection.lock().await;
             if lane == Lane::CatchUp {

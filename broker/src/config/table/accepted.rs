@@ -108,13 +108,11 @@ pub const GROUPS: &[Group] = &[
             ("alter.log.dirs.replication.quota.window.num", INT, Some("11")),
             ("alter.log.dirs.replication.quota.window.size.seconds", INT, Some("1")),
             ("num.replica.alter.log.dirs.threads", INT, None),
-            ("num.replica.fetchers", INT, Some("1")),
             ("replica.socket.receive.buffer.bytes", INT, Some("65536")),
             ("replica.socket.timeout.ms", INT, Some("30000")),
             ("replication.quota.window.num", INT, Some("11")),
             ("replication.quota.window.size.seconds", INT, Some("1")),
             ("socket.connection.setup.timeout.max.ms", LONG, Some("30000")),
-            ("socket.connection.setup.timeout.ms", LONG, Some("10000")),
         ],
     },
     Group {

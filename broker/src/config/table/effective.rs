@@ -329,6 +329,7 @@ const CLUSTER: &[Key] = &[
         Some("10"),
         "How often the active controller looks for partitions whose preferred replica can lead \
          again. The broker of that replica must have been serving since the previous check. \
+         That time doubles with each further failure of the broker, up to 5 minutes. \
          Kafka's default is `300`, and Kafka ignores small imbalances.",
     ),
 ];
@@ -462,8 +463,24 @@ const REPLICAS: &[Key] = &[
         COUNT,
         Some("10485760"),
         "The maximum bytes of records in one fetch response to a follower. A larger first batch is \
-         still sent. A broker keeps at most two responses in memory for each leader that it \
-         fetches from.",
+         still sent. A follower asks for less if its memory for fetches is short.",
+    ),
+    key(
+        "num.replica.fetchers",
+        Kind::Int(i32::MIN, i32::MAX),
+        Some("1"),
+        "The number of fetchers that copy from each leader, at least 1. Each has its own \
+         connections and a part of the partitions. After a change, a partition moves to its new \
+         fetcher with its next records.",
+    )
+    .while_running(),
+    key(
+        "socket.connection.setup.timeout.ms",
+        LONG,
+        Some("1000"),
+        "The time limit for each step of a new connection to another broker: TCP, TLS, login and \
+         the first requests. At least 100, and at least 3000 for replica fetchers. The DNS lookup \
+         does not count. Kafka's default is `10000`.",
     ),
     key(
         "replica.fetch.backoff.ms",

@@ -54,7 +54,8 @@ impl Partition {
             && self.standing.send_back(follower.broker)
     }
 
-    /// Notes that the last fetch of a follower got no records because of a throttle.
+    /// Notes that the last fetch of a follower got no records because of a throttle or a full
+    /// response.
     pub(crate) fn held_back(&self, follower: FollowerIdentity) {
         self.standing.held_back(follower.broker);
     }

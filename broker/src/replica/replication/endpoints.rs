@@ -16,10 +16,10 @@ use odradek_protocol::{
 pub(crate) use crate::peer::brokers::Unreachable;
 use crate::replica::partition::Partition;
 
-/// The future of a response. If it is dropped, the connection may be closed.
+/// The future of a response. It may be dropped.
 pub(crate) type Asking<'a, T> = Pin<Box<dyn Future<Output = Result<T, Unreachable>> + Send + 'a>>;
 
-/// One of the two connections to a leader. Each connection answers its requests in order.
+/// One of the two connections of a fetcher. Each connection answers its requests in order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Lane {
     /// For replicas that keep up. A commit may wait for them, so nothing may delay them.
@@ -32,7 +32,7 @@ impl Lane {
     /// The lane for a follower. A replica that lacks committed records is not in sync, so no commit
     /// waits for it. Before the first response the lag is unknown, and the replica may be in sync.
     /// So it gets the steady lane.
-    pub(super) fn of(partition: &Partition) -> Self {
+    fn of(partition: &Partition) -> Self {
         if partition.replica_lag() == 0 {
             Self::Steady
         } else {
@@ -41,16 +41,35 @@ impl Lane {
     }
 }
 
+/// One connection to a leader, and the task that fetches on it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Route {
+    pub(crate) leader: BrokerId,
+    /// Below `num.replica.fetchers`.
+    pub(crate) fetcher: u32,
+    pub(crate) lane: Lane,
+}
+
+impl Route {
+    pub(super) fn of(partition: &Partition, leader: BrokerId, fetchers: u32) -> Self {
+        // The indexes of one leader's partitions often have a common divisor, so they are hashed.
+        let topic = partition.identity().topic_id.as_u128() as u32;
+        let hash = topic
+            .wrapping_add_signed(partition.index())
+            .wrapping_mul(0x9e37_79b9);
+        Self {
+            leader,
+            fetcher: ((u64::from(hash) * u64::from(fetchers)) >> 32) as u32,
+            lane: Lane::of(partition),
+        }
+    }
+}
+
 /// The leaders of the partitions that this broker follows.
 pub(crate) trait LeaderEndpoint: fmt::Debug + Send + Sync {
     /// Fetches from a leader, which knows this broker as a member of its cluster. The request names
     /// topics by id, so its version is at least 13. The records are in memory.
-    fn fetch(
-        &self,
-        leader: BrokerId,
-        lane: Lane,
-        request: FetchRequest,
-    ) -> Asking<'_, FetchResponse>;
+    fn fetch(&self, route: Route, request: FetchRequest) -> Asking<'_, FetchResponse>;
 }
 
 /// The active controller, on this or another broker.

@@ -1,8 +1,8 @@
 //! Assigns each followed partition to a task that copies it from its leader.
 //!
-//! There is one task for each leader and [`Lane`], as long as the task has partitions to copy. A
-//! partition is assigned when a leader epoch begins, and when it must change to the other lane.
-//! The tasks of one leader always run on the same thread, because they share their connections.
+//! There is one task for each [`Route`], as long as the task has partitions to copy. A
+//! partition is assigned when a leader epoch begins, and when it must change its route.
+//! The tasks of one fetcher always run on the same thread, because they share their connections.
 //!
 //! **Invariant:** each followed partition is with a task, in the inbox of a task, or in the list of
 //! this module.
@@ -14,7 +14,7 @@ use tokio::{runtime::Handle, task::JoinSet};
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    endpoints::{Lane, LeaderEndpoint},
+    endpoints::{LeaderEndpoint, Route},
     lane,
 };
 use crate::{
@@ -25,9 +25,6 @@ use crate::{
     },
 };
 
-/// A task is identified by its leader and its lane.
-type Place = (BrokerId, Lane);
-
 /// Gives partitions to tasks until `shutdown`.
 pub(super) async fn run(
     replicas: &Arc<Replicas>,
@@ -35,18 +32,18 @@ pub(super) async fn run(
     shutdown: &CancellationToken,
 ) {
     let to_follow = &replicas.services.to_follow;
-    let mut inboxes = BTreeMap::<Place, Arc<Worklist<Partition>>>::new();
-    let mut threads = BTreeMap::<BrokerId, Option<FetcherThread>>::new();
+    let mut inboxes = BTreeMap::<Route, Arc<Worklist<Partition>>>::new();
+    let mut threads = BTreeMap::<(BrokerId, u32), Option<FetcherThread>>::new();
     // Dropping the set ends the tasks. Their work on the disk pool is completed.
-    let mut tasks = JoinSet::<Place>::new();
+    let mut tasks = JoinSet::<Route>::new();
     loop {
         tokio::select! {
             biased; // Shutdown first.
             () = shutdown.cancelled() => return,
             Some(ended) = tasks.join_next() => match ended {
-                Ok(place) => {
+                Ok(route) => {
                     // Partitions that came after the task's last check go to a new task.
-                    let inbox = inboxes.remove(&place);
+                    let inbox = inboxes.remove(&route);
                     for partition in inbox.iter().flat_map(|inbox| inbox.take()) {
                         partition.follow();
                     }
@@ -66,15 +63,16 @@ pub(super) async fn run(
             },
             () = to_follow.has_work() => {}
         }
+        let fetchers = replicas.live_config.now().replication.fetchers;
         for partition in to_follow.take() {
             let Some(following) = partition.following() else {
                 continue;
             };
-            let place = (following.leader, Lane::of(&partition));
-            let inbox = inboxes.entry(place).or_insert_with(|| {
+            let route = Route::of(&partition, following.leader, fetchers);
+            let inbox = inboxes.entry(route).or_insert_with(|| {
                 let inbox = Arc::<Worklist<Partition>>::default();
                 let thread = threads
-                    .entry(following.leader)
+                    .entry((route.leader, route.fetcher))
                     .or_insert_with(|| fetcher_thread(replicas))
                     .clone();
                 let runtime = thread
@@ -83,8 +81,8 @@ pub(super) async fn run(
                 let (replicas, leaders) = (Arc::clone(replicas), Arc::clone(leaders));
                 let its = Arc::clone(&inbox);
                 let task = async move {
-                    lane::run(&replicas, &*leaders, place, &its, thread.as_ref()).await;
-                    place
+                    lane::run(&replicas, &*leaders, route, &its, thread.as_ref()).await;
+                    route
                 };
                 tasks.spawn_on(task, &runtime);
                 inbox
@@ -94,8 +92,8 @@ pub(super) async fn run(
     }
 }
 
-/// The thread for the tasks of a new leader. Without one they run on the network threads, and leave
-/// their writes to the disk pool.
+/// The thread for the tasks of a new fetcher. Without one they run on the network threads, and
+/// leave their writes to the disk pool.
 fn fetcher_thread(replicas: &Replicas) -> Option<FetcherThread> {
     let started = replicas.services.pool.next_fetcher();
     started

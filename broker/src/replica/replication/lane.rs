@@ -6,17 +6,17 @@
 //! empty fetch on the other connection, and the leader answers the waiting fetch at once (see
 //! `fetch/session.rs`).
 
-use std::{collections::VecDeque, pin::pin, sync::Arc, time::Duration};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use odradek_protocol::{
-    BrokerId, ErrorCode,
+    ErrorCode,
     messages::fetch::{FetchRequest, FetchResponse, ReplicaState},
 };
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until};
 
 use super::{
     copying::{self, Copied},
-    endpoints::{Lane, LeaderEndpoint, Unreachable},
+    endpoints::{Lane, LeaderEndpoint, Route, Unreachable},
     session::{FetchSession, Key, pause},
 };
 use crate::{
@@ -28,10 +28,6 @@ use crate::{
     },
 };
 
-/// How long the response may take after the task has sent the empty fetch that ends the wait. On
-/// the catch-up lane, every fetch has this limit. A slower leader counts as dead or unreachable.
-const WAIT_ENDS_WITHIN: Duration = Duration::from_secs(5);
-
 /// A WARN is logged after this number of repeats of one truncation. Usually another replica leads
 /// before that.
 const TRUNCATION_REPEATS_TO_REPORT: u32 = 8;
@@ -40,12 +36,11 @@ const TRUNCATION_REPEATS_TO_REPORT: u32 = 8;
 /// be thousands. One request with all of them would delay the commits of busy partitions.
 const IDLE_PER_REQUEST: usize = 128;
 
-/// The state of the task for one leader and one lane.
+/// The state of the task for one route.
 struct LaneTask<'a> {
     replicas: &'a Arc<Replicas>,
     leaders: &'a dyn LeaderEndpoint,
-    leader: BrokerId,
-    lane: Lane,
+    route: Route,
     /// The thread of this task, if the task may block it.
     thread: Option<&'a FetcherThread>,
     /// Partitions that are new for this task, or have a new leader epoch.
@@ -62,17 +57,16 @@ struct LaneTask<'a> {
 pub(super) async fn run(
     replicas: &Arc<Replicas>,
     leaders: &dyn LeaderEndpoint,
-    (leader, lane): (BrokerId, Lane),
+    route: Route,
     inbox: &Worklist<Partition>,
     thread: Option<&FetcherThread>,
 ) {
     let mut task = LaneTask {
         replicas,
         leaders,
-        leader,
-        lane,
+        route,
         // Commits wait for the steady lane, so the other lane's large writes must not block it.
-        thread: thread.filter(|_| lane == Lane::Steady),
+        thread: thread.filter(|_| route.lane == Lane::Steady),
         inbox,
         idle: VecDeque::new(),
         session: FetchSession::default(),
@@ -103,7 +97,7 @@ impl LaneTask<'_> {
     fn take_inbox(&mut self) {
         for partition in self.inbox.take() {
             let following = partition.following();
-            if let Some(following) = following.filter(|it| it.leader == self.leader) {
+            if let Some(following) = following.filter(|it| it.leader == self.route.leader) {
                 if partition.is_busy() {
                     self.session.follow(partition, following);
                 } else {
@@ -129,7 +123,7 @@ impl LaneTask<'_> {
     fn request(&mut self) -> FetchRequest {
         let now = Instant::now();
         let config = &self.replicas.config.replication;
-        let wait_max = match self.lane {
+        let wait_max = match self.route.lane {
             // A replica that is far behind always has records to fetch.
             Lane::CatchUp => 0,
             Lane::Steady if !self.idle.is_empty() => 0,
@@ -165,38 +159,35 @@ impl LaneTask<'_> {
     /// Sends a request and waits for the response. A new partition ends the wait at the leader
     /// early.
     async fn ask(&self, request: FetchRequest) -> Result<FetchResponse, Unreachable> {
-        let mut answer = pin!(self.leaders.fetch(self.leader, self.lane, request));
-        if self.lane == Lane::Steady {
-            tokio::select! {
-                biased; // The answer first.
-                answer = &mut answer => return answer,
-                () = self.inbox.has_work() => {}
-            }
-        }
-        let hurried = async {
-            if self.lane == Lane::Steady {
-                let end_wait = self.signed(FetchRequest::default());
-                tokio::select! {
-                    biased;
-                    answer = &mut answer => return answer,
-                    // The response may still come, even if the empty fetch failed.
-                    _ = self.leaders.fetch(self.leader, Lane::CatchUp, end_wait) => {}
-                }
-            }
-            answer.await
+        let hurry = async {
+            self.inbox.has_work().await;
+            let other = Route {
+                lane: Lane::CatchUp,
+                ..self.route
+            };
+            self.leaders
+                .fetch(other, self.signed(FetchRequest::default()))
+                .await
         };
-        // The limit includes the empty fetch: after a power loss both connections are silent.
-        let late = timeout(WAIT_ENDS_WITHIN, hurried).await;
-        late.unwrap_or_else(|_| Err(Unreachable("the leader did not answer in time".to_owned())))
+        let mut answer = self.leaders.fetch(self.route, request);
+        tokio::select! {
+            biased; // The answer first.
+            answer = &mut answer => return answer,
+            // The response may still come, even if the empty fetch failed.
+            _ = hurry, if self.route.lane == Lane::Steady => {}
+        }
+        answer.await
     }
 
     /// Applies a response.
     async fn take_over(&mut self, response: FetchResponse) {
         self.failures = 0;
-        self.replicas.lost_leaders.find(self.leader, Instant::now());
+        self.replicas
+            .lost_leaders
+            .find(self.route.leader, Instant::now());
         if response.error_code != ErrorCode::None {
             // The leader was restarted, or has lost the session for another reason.
-            let (leader, error) = (self.leader, response.error_code);
+            let (leader, error) = (self.route.leader, response.error_code);
             tracing::debug!(%leader, %error, "fetch session ended");
             self.session.restart();
             return;
@@ -206,13 +197,14 @@ impl LaneTask<'_> {
             Duration::from_millis(u64::try_from(response.throttle_time_ms).unwrap_or(0));
         let copied = copying::take_over(self.replicas, &self.session, response, self.thread).await;
         let now = Instant::now();
+        let fetchers = self.replicas.live_config.now().replication.fetchers;
         for (key, copied) in copied {
             match copied {
                 Copied::Done { has_changed } => {
                     self.session.succeeded(key, has_changed);
                     self.keep_to_limits(key, has_changed, held_back, now);
                     if !self.pause_if_stuck(key, now) {
-                        self.check_lane(key);
+                        self.check_route(key, fetchers);
                     }
                 }
                 Copied::Outdated => self.session.give_up(key),
@@ -239,7 +231,7 @@ impl LaneTask<'_> {
         if repeats == TRUNCATION_REPEATS_TO_REPORT {
             tracing::warn!(
                 partition = %partition.identity(),
-                leader = %self.leader,
+                leader = %self.route.leader,
                 offset,
                 "the same batch is truncated repeatedly: a disk may have changed its leader epoch"
             );
@@ -276,13 +268,13 @@ impl LaneTask<'_> {
         }
     }
 
-    /// Moves a partition to the other lane if necessary.
-    fn check_lane(&mut self, key: Key) {
+    /// Moves a partition to the other lane or to another fetcher if necessary.
+    fn check_route(&mut self, key: Key, fetchers: u32) {
         let Some(followed) = self.session.get(key) else {
             return;
         };
         let partition = Arc::clone(&followed.partition);
-        if Lane::of(&partition) != self.lane {
+        if Route::of(&partition, self.route.leader, fetchers) != self.route {
             self.session.give_up(key);
             partition.follow();
         }
@@ -291,9 +283,11 @@ impl LaneTask<'_> {
     /// Notes a failed request, and pauses.
     async fn lost(&mut self, error: &Unreachable) {
         self.failures += 1;
-        self.replicas.lost_leaders.lose(self.leader, Instant::now());
+        self.replicas
+            .lost_leaders
+            .lose(self.route.leader, Instant::now());
         if self.failures == 1 {
-            tracing::info!(leader = %self.leader, %error, "the leader does not answer");
+            tracing::info!(leader = %self.route.leader, %error, "the leader does not answer");
         }
         self.session.restart();
         // Meanwhile partitions may have got other leaders.

@@ -18,8 +18,8 @@
 //!   the change when this epoch is over. So tasks need not be stopped when roles change.
 //! - At most one request at a time is in flight for a partition in one leader epoch.
 //! - If the broker follows no partition, replication has only four loops, which wait for work.
-//! - Fetched records in memory are limited to `replica.fetch.response.max.bytes` plus one batch,
-//!   for each lane and leader.
+//! - Fetched records in memory have one limit for all leaders. A response that holds memory waits
+//!   only for its own bytes and for the disk.
 
 mod confirmed;
 mod copying;

@@ -1,26 +1,20 @@
 //! The real endpoints: connections to the other brokers.
 //!
-//! There are two connections to each leader, one for each [`Lane`]. They are opened when they are
-//! needed, and again after they break.
-//!
-//! **Invariant:** if a fetch is cancelled, its connection is closed. Otherwise the next responses
-//! would have to wait for the response of this fetch.
+//! There is one connection for each [`Route`]. It is opened when it is needed, and again after it
+//! breaks. All of them share one [`ResponseBudget`], and each fetch asks only for its share.
 
 use std::{sync::Arc, time::Duration};
 
-use odradek_connection::Connection;
+use odradek_connection::budget::ResponseBudget;
 use odradek_metadata::MetadataImage;
-use odradek_protocol::{
-    BrokerId,
-    messages::{
-        alter_partition::{AlterPartitionRequest, AlterPartitionResponse},
-        fetch::{FetchRequest, FetchResponse},
-        peer_hello,
-    },
+use odradek_protocol::messages::{
+    alter_partition::{AlterPartitionRequest, AlterPartitionResponse},
+    fetch::{FetchRequest, FetchResponse},
+    peer_hello,
 };
 use tokio::sync::watch;
 
-use super::endpoints::{Asking, ControllerEndpoint, Endpoints, Lane, LeaderEndpoint, Unreachable};
+use super::endpoints::{Asking, ControllerEndpoint, Endpoints, LeaderEndpoint, Route, Unreachable};
 use crate::{
     error_chain::ErrorChain,
     peer::{
@@ -29,7 +23,7 @@ use crate::{
     },
 };
 
-/// The time limit for a response, in addition to the wait time of the request.
+/// The longest silence of a leader, in addition to the wait time of the request.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// How long the controller may take for an answer.
@@ -37,57 +31,53 @@ const CONTROLLER_TIME_MAX: Duration = Duration::from_secs(15);
 
 /// Connections to leaders. See the module's documentation.
 #[derive(Debug)]
-struct Leaders(BrokerConnections<Lane>);
+struct Leaders {
+    connections: BrokerConnections<Route>,
+    budget: Arc<ResponseBudget>,
+}
 
 impl Endpoints {
     /// Connects through `dialler` to the addresses that the metadata has for `listener`, and to the
-    /// controller that `quorum` knows.
+    /// controller that `quorum` knows. The responses of all leaders share `fetched_bytes_max`.
     pub(crate) fn over_connections(
-        dialler: Dialler,
+        dialler: &Dialler,
         listener: String,
         images: watch::Receiver<Arc<MetadataImage>>,
         quorum: KnownQuorum,
+        fetched_bytes_max: usize,
     ) -> Self {
         let purpose = peer_hello::CONTROLLER;
         let controller =
             ActiveController::new(dialler.clone(), quorum, purpose, CONTROLLER_TIME_MAX);
         let purpose = peer_hello::REPLICATION;
-        let leaders = BrokerConnections::new(dialler, listener, images, purpose, ANSWER_TIME_MAX);
+        let budget = Arc::new(ResponseBudget::new(fetched_bytes_max));
+        let dialler = Dialler {
+            budget: Some(Arc::clone(&budget)),
+            ..dialler.patient()
+        };
+        let connections =
+            BrokerConnections::new(dialler, listener, images, purpose, ANSWER_TIME_MAX);
         Self {
-            leaders: Arc::new(Leaders(leaders)),
+            leaders: Arc::new(Leaders {
+                connections,
+                budget,
+            }),
             controller: Arc::new(controller),
         }
     }
 }
 
-/// A guard. It closes the connection if the fetch is cancelled or fails.
-struct Unanswered(Option<Connection>);
-
-impl Drop for Unanswered {
-    fn drop(&mut self) {
-        if let Some(connection) = &self.0 {
-            connection.close();
-        }
-    }
-}
-
 impl LeaderEndpoint for Leaders {
-    fn fetch(
-        &self,
-        leader: BrokerId,
-        lane: Lane,
-        request: FetchRequest,
-    ) -> Asking<'_, FetchResponse> {
+    fn fetch(&self, route: Route, mut request: FetchRequest) -> Asking<'_, FetchResponse> {
         Box::pin(async move {
-            let connection = self.0.to(leader, lane).await?;
+            let connection = self.connections.to(route.leader, route).await?;
+            // An eighth is left for the fields around the records.
+            let share = i32::try_from(self.budget.share() / 8 * 7).unwrap_or(i32::MAX);
+            request.max_bytes = request.max_bytes.min(share.max(1));
             let waits = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
-            let mut unanswered = Unanswered(Some(connection.clone()));
             let answer = connection
                 .call_within(&request, ANSWER_TIME_MAX + waits)
                 .await;
-            if answer.is_ok() {
-                unanswered.0 = None;
-            }
             answer.map_err(|error| Unreachable(ErrorChain(&error).to_string()))
         })
     }

@@ -45,6 +45,12 @@ impl<'a> Brokers<'a> {
         }
     }
 
+    /// Treats these brokers as drained, too.
+    pub(super) fn avoiding(mut self, brokers: impl Iterator<Item = BrokerId>) -> Self {
+        self.drained.extend(brokers);
+        self
+    }
+
     fn is_active(&self, id: BrokerId) -> bool {
         self.image.is_active(id)
     }

@@ -54,7 +54,10 @@ pub fn fail_over(
     changes.collect()
 }
 
-fn as_fenced(image: &MetadataImage, brokers: &[(BrokerId, u64)]) -> Vec<RegisterBrokerRecord> {
+pub(super) fn as_fenced(
+    image: &MetadataImage,
+    brokers: &[(BrokerId, u64)],
+) -> Vec<RegisterBrokerRecord> {
     let known = brokers
         .iter()
         .filter_map(|(broker, broker_epoch)| registered(image, *broker, *broker_epoch).ok());

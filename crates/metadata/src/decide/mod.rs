@@ -29,6 +29,7 @@
 //! - [`alter_partition`]: a leader proposes an in-sync set
 //! - [`elect_leaders`], [`reassign_partitions`]: an operator asks for another leader, or for other
 //!   replicas
+//! - [`unreachable_leaders`]: replaces a leader that none of its followers can reach
 //! - [`election_configs`]: updates partitions when the configuration of elections changes
 //! - [`shortage`]: finds the partitions that fall below `min.insync.replicas`
 
@@ -61,6 +62,7 @@ pub(crate) mod sample_schema;
 pub mod scram;
 pub mod shortage;
 pub mod tier;
+pub mod unreachable_leaders;
 pub mod unregistration;
 pub mod update_features;
 

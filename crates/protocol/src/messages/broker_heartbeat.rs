@@ -25,6 +25,10 @@ message! {
         pub busy_partitions: Vec<BusyPartition>, tag 10000 in 1..;
         /// Its time of day in ms since 1970, or -1. Apache Kafka does not have this field.
         pub time_ms: i64 = -1, tag 10010 in 1..;
+        /// The leaders that it cannot connect to. Apache Kafka does not have this field.
+        pub unreachable_brokers: Vec<i32>, tag 10020 in 1..;
+        /// Whether its network threads keep up. Apache Kafka does not have this field.
+        pub is_responsive: bool, tag 10021 in 1..;
     }
 
     /// A partition that clients are writing to.

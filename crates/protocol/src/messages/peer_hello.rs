@@ -38,6 +38,8 @@ message! {
         pub incarnation_id: Uuid;
         /// The purpose of the connection, such as [`QUORUM`].
         pub purpose: i8;
+        /// The `connection_id` of another connection, on which the sender misses a response, or -1.
+        pub silent_connection_id: i64 = -1, tag 0 in 0..;
     }
 
     /// The identity of the broker that responds.
@@ -48,5 +50,9 @@ message! {
         pub node_id: i32;
         /// A random id that changes at every start of that broker.
         pub incarnation_id: Uuid;
+        /// Identifies this connection in that process. -1 for a probe, and from older versions.
+        pub connection_id: i64 = -1, tag 0 in 0..;
+        /// Whether the broker works on a request of the silent connection.
+        pub is_working: bool, tag 1 in 0..;
     }
 }

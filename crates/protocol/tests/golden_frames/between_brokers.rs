@@ -57,6 +57,7 @@ fn a_peer_hello() {
         directory_id: Uuid::from_u128(0xd2),
         incarnation_id: Uuid::from_u128(0x11),
         purpose: peer_hello::LIFECYCLE,
+        ..Default::default()
     };
     check_request(
         0,
@@ -75,6 +76,7 @@ fn a_peer_hello() {
         error_code: ErrorCode::InconsistentClusterId,
         node_id: 1,
         incarnation_id: Uuid::from_u128(0x22),
+        ..Default::default()
     };
     check_response(
         0,

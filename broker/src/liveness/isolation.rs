@@ -1,0 +1,255 @@
+//! Finds out whether brokers are silent because they cannot reach the active controller.
+//!
+//! Raft's heartbeats use the leader's own connections. So a controller whose port is blocked stays
+//! in office, and would fence every other broker. It therefore probes the brokers whose heartbeats
+//! are overdue. If most of them answer, the fault is its own.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use odradek_protocol::{
+    BrokerId,
+    messages::peer_hello::{CONTROLLER, PROBE},
+};
+use odradek_quorum::Member;
+use parking_lot::Mutex;
+use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
+
+use super::{
+    probe::{Verdict, probe},
+    sessions::Sessions,
+};
+use crate::{
+    config::Liveness,
+    metadata::MetadataHandle,
+    peer::{dial::Dialler, directory},
+    telemetry::log_limiter::LogLimiter,
+};
+
+/// A controller resigns at most once in this time for brokers that do not vote. They may be unable
+/// to reach any controller, and must then be fenced.
+const RESIGNATION_INTERVAL: Duration = Duration::from_mins(1);
+
+/// See the module's documentation.
+#[derive(Debug)]
+pub(super) struct Isolation {
+    metadata: MetadataHandle,
+    session_timeout: Duration,
+    /// The silence after which a heartbeat is overdue.
+    pub(super) overdue_after: Duration,
+    /// The brokers that have answered a probe since their heartbeats became overdue.
+    alive: Mutex<BTreeSet<BrokerId>>,
+    resigned_at: Mutex<Option<Instant>>,
+    warnings: LogLimiter,
+}
+
+/// The controller's view of the cluster. An unheard node is alive, and its heartbeats are missing.
+#[derive(Debug, Clone, Copy)]
+struct Census {
+    voters: usize,
+    /// The voters that answer Raft's messages, including the controller.
+    answering_voters: usize,
+    unheard_voters: usize,
+    unfenced_brokers: usize,
+    unheard_brokers: usize,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Action {
+    Fence,
+    /// No other voter can be elected, but the unheard brokers still serve their partitions.
+    Wait,
+    Resign,
+}
+
+impl Census {
+    const fn action(self, has_just_resigned: bool) -> Action {
+        let majority = self.voters / 2 + 1;
+        let are_many =
+            1 < self.unheard_brokers && self.unfenced_brokers <= 2 * self.unheard_brokers;
+        if majority <= self.unheard_voters {
+            Action::Resign
+        } else if 0 < self.unheard_voters && self.answering_voters < majority + self.unheard_voters
+        {
+            if majority < self.answering_voters && !has_just_resigned {
+                Action::Resign
+            } else {
+                Action::Wait
+            }
+        } else if self.voters == 1 && are_many && self.unheard_brokers + 1 == self.unfenced_brokers
+        {
+            Action::Wait
+        } else if are_many && 1 < self.answering_voters && !has_just_resigned {
+            Action::Resign
+        } else {
+            Action::Fence
+        }
+    }
+}
+
+impl Isolation {
+    pub(super) fn new(metadata: MetadataHandle, config: &Liveness) -> Self {
+        Self {
+            metadata,
+            session_timeout: config.session_timeout,
+            overdue_after: config.heartbeat_interval
+                + config
+                    .session_timeout
+                    .saturating_sub(config.heartbeat_interval)
+                    / 4,
+            alive: Mutex::default(),
+            resigned_at: Mutex::default(),
+            warnings: LogLimiter::default(),
+        }
+    }
+
+    /// Probes the overdue brokers before their sessions end, so that fencing waits for no probe.
+    /// Runs on the active controller until it is dropped.
+    pub(super) async fn probe_overdue(
+        &self,
+        sessions: &Mutex<Sessions>,
+        dialler: &Dialler,
+        listener: &str,
+    ) {
+        self.alive.lock().clear();
+        let (mut probes, mut asked) = (FuturesUnordered::new(), BTreeSet::new());
+        let mut looks = interval(self.session_timeout / 6);
+        looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            tokio::select! {
+                biased; // The simulation must be repeatable.
+                Some((id, lives)) = probes.next() => {
+                    asked.remove(&id);
+                    let mut alive = self.alive.lock();
+                    if lives { alive.insert(id) } else { alive.remove(&id) };
+                }
+                _ = looks.tick() => {
+                    let overdue = sessions.lock().overdue(self.overdue_after);
+                    self.alive.lock().retain(|id| overdue.contains(id));
+                    for id in overdue {
+                        if id != dialler.me.node_id && asked.insert(id) {
+                            let verdict = self.probe(id, dialler, listener);
+                            probes.push(async move { (id, verdict.await == Some(Verdict::Lives)) });
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    async fn probe(&self, id: BrokerId, dialler: &Dialler, listener: &str) -> Option<Verdict> {
+        let image = self.metadata.image();
+        let broker = image.brokers.get(&id).filter(|it| !it.fenced)?;
+        let (address, purpose) = match self.voters().iter().find(|it| it.key.node_id == id.0) {
+            Some(voter) if !self.answers(voter) => return None,
+            Some(voter) => (directory::address_of_member(voter)?, CONTROLLER),
+            None => (directory::address_of(broker, listener)?, PROBE),
+        };
+        timeout(
+            self.session_timeout,
+            probe(dialler, &address, purpose, broker),
+        )
+        .await
+        .ok()
+    }
+
+    fn voters(&self) -> Vec<Member> {
+        let mut members = self.metadata.quorum().status().members;
+        members.retain(|member| member.is_voter);
+        members
+    }
+
+    fn answers(&self, voter: &Member) -> bool {
+        voter
+            .last_contact
+            .is_some_and(|ago| ago < self.session_timeout / 2)
+    }
+
+    /// Call this before brokers are fenced for their silence. Returns the brokers that must not be
+    /// fenced, and resigns if another controller may hear them.
+    pub(super) async fn excuse(&self, overdue: &BTreeSet<BrokerId>) -> BTreeSet<BrokerId> {
+        let unheard = &*self.alive.lock() & overdue;
+        let voters = self.voters();
+        let answering: Vec<_> = voters.iter().filter(|it| self.answers(it)).collect();
+        let census = Census {
+            voters: voters.len(),
+            answering_voters: answering.len(),
+            unheard_voters: answering
+                .iter()
+                .filter(|it| unheard.contains(&BrokerId(it.key.node_id)))
+                .count(),
+            unfenced_brokers: self
+                .metadata
+                .image()
+                .brokers
+                .values()
+                .filter(|it| !it.fenced)
+                .count(),
+            unheard_brokers: unheard.len(),
+        };
+        let has_just_resigned = self
+            .resigned_at
+            .lock()
+            .is_some_and(|at| at.elapsed() < RESIGNATION_INTERVAL);
+        let me = self.metadata.quorum().me();
+        let successor = answering
+            .iter()
+            .filter(|it| it.key != me)
+            .max_by_key(|it| it.log_end);
+        let brokers: Vec<_> = unheard.iter().map(|id| id.0).collect();
+        match (
+            census.action(has_just_resigned),
+            self.metadata.voter().zip(successor),
+        ) {
+            (Action::Fence, _) => return BTreeSet::new(),
+            _ if !self.metadata.is_active_controller() => {}
+            (Action::Resign, Some((voter, successor))) => {
+                tracing::warn!(
+                    ?brokers,
+                    "the controller resigns: living brokers cannot reach it"
+                );
+                *self.resigned_at.lock() = Some(Instant::now());
+                voter.resign(successor.key).await;
+            }
+            _ if self.warnings.permit().is_none() => {}
+            _ => tracing::warn!(?brokers, "living brokers cannot reach the controller"),
+        }
+        unheard
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Action::*, *};
+
+    #[test]
+    fn a_controller_fences_a_minority_and_yields_to_a_majority() {
+        for (
+            (voters, answering_voters, unheard_voters),
+            (unfenced_brokers, unheard_brokers),
+            expected,
+        ) in [
+            ((3, 3, 2), (3, 2), [Resign, Resign]),
+            ((3, 3, 1), (3, 1), [Fence, Fence]),
+            ((3, 2, 0), (3, 0), [Fence, Fence]),
+            ((3, 2, 1), (6, 4), [Wait, Wait]),
+            ((5, 4, 2), (4, 2), [Resign, Wait]),
+            ((3, 3, 0), (6, 3), [Resign, Fence]),
+            ((1, 1, 0), (3, 2), [Wait, Wait]),
+            ((1, 1, 0), (3, 1), [Fence, Fence]),
+        ] {
+            let census = Census {
+                voters,
+                answering_voters,
+                unheard_voters,
+                unfenced_brokers,
+                unheard_brokers,
+            };
+            assert_eq!(
+                [false, true].map(|again| census.action(again)),
+                expected,
+                "{census:?}"
+            );
+        }
+    }
+}
