@@ -427,10 +427,9 @@ fn start_services(
     disk.allow_flushes(crate::descriptors::flushes_max(files_max));
     let metadata = metadata.handle().clone();
     let metrics = Arc::new(Metrics::new(registry, api::SERVED.iter().copied()));
-    let logs = logs(config, machine, dir, files_max);
     let manager = Arc::new(replica::Manager::new(
         Arc::clone(config),
-        logs,
+        logs(config, machine, dir, files_max),
         Arc::clone(&disk),
         machine.clock.clone(),
         Arc::clone(&metrics),
