@@ -14,6 +14,16 @@ step_shellcheck() {
     operator/plugin/tests/plugin/kubectl
 }
 
+need_go() { from_conda go go-nocgo 1.26 || skip "install Go or micromamba"; }
+
+step_go() {
+  need_go
+  cd xtask/clients/franz-go || return
+  diff /dev/null <(gofmt -l stress)
+  go vet ./stress
+  go test ./stress
+}
+
 step_workflows() {
   from_conda actionlint actionlint 1.7.12 || skip "install actionlint or micromamba"
   actionlint
@@ -140,6 +150,11 @@ step_kubernetes() {
     skip "ODRADEK_KUBE_FIXTURE names no folder, and there is no kind with a container engine"
   fi
   cargo xtask e2e readme deleted-pod
+}
+
+step_stress() {
+  need_go
+  cargo xtask stress --quick
 }
 
 step_fuzz() {
