@@ -394,9 +394,10 @@ fn logs(config: &Config, machine: &Machine, dir: &Arc<LogDir>, files_max: usize)
 }
 
 fn log_context(config: &Config, dir: &LogDir, files_max: usize) -> LogContext {
+    let positions = PositionBudget::new(config.memory.batch_positions);
     LogContext {
         files: FileCache::new(Arc::clone(dir.disk()), files_max),
-        positions: Arc::new(PositionBudget::new(config.memory.batch_positions)),
+        positions: Arc::new(positions.with_page_cache(config.memory.budget as u64 / 8)),
         producers: ProducerLimits {
             expiration_ms: config.storage.producer_expiration.as_millis() as i64,
             ..ProducerLimits::default()
