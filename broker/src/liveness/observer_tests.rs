@@ -126,6 +126,7 @@ async fn all_preferred_leaders_return_in_one_check() {
     let ids = [OTHER, BrokerId(3)];
     let brokers = ids.map(|id| RegisterBrokerRecord {
         endpoints: Vec::new(),
+        features: odradek_metadata::features::of_this_program(),
         ..dead(id, id.0 as u128)
     });
     let hour = Duration::from_hours(1);

@@ -72,6 +72,8 @@ pub(super) struct Network {
     proposals: AtomicUsize,
     /// The connections for replicas that are behind hang while this is `true`.
     pub(super) holds_catch_up: watch::Sender<bool>,
+    /// The next fetch on such a connection fails, as if its watchdog had closed it.
+    pub(super) drops_catch_up: AtomicBool,
     /// The fetches of a broker hang from this offset on.
     copy_limits: watch::Sender<BTreeMap<BrokerId, i64>>,
 }
@@ -114,6 +116,7 @@ impl Cluster {
             loses_answers: AtomicBool::new(false),
             proposals: AtomicUsize::new(0),
             holds_catch_up: watch::Sender::new(false),
+            drops_catch_up: AtomicBool::new(false),
             copy_limits: watch::Sender::default(),
         });
         let stop = CancellationToken::new();
@@ -416,6 +419,9 @@ impl LeaderEndpoint for Dialler {
         Box::pin(async move {
             let _one_after_the_other = connection.lock().await;
             if lane == Lane::CatchUp {
+                if self.network.drops_catch_up.swap(false, Ordering::Relaxed) {
+                    return Err(Unreachable("the connection was dropped".to_owned()));
+                }
                 let mut held = self.network.holds_catch_up.subscribe();
                 held.wait_for(|is_held| !is_held).await.unwrap();
             }

@@ -470,14 +470,17 @@ async fn brokers_come_and_go_and_answers_are_lost_but_no_acknowledged_record_is(
     check_acknowledged(&cluster, producers).await;
 }
 
-/// After a power loss of the leader's machine, both connections to it stay open and silent.
+/// The empty fetch that ends the wait is lost. `grey_failures` silences both real connections.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_new_partition_does_not_wait_for_ever_behind_two_silent_connections() {
+async fn a_new_partition_does_not_wait_for_ever_behind_a_dropped_connection() {
     let cluster = Cluster::start("replica.fetch.wait.max.ms=3600000").await;
     cluster.create("t", &[1, 2], &[]).await;
     produce_soon(&cluster.replica(1, "t"), "a").await;
     cluster.agree("t", &[1, 2]).await;
-    cluster.network.holds_catch_up.send_replace(true);
+    cluster
+        .network
+        .drops_catch_up
+        .store(true, std::sync::atomic::Ordering::Relaxed);
     cluster.create("u", &[1, 2], &[]).await;
     produce_soon(&cluster.replica(1, "u"), "a").await;
 }

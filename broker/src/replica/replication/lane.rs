@@ -12,7 +12,7 @@ use odradek_protocol::{
     ErrorCode,
     messages::fetch::{FetchRequest, FetchResponse, ReplicaState},
 };
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{
     copying::{self, Copied},
@@ -165,16 +165,17 @@ impl LaneTask<'_> {
                 lane: Lane::CatchUp,
                 ..self.route
             };
-            self.leaders
-                .fetch(other, self.signed(FetchRequest::default()))
-                .await
+            let end_wait = || self.signed(FetchRequest::default());
+            // The other connection may have been dropped while it was idle.
+            while self.leaders.fetch(other, end_wait()).await.is_err() {
+                sleep(self.config().fetch_pause_max).await;
+            }
         };
         let mut answer = self.leaders.fetch(self.route, request);
         tokio::select! {
             biased; // The answer first.
             answer = &mut answer => return answer,
-            // The response may still come, even if the empty fetch failed.
-            _ = hurry, if self.route.lane == Lane::Steady => {}
+            () = hurry, if self.route.lane == Lane::Steady => {}
         }
         answer.await
     }
