@@ -67,8 +67,8 @@ async fn a_producer_passes_hundreds_of_slow_senders() {
     wait::until("the slow senders wait", || {
         (200 < gauge(&broker, WAITING)).then_some(())
     });
-    for offset in 0..20 {
-        assert_eq!(produce(&mut near, id, 0, batch_of(1, 16_000)), Ok(offset));
+    for (offset, bytes) in (0..).zip([16_000, 16_000, 1_000_000, 1_000_000]) {
+        assert_eq!(produce(&mut near, id, 0, batch_of(1, bytes)), Ok(offset));
     }
     assert!(
         100 < gauge(&broker, WAITING),

@@ -17,7 +17,10 @@ use std::sync::Arc;
 
 use odradek_protocol::Decoder;
 
-use super::{buffer_pool, memory_budget::MemoryBudget};
+use super::{
+    buffer_pool,
+    memory_budget::{MemoryBudget, Priority},
+};
 use crate::{api::Kind, config::Config};
 
 /// A connection may always hold this much of a request. Heartbeats, commits and most fetches fit,
@@ -49,6 +52,8 @@ pub(crate) struct Need<'a> {
     pub(crate) budget: &'a Arc<MemoryBudget>,
     pub(crate) bytes: usize,
     pub(crate) until: Until,
+    /// A long poll keeps its memory however fast its peer is.
+    pub(crate) priority_max: Priority,
 }
 
 /// When a request returns its reservation.
@@ -118,6 +123,11 @@ impl Budgets {
                 Until::FrameIsDropped
             } else {
                 Until::ResponseIsSent
+            },
+            priority_max: if kind == Kind::Fetch && self.reserves_work {
+                Priority::Unrated
+            } else {
+                Priority::Small
             },
         })
     }

@@ -8,12 +8,17 @@
 //! - A request that waits, for earlier requests or for memory, holds no reservation.
 //! - A connection between two requests holds no buffer.
 
-use std::{io, mem, sync::Arc};
+use std::{io, mem, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use odradek_protocol::frame::{self, FrameError, LENGTH_PREFIX_LEN};
-use tokio::{io::Interest, net::TcpStream, task::yield_now, time::Instant};
+use tokio::{
+    io::Interest,
+    net::TcpStream,
+    task::yield_now,
+    time::{Instant, sleep_until},
+};
 
 use crate::{
     api::{self, Kind},
@@ -21,7 +26,7 @@ use crate::{
         Resources,
         budgets::{FREE_REQUEST_BYTES, Until},
         buffer_pool::{self, Buffer},
-        memory_budget::{Priority, Reservation},
+        memory_budget::{MemoryBudget, Priority, Reservation},
         pace::{Pace, Rating},
         transport::Transport,
     },
@@ -29,6 +34,11 @@ use crate::{
 
 /// The size of a request's first read, while there is memory to read ahead.
 const FIRST_READ_BYTES: usize = 64 * 1024;
+
+/// While memory is short, an unrated peer counts as slow unless it sends this much of a large frame
+/// in this time. That fits into the first receive window of Linux.
+const SAMPLE_BYTES: usize = 44 * 1024;
+const SAMPLE_TIME: Duration = Duration::from_millis(100);
 
 /// One request as it arrived, without the length prefix.
 #[derive(Debug)]
@@ -103,6 +113,14 @@ enum Stage {
     Head(Pace),
     /// It waits for earlier requests of the connection.
     Behind,
+    /// It has to wait for memory, and its peer's speed is measured first.
+    Sampled {
+        deadline: Instant,
+        budget: Arc<MemoryBudget>,
+        bytes: usize,
+        until: Until,
+        len: usize,
+    },
     /// It waits for memory.
     Queued {
         reserving: BoxFuture<'static, Reservation>,
@@ -211,13 +229,26 @@ impl FrameReader {
         let Some(need) = resources.budgets.need(kind, len) else {
             return Ok(self.begin_body(len, None, resources));
         };
-        let priority = if len <= head.len() && need.until == Until::FrameIsDropped {
+        let rated = if len <= head.len() {
             Priority::Small
         } else {
-            self.rating.priority(need.bytes)
+            self.rating.priority(len)
+        };
+        let is_unproven = rated == Priority::Unrated;
+        let priority = if is_unproven {
+            Priority::Slow
+        } else {
+            rated.min(need.priority_max)
         };
         Ok(match need.budget.try_reserve(need.bytes, priority) {
             Some(reservation) => self.begin_body(len, Some((reservation, need.until)), resources),
+            None if is_unproven => Stage::Sampled {
+                deadline: Instant::now() + SAMPLE_TIME,
+                budget: Arc::clone(need.budget),
+                bytes: need.bytes,
+                until: need.until,
+                len,
+            },
             None => Stage::Queued {
                 reserving: Box::pin(Arc::clone(need.budget).reserve(need.bytes, priority)),
                 until: need.until,
@@ -262,6 +293,30 @@ impl FrameReader {
         let socket = transport.socket();
         match &mut self.stage {
             Stage::Behind => return self.peer_closed(socket).await.map(|()| Input::Ended),
+            Stage::Sampled {
+                deadline,
+                budget,
+                bytes,
+                until,
+                len,
+            } => {
+                let read = self.ahead.as_ref().map_or(0, |it| it.bytes().len());
+                let is_quick = || SAMPLE_BYTES <= read + transport.unread_bytes();
+                if !is_quick() {
+                    sleep_until(*deadline).await;
+                }
+                let priority = if is_quick() {
+                    Priority::Unrated
+                } else {
+                    Priority::Slow
+                };
+                self.stage = Stage::Queued {
+                    reserving: Box::pin(Arc::clone(budget).reserve(*bytes, priority)),
+                    until: *until,
+                    len: *len,
+                };
+                return Ok(Input::More);
+            }
             Stage::Queued {
                 reserving,
                 until,

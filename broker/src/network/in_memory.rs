@@ -91,7 +91,9 @@ async fn reserve(bytes: BytesMut, kind: Kind, budgets: &Budgets) -> Frame {
     let Some(need) = budgets.need(kind, bytes.len()) else {
         return Frame::new(bytes, None);
     };
-    let priority = Rating::default().priority(need.bytes);
+    let priority = Rating::default()
+        .priority(bytes.len())
+        .min(need.priority_max);
     let reservation = match need.budget.try_reserve(need.bytes, priority) {
         Some(reservation) => reservation,
         None => Arc::clone(need.budget).reserve(need.bytes, priority).await,

@@ -3,20 +3,24 @@
 //!
 //! The budget consists of one pool for each [`Priority`]. A transfer may use the pool of its
 //! priority and all lower pools. Each pool serves in the order of arrival, and a connection waits
-//! for one reservation at a time, so connections take turns and none starves.
+//! for one reservation at a time, so connections take turns and none starves. Only the pool for
+//! unrated peers serves the newest first, so that a crowd of slow ones cannot keep a later one out.
 //!
 //! **Invariant:** a transfer reserves all its bytes at once, so no holder waits for more.
 //!
 //! **Bound:** the budget, plus one oversized transfer. A pool that is smaller than
 //! [`USUAL_BYTES_MAX`] still admits one transfer of that size.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicU64, AtomicUsize, Ordering},
+use std::{
+    ptr,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, AtomicUsize, Ordering},
+    },
 };
 
-use futures_util::future::select_all;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use futures_util::future::{OptionFuture, select_all};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 /// The upper bound for a producer's request with default settings: 1 MB in librdkafka and Java,
 /// plus overhead.
@@ -29,7 +33,7 @@ const EIGHTHS: [usize; 4] = [4, 1, 2, 1];
 const PERMIT_BYTES: usize = 1024;
 
 /// How soon a transfer will probably return its memory.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Priority {
     /// The peer is known to be slow.
     Slow,
@@ -48,6 +52,8 @@ pub(crate) struct MemoryBudget {
     pools: [Pool; EIGHTHS.len()],
     /// Admits one oversized transfer at a time.
     oversized: Pool,
+    /// A LIFO lock. Only its holder waits at the pool for unrated peers.
+    unrated_turn: Notify,
     used_bytes: AtomicUsize,
     waiting: AtomicUsize,
     served: AtomicU64,
@@ -70,10 +76,13 @@ pub(crate) struct Reservation {
 impl MemoryBudget {
     /// A budget of `bytes_max` bytes.
     pub(crate) fn new(bytes_max: usize) -> Arc<Self> {
+        let unrated_turn = Notify::new();
+        unrated_turn.notify_last();
         Arc::new(Self {
             bytes_max,
             pools: EIGHTHS.map(|eighths| Pool::new(bytes_max / 8 * eighths)),
             oversized: Pool::new(1),
+            unrated_turn,
             used_bytes: AtomicUsize::new(0),
             waiting: AtomicUsize::new(0),
             served: AtomicU64::new(0),
@@ -97,8 +106,19 @@ impl MemoryBudget {
     /// Waits until one of the pools has room. Cancelling it loses the place in the queues.
     pub(crate) async fn reserve(self: Arc<Self>, bytes: usize, priority: Priority) -> Reservation {
         let _waiting = Waiting::begin(&self.waiting);
-        let queues = self.pools_for(bytes, priority).map(|pool| {
-            Box::pin(Arc::clone(&pool.permits).acquire_many_owned(pool.permits_for(bytes)))
+        let unrated = &self.pools[Priority::Unrated as usize];
+        let is_unrated = |pool: &Pool| ptr::eq(pool, unrated);
+        let (pools, turn) = (self.pools_for(bytes, priority), &self.unrated_turn);
+        // Fast peers would always be the newest.
+        let pools = pools.filter(|pool| priority == Priority::Unrated || !is_unrated(pool));
+        let queues = pools.map(|pool| {
+            let turn = is_unrated(pool).then(|| Turn::take(turn));
+            Box::pin(async move {
+                let _turn = OptionFuture::from(turn).await;
+                Arc::clone(&pool.permits)
+                    .acquire_many_owned(pool.permits_for(bytes))
+                    .await
+            })
         });
         let (permit, ..) = select_all(queues).await;
         self.served.fetch_add(1, Ordering::Relaxed);
@@ -195,6 +215,23 @@ impl Drop for Reservation {
     }
 }
 
+/// The guard of a LIFO lock.
+struct Turn<'a>(&'a Notify);
+
+impl<'a> Turn<'a> {
+    /// Cancellation safe: tokio passes an unused notification on.
+    async fn take(lock: &'a Notify) -> Self {
+        lock.notified().await;
+        Self(lock)
+    }
+}
+
+impl Drop for Turn<'_> {
+    fn drop(&mut self) {
+        self.0.notify_last();
+    }
+}
+
 /// Counts a task as waiting until it is dropped, which includes cancellation.
 struct Waiting<'a>(&'a AtomicUsize);
 
@@ -215,7 +252,7 @@ impl Drop for Waiting<'_> {
 mod tests {
     use std::{iter, pin::pin};
 
-    use futures_util::FutureExt as _;
+    use futures_util::FutureExt;
 
     use super::{Priority::*, *};
 
@@ -248,6 +285,19 @@ mod tests {
         }
         assert!(slow.now_or_never().is_some());
         assert_eq!((budget.waiting(), budget.served()), (0, 17));
+    }
+
+    #[test]
+    fn a_new_peer_passes_a_crowd_of_unrated_ones() {
+        let budget = MemoryBudget::new(16 * MIB);
+        let [_slow, unrated] = [Slow, Unrated].map(|it| exhaust(&budget, MIB, it));
+        let reserve = |_| Box::pin(Arc::clone(&budget).reserve(MIB, Unrated));
+        let mut crowd: Vec<_> = (0..100).map(reserve).collect();
+        assert!(crowd.iter_mut().all(|it| it.now_or_never().is_none()));
+        drop(unrated);
+        let polled: Vec<_> = crowd.iter_mut().map(FutureExt::now_or_never).collect();
+        assert!(polled[99].is_some());
+        assert_eq!(polled.iter().flatten().count(), 2);
     }
 
     #[test]

@@ -76,7 +76,7 @@ impl Pace {
 }
 
 /// The record of one direction of a connection: negative after a slow transfer, and rising with
-/// each fast one.
+/// each fast one. A peer may pause once, so it takes two slow transfers to be slow.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Rating(i8);
 
@@ -87,7 +87,7 @@ impl Rating {
     /// The priority of the next transfer.
     pub(crate) fn priority(self, bytes: usize) -> Priority {
         match self.0 {
-            ..0 => Priority::Slow,
+            ..Self::SLOW => Priority::Slow,
             _ if bytes <= STEP_BYTES => Priority::Small,
             Self::FAST.. => Priority::Fast,
             _ => Priority::Unrated,
@@ -99,7 +99,7 @@ impl Rating {
     pub(crate) fn note(&mut self, bytes: usize, took: Duration, was_queued: bool) {
         let allowed = FAST_LATENCY + Duration::from_nanos(bytes as u64 * FAST_NANOS_PER_BYTE);
         if allowed < took {
-            self.0 = Self::SLOW;
+            self.0 = (self.0.min(0) - Self::FAST).max(2 * Self::SLOW);
         } else if STEP_BYTES < bytes {
             self.0 = Self::FAST.min(self.0 + if was_queued { 1 } else { Self::FAST });
         } else if self.0 < 0 {
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn one_slow_transfer_costs_the_priority_and_fast_ones_earn_it_back() {
+    fn slow_transfers_cost_the_priority_and_fast_ones_earn_it_back() {
         const MB: usize = 1_000_000;
         let mut rating = Rating::default();
         assert_eq!(rating.priority(100), Priority::Small);
@@ -150,6 +150,7 @@ mod tests {
             (100, 0, false, Priority::Unrated),
             (MB, 0, true, Priority::Unrated),
             (MB, 0, false, Priority::Fast),
+            (MB, 5, false, Priority::Unrated),
             (MB, 5, false, Priority::Slow),
             (MB, 0, true, Priority::Slow),
             (100, 0, false, Priority::Slow),

@@ -126,6 +126,11 @@ impl Transport {
         }
     }
 
+    /// The bytes that have arrived in the kernel, and are not read yet.
+    pub(crate) fn unread_bytes(&self) -> usize {
+        rustix::io::ioctl_fionread(&self.socket).map_or(0, |bytes| bytes as usize)
+    }
+
     /// Whether the TLS layer has buffered bytes, which the socket does not report as readable.
     pub(crate) fn holds_bytes(&self) -> bool {
         self.tls.as_ref().is_some_and(|tls| {
