@@ -42,7 +42,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command
         .current_dir(workspace::root())
-        .args(["test", "--quiet", "--package", "odradek-broker"])
+        .args(["test", "--quiet", "--workspace"])
         .args(["--lib", "config::document"])
         .env("ODRADEK_UPDATE_DOCS", "1");
     workspace::run(&mut command)
