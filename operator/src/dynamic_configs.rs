@@ -10,6 +10,10 @@ use odradek_client::{
 
 use crate::crd::scalar::Scalar;
 
+/// Each broker derives this default from its machine. Such a key only sizes a resource, so after
+/// its removal a broker may keep the value of its last start.
+const AUTO: &str = "auto";
+
 /// The keys of `spec.config` that the operator changes without a restart, with their defaults.
 const DYNAMIC_KEYS: &[(&str, &str)] = &[
     (THROTTLED_RATES[0], "9223372036854775807"),
@@ -17,7 +21,7 @@ const DYNAMIC_KEYS: &[(&str, &str)] = &[
     ("errors.deadletterqueue.auto.create.topics.enable", "false"),
     ("errors.deadletterqueue.topic.name.prefix", "dlq."),
     ("log.cleaner.backoff.ms", "15000"),
-    ("log.cleaner.dedupe.buffer.size", "134217728"),
+    ("log.cleaner.dedupe.buffer.size", AUTO),
     ("log.cleaner.delete.retention.ms", "86400000"),
     ("log.cleaner.io.buffer.load.factor", "0.9"),
     (
@@ -47,7 +51,7 @@ const DYNAMIC_KEYS: &[(&str, &str)] = &[
     ("max.connections", "2147483647"),
     ("max.connections.per.ip", "2147483647"),
     ("message.max.bytes", "1048588"),
-    ("num.recovery.threads.per.data.dir", "2"),
+    ("num.recovery.threads.per.data.dir", AUTO),
     ("unclean.leader.election.enable", "false"),
 ];
 
@@ -94,7 +98,7 @@ pub(crate) fn value_when_unset(key: &str, config: &BTreeMap<String, Scalar>) -> 
         // -1 means for ever in every unit.
         Some(number.saturating_mul(*unit_ms).max(-1).to_string())
     });
-    Some(derived.unwrap_or_else(|| (*default).to_owned()))
+    derived.or_else(|| (*default != AUTO).then(|| (*default).to_owned()))
 }
 
 /// Whether two values are equal for the brokers, which store them in another form: `compact,
@@ -203,7 +207,12 @@ mod tests {
                 ),
                 None => (key, (*default).to_owned()),
             };
-            assert!(says(key, &format!("| `{default}`")), "{key}");
+            if default == AUTO {
+                assert!(says(key, "| auto;"), "{key}");
+                assert_eq!(value_when_unset(key, &BTreeMap::new()), None);
+            } else {
+                assert!(says(key, &format!("| `{default}`")), "{key}");
+            }
         }
     }
 
@@ -227,6 +236,7 @@ mod tests {
             "compression.zstd.level",
             "log.local.retention.ms",
             "log.local.retention.bytes",
+            "num.replica.fetchers",
         ];
         assert_eq!(others, [&managed[..], &in_files].concat());
     }
