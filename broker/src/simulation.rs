@@ -69,6 +69,10 @@ pub struct SimulatedMachine {
     pub network: Network,
     /// The bucket, if the configuration has `tier.url`.
     pub store: Option<Arc<dyn Store>>,
+    /// The most files that the broker keeps open, if the seed does not choose.
+    pub files_max: Option<usize>,
+    /// The memory of the replica fetchers, if it differs from the broker's own choice.
+    pub fetched_bytes_max: Option<usize>,
 }
 
 /// The ports of a machine: queues of incoming connections that the broker has not accepted yet.
@@ -165,12 +169,15 @@ impl SimulatedBroker {
         ports: Ports,
     ) -> Result<Self, StartError> {
         let files_max = FILES_MAX[usize::from(machine.seed.is_multiple_of(2))];
+        let files_max = machine.files_max.unwrap_or(files_max);
+        let fetched_bytes_max = machine.fetched_bytes_max;
         let machine = Machine::from(machine);
         let advertised = |listener: &Listener| listener.advertised_on(listener.bind.port);
         let controller = config.listeners.controller.as_ref();
         let address = controller.map_or_else(String::new, |it| advertised(it).to_string());
         let mut metrics = Registry::default();
-        let node = Node::open(&config, &machine, address, files_max, &mut metrics).await?;
+        let mut node = Node::open(&config, &machine, address, files_max, &mut metrics).await?;
+        node.fetched_bytes_max = fetched_bytes_max.unwrap_or(node.fetched_bytes_max);
         let (clients, controllers) = (Tasks::default(), Tasks::default());
         let name = controller.map_or("", |listener| &listener.name);
         accept(&node.services, &controllers, name, ports.controllers);

@@ -29,6 +29,12 @@ pub(crate) enum Event {
     Partition,
     /// One broker was cut off from the others in one direction.
     OneWayPartition,
+    /// Other brokers could not call one port of a broker, whose own calls worked.
+    BlockedPort,
+    /// The open connections of a broker fell silent for ever.
+    DroppedFlows,
+    /// Every partition took a record while one of these two faults lasted.
+    Progress,
     /// A disk was lost, and its broker started again with an empty one.
     LostDisk,
     /// A connection between brokers broke, and the bytes in flight were lost.
@@ -149,6 +155,9 @@ impl Event {
         Self::LostDisk,
         Self::Partition,
         Self::OneWayPartition,
+        Self::BlockedPort,
+        Self::DroppedFlows,
+        Self::Progress,
         Self::BrokenConnection,
         Self::LateMessage,
         Self::NewLeader,
@@ -190,6 +199,9 @@ impl fmt::Display for Event {
             Self::Pause => "processes that stood still for a while",
             Self::Partition => "brokers cut off from the others",
             Self::OneWayPartition => "brokers cut off in one direction",
+            Self::BlockedPort => "blocked ports",
+            Self::DroppedFlows => "brokers whose connections were silently dropped",
+            Self::Progress => "grey failures during which every partition took a record",
             Self::LostDisk => "lost disks that were replaced by empty ones",
             Self::BrokenConnection => "broken connections between brokers",
             Self::LateMessage => "late messages between brokers",

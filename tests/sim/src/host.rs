@@ -31,6 +31,8 @@ use tokio::{
 };
 use uuid::Uuid;
 
+use crate::budgets::Budgets;
+
 /// The time of day when a run begins, in ms since 1970.
 pub(crate) const EPOCH_MS: i64 = 1_700_000_000_000;
 
@@ -59,6 +61,7 @@ const CONFIG: &[&str] = &[
 pub(crate) struct Host {
     random: fastrand::Rng,
     config: Config,
+    pub(crate) budgets: Budgets,
     network: Network,
     store: Option<Arc<dyn Store>>,
     disk: MemoryDisk,
@@ -160,6 +163,7 @@ impl Host {
         Self {
             random,
             config: config(settings),
+            budgets: Budgets::default(),
             network,
             store: None,
             disk: MemoryDisk::new(),
@@ -378,6 +382,8 @@ impl Host {
             clock_offset_ms: Arc::clone(&self.clock_ahead_ms),
             network: self.network.clone(),
             store: self.store.clone(),
+            files_max: self.budgets.files,
+            fetched_bytes_max: self.budgets.fetched_bytes,
         }
     }
 

@@ -20,6 +20,7 @@
 //! - [`trace`]: all events, to compare two runs of one seed.
 //! - [`logged`], [`clock`], [`panics`]: the log lines and the panics of brokers.
 
+mod budgets;
 mod clients;
 mod clock;
 mod cluster;

@@ -50,6 +50,8 @@ struct State {
     wires: Vec<Wire>,
     /// The links that deliver nothing, as pairs of sending and receiving host.
     cuts: BTreeSet<(usize, usize)>,
+    /// The ports whose connections deliver nothing, each with its host.
+    blocked: Vec<(usize, Port)>,
     /// Whether the faults have ended, so that nothing is lost or late.
     is_calm: bool,
     /// The events since the last tick.
@@ -71,7 +73,11 @@ struct Dial {
 /// One connection.
 #[derive(Debug)]
 struct Wire {
+    /// The caller comes first.
     ends: [End; 2],
+    port: Port,
+    /// A firewall has forgotten this connection.
+    is_dropped: bool,
 }
 
 #[derive(Debug)]
@@ -117,6 +123,7 @@ impl Network {
             dials: Vec::new(),
             wires: Vec::new(),
             cuts: BTreeSet::new(),
+            blocked: Vec::new(),
             is_calm: false,
             events: Vec::new(),
         })))
@@ -142,6 +149,18 @@ impl Network {
         self.0.lock().cuts.insert((from, to));
     }
 
+    /// Blocks the old and new connections of other brokers to one port.
+    pub(crate) fn block(&self, host: usize, port: Port) {
+        self.0.lock().blocked.push((host, port));
+    }
+
+    /// Silences the open connections of `host` for ever. New connections work.
+    pub(crate) fn drop_flows(&self, host: usize) {
+        for wire in &mut self.0.lock().wires {
+            wire.is_dropped |= wire.ends.iter().any(|end| end.host == host);
+        }
+    }
+
     /// Whether the two hosts can reach each other in both directions.
     pub(crate) fn connects(&self, one: usize, other: usize) -> bool {
         let state = self.0.lock();
@@ -150,14 +169,15 @@ impl Network {
 
     /// Removes all cuts.
     pub(crate) fn mend(&self) {
-        self.0.lock().cuts.clear();
+        let mut state = self.0.lock();
+        state.cuts.clear();
+        state.blocked.clear();
     }
 
     /// Removes all cuts, and ends long delays and broken connections.
     pub(crate) fn calm_down(&self) {
-        let mut state = self.0.lock();
-        state.cuts.clear();
-        state.is_calm = true;
+        self.mend();
+        self.0.lock().is_calm = true;
     }
 
     /// Drops the connections of a machine without telling its peers.
@@ -219,6 +239,7 @@ impl State {
             let reached = named.map(|(host, _)| *host);
             let reached =
                 reached.filter(|to| !self.is_cut(dial.from, *to) && !self.is_cut(*to, dial.from));
+            let reached = reached.filter(|to| !self.is_blocked(dial.from, *to, dial.port));
             let (near, from) = duplex(BUFFER_BYTES);
             let (far, to) = duplex(BUFFER_BYTES);
             let answer = reached.map(|host| (host, hosts[host].connect(dial.port, to)));
@@ -227,7 +248,11 @@ impl State {
                 Some((host, Answer::Taken)) => {
                     let _ = dial.dialled.send(Ok(from));
                     let ends = [End::new(dial.from, near), End::new(host, far)];
-                    self.wires.push(Wire { ends });
+                    self.wires.push(Wire {
+                        ends,
+                        port: dial.port,
+                        is_dropped: false,
+                    });
                 }
                 Some((_, Answer::Refused)) => {
                     let refused = io::ErrorKind::ConnectionRefused.into();
@@ -239,6 +264,10 @@ impl State {
                 }
             }
         }
+    }
+
+    fn is_blocked(&self, from: usize, to: usize, port: Port) -> bool {
+        from != to && self.blocked.contains(&(to, port))
     }
 
     fn is_cut(&self, from: usize, to: usize) -> bool {
@@ -279,6 +308,9 @@ struct Over;
 impl Wire {
     fn carry(&mut self, state: &mut State, hosts: &[&Host], trace: &mut Trace) -> Result<(), Over> {
         let [one, other] = &mut self.ends;
+        if self.is_dropped || state.is_blocked(one.host, other.host, self.port) {
+            return Ok(());
+        }
         one.send(state)?;
         other.send(state)?;
         one.deliver_to(other, state, hosts, trace)?;

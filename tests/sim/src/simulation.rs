@@ -8,6 +8,7 @@ use std::{collections::BTreeMap, io};
 use odradek_connection::Network;
 
 use crate::{
+    budgets::Budgets,
     clients::{
         World, administrator::Administrator, committer::Committer, producer::Producer,
         reader::Reader,
@@ -59,8 +60,11 @@ pub(crate) struct Simulation {
 impl Simulation {
     pub(crate) fn new(seed: u64, trace: Trace) -> Self {
         let mut random = fastrand::Rng::with_seed(seed);
-        let settings = ["listeners=PLAINTEXT://127.0.0.1:9092".to_owned()];
-        let host = Host::new(random.fork(), &settings, Network::System);
+        let budgets = Budgets::draw(&mut random);
+        let mut settings = vec!["listeners=PLAINTEXT://127.0.0.1:9092".to_owned()];
+        settings.extend(budgets.lines());
+        let mut host = Host::new(random.fork(), &settings, Network::System);
+        host.budgets = budgets;
         let world = World::new(random, History::new(true), 1);
         Self {
             world,

@@ -142,6 +142,17 @@ impl World {
         self.unwritten = self.history.places().into_iter().collect();
     }
 
+    /// The clients learn the leaders from the newest metadata.
+    pub(crate) fn refresh_leaders(&mut self) {
+        let leader = |it: Place| Some((it, self.leader_of(self.history.name(it), it.partition)?));
+        self.leaders = self
+            .history
+            .places()
+            .into_iter()
+            .filter_map(leader)
+            .collect();
+    }
+
     /// Starts the final read, which must find every known record again.
     pub(crate) fn read_everything(&mut self) {
         self.history.look_for_everything();

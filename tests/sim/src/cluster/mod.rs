@@ -1,13 +1,14 @@
 //! One seed of a cluster: clients, network, brokers and checks, millisecond by millisecond.
 //!
 //! Faults and accidents are injected for [`TROUBLE_MS`]. Then they end, and every partition has a
-//! limited time to get a leader, all its replicas in sync, and a new record. Last comes the final
-//! read of all records.
+//! limited time to get a leader, all its replicas in sync, and a new record. Some seeds then have
+//! a [`GreyFailure`], and heal again. Last comes the final read of all records.
 
 mod accidents;
 mod bucket;
 mod checks;
 mod failed_operation;
+mod grey_failure;
 mod restore;
 mod settings;
 mod trouble;
@@ -45,6 +46,7 @@ use crate::{
 use accidents::{Accidents, Scene};
 use bucket::Bucket;
 use checks::Checks;
+use grey_failure::GreyFailure;
 use settings::Settings;
 use trouble::Trouble;
 
@@ -103,6 +105,7 @@ pub(crate) struct Cluster {
     checks: Checks,
     trace: Trace,
     stage: Stage,
+    is_grey_failure_due: bool,
 }
 
 /// The stage of a run.
@@ -114,6 +117,7 @@ enum Stage {
         until_ms: u64,
         is_whole: bool,
     },
+    Grey(GreyFailure),
     Reading {
         until_ms: u64,
     },
@@ -138,6 +142,7 @@ impl Cluster {
         let host = |at| {
             let lines = settings.lines(at, &names[at], &names);
             let mut host = Host::new(random.fork(), &lines, network.cable(at));
+            host.budgets = settings.budgets;
             bucket
                 .iter()
                 .for_each(|it| host.connect_store(it.cloud.access(at)));
@@ -152,6 +157,7 @@ impl Cluster {
         let mut world = World::new(random, History::new(false), REPLICATION_FACTOR);
         (world.host_names, world.has_bucket) = (names, has_bucket);
         Self {
+            is_grey_failure_due: world.random.u32(..3) == 0,
             world,
             hosts,
             copies: Vec::new(),
@@ -263,11 +269,13 @@ impl Cluster {
                 accidents.end(&mut scene);
                 self.trouble.end(&mut self.hosts, &mut self.world);
                 self.world.is_healing = true;
-                self.network.calm_down();
-                self.stage = Stage::Healing {
-                    until_ms: now_ms + HEALING_MS_MAX,
-                    is_whole: false,
-                };
+                self.heal();
+            }
+            Stage::Grey(failure) => {
+                if failure.check_progress(&mut self.world)? {
+                    self.world.count(Event::Progress);
+                    self.heal();
+                }
             }
             Stage::Healing { until_ms, is_whole } => {
                 if now_ms.is_multiple_of(PERSON_INTERVAL_MS) {
@@ -291,7 +299,7 @@ impl Cluster {
                         is_whole: true,
                     };
                 } else if is_whole && missing.is_none() && self.world.unwritten.is_empty() {
-                    self.read_everything();
+                    self.end_healing();
                 }
             }
             Stage::Reading { until_ms } if until_ms < now_ms => {
@@ -305,6 +313,30 @@ impl Cluster {
             Stage::Reading { .. } => {}
         }
         Ok(())
+    }
+
+    fn heal(&mut self) {
+        self.network.calm_down();
+        self.stage = Stage::Healing {
+            until_ms: self.world.now_ms + HEALING_MS_MAX,
+            is_whole: false,
+        };
+    }
+
+    fn end_healing(&mut self) {
+        // With fewer voters, a blocked port leaves no majority.
+        let has_voters = 3 <= self.world.voters && self.world.lost_disk.is_none();
+        if std::mem::take(&mut self.is_grey_failure_due) && has_voters {
+            let (world, trace) = (&mut self.world, &mut self.trace);
+            self.stage = Stage::Grey(GreyFailure::inject(
+                &self.hosts,
+                &self.network,
+                world,
+                trace,
+            ));
+        } else {
+            self.read_everything();
+        }
     }
 
     fn scene(&mut self) -> (&mut Accidents, Scene<'_>) {

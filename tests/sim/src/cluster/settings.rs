@@ -5,7 +5,10 @@ use odradek_storage::uuid_text;
 use uuid::Uuid;
 
 use super::MIN_IN_SYNC;
-use crate::network::{self, CLIENT_PORT};
+use crate::{
+    budgets::Budgets,
+    network::{self, CLIENT_PORT},
+};
 
 /// Lines that all brokers of all seeds have.
 const COMMON: &[&str] = &[
@@ -42,6 +45,8 @@ pub(super) struct Settings {
     /// All topics start new segments often. So the internal topics are compacted, too.
     rolls_often: bool,
     has_bucket: bool,
+    pub(super) budgets: Budgets,
+    fetchers: u32,
 }
 
 impl Settings {
@@ -50,6 +55,8 @@ impl Settings {
             is_synced: random.u32(..4) == 0,
             rolls_often: random.u32(..3) == 0,
             has_bucket,
+            budgets: Budgets::draw(random),
+            fetchers: if random.u32(..4) == 0 { 2 } else { 1 },
         }
     }
 
@@ -63,7 +70,9 @@ impl Settings {
             format!("listeners=PLAINTEXT://{name}:{CLIENT_PORT},CONTROLLER://{own}"),
             format!("controller.quorum.bootstrap.servers={controllers}"),
             format!("min.insync.replicas={MIN_IN_SYNC}"),
+            format!("num.replica.fetchers={}", self.fetchers),
         ];
+        lines.extend(self.budgets.lines());
         lines.extend(COMMON.iter().map(|&line| line.to_owned()));
         lines.extend(
             BUCKET

@@ -10,7 +10,9 @@ use std::sync::Arc;
 use odradek_broker::simulation::{MetadataImage, SimulatedBroker};
 use odradek_protocol::BrokerId;
 
-use super::{CLUSTER_ID, accidents::Progress, failed_operation::FailedOperation};
+use super::{
+    CLUSTER_ID, accidents::Progress, failed_operation::FailedOperation, grey_failure::GreyFailure,
+};
 use crate::{
     clients::{
         World,
@@ -104,6 +106,9 @@ impl Trouble {
             return;
         }
         self.next_ms = now_ms + world.random.u64(50..1500);
+        if world.random.u32(..16) == 0 {
+            GreyFailure::inject(hosts, network, world, trace);
+        }
         let at = world.random.usize(..hosts.len());
         let fault = self.draw(accident, hosts, world);
         trace.note(now_ms, || format!("fault: {fault:?} at broker {}", at + 1));
