@@ -130,6 +130,7 @@ struct State {
     has_ended: bool,
     /// The leader's high watermark in its last response, while this replica follows.
     leader_high_watermark: i64,
+    knows_commits: bool,
 }
 
 #[derive(Debug)]
@@ -186,6 +187,7 @@ impl Standing {
                 is_frozen: false,
                 has_ended: false,
                 leader_high_watermark: 0,
+                knows_commits: false,
             }),
             high_watermark: AtomicI64::new(high_watermark),
             epoch_and_role: AtomicI64::new(0),
@@ -209,6 +211,9 @@ impl Standing {
         let is_newer = state.partition_epoch < assignment.partition_epoch;
         state.partition_epoch = assignment.partition_epoch;
         let change = if state.leader_epoch < assignment.leader_epoch {
+            let uncommitted = state.high_watermark.get()..state.log_end;
+            state.knows_commits = state.leader_epoch.next() == assignment.leader_epoch
+                && matches!(&state.role, Role::Leader(it) if it.has_caught_up(uncommitted));
             state.leader = assignment.leader;
             state.leader_epoch = assignment.leader_epoch;
             state.high_watermark.abandon_waiters();
@@ -313,6 +318,12 @@ impl Standing {
             Role::Leader(leader) => leader.has_caught_up(state.high_watermark.get()..state.log_end),
             Role::Follower => false,
         }
+    }
+
+    /// Whether this process led just before `epoch`, with a high watermark that covers all commits.
+    pub(super) fn knows_commits_before(&self, epoch: LeaderEpoch) -> bool {
+        let state = self.state.lock();
+        state.leader_epoch == epoch && state.knows_commits
     }
 
     /// Whether this replica leads with a log that may be from an old snapshot.

@@ -75,11 +75,16 @@ impl Partition {
     /// Whether this replica may obey the leader of `epoch`. If not, it disputes the leader.
     pub(crate) fn may_truncate(&self, epoch: LeaderEpoch, truncation: Truncation) -> bool {
         let high_watermark = self.high_watermark();
+        // A leader that its followers cannot reach has the longest log. If it disputed its
+        // successor, it would be elected again.
+        let is_uncommitted =
+            high_watermark <= truncation.offset && self.standing.knows_commits_before(epoch);
+        let is_risky = !is_uncommitted && truncation.is_risky(high_watermark);
         let mut leader = self.trust.lock();
         if leader.epoch != epoch || leader.is_disputed {
             return false;
         }
-        if leader.trust != Trust::Unverified || !truncation.is_risky(high_watermark) {
+        if leader.trust != Trust::Unverified || !is_risky {
             return true;
         }
         leader.is_disputed = true;
