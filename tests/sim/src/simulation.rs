@@ -139,6 +139,13 @@ impl Simulation {
         self.hear(news)?;
         for peer in &mut self.peers {
             let received = peer.receive(&mut self.world, &mut self.trace);
+            // A broker that is short of descriptors cannot finish such a response (ADR 0037).
+            if matches!(received, Err(Interrupted::Closed(_)))
+                && peer.client.reads_deleted_topic(&mut self.world)
+            {
+                peer.disconnect(&mut self.world);
+                continue;
+            }
             received.map_err(|interrupted| match interrupted {
                 Interrupted::Closed(name) => {
                     format!("the broker closed the connection of {name}")

@@ -222,6 +222,11 @@ pub(crate) trait Client: std::fmt::Debug {
     /// The connection is lost. The outcome of the unanswered requests is unknown.
     fn lose_connection(&mut self, world: &mut World);
 
+    /// Whether the client waits for records of a topic whose deletion was requested.
+    fn reads_deleted_topic(&self, _world: &mut World) -> bool {
+        false
+    }
+
     /// The power failed.
     fn lose_power(&mut self) {}
 

@@ -119,6 +119,10 @@ impl Client for Reader {
         Ok(())
     }
 
+    fn reads_deleted_topic(&self, world: &mut World) -> bool {
+        self.asked.is_some_and(|it| world.history.log(it).is_none())
+    }
+
     fn lose_connection(&mut self, _world: &mut World) {
         self.asked = None;
     }
