@@ -145,12 +145,20 @@ impl Isolation {
             Some(voter) => (directory::address_of_member(voter)?, CONTROLLER),
             None => (directory::address_of(broker, listener)?, PROBE),
         };
-        timeout(
-            self.session_timeout,
-            probe(dialler, &address, purpose, broker),
-        )
-        .await
-        .ok()
+        // A probe of the old address would last until the broker is fenced.
+        let moved = self.metadata.quorum().wait_for(|status| {
+            let mut members = status.members.iter();
+            let voter = members.find(|it| it.is_voter && it.key.node_id == id.0);
+            voter
+                .and_then(directory::address_of_member)
+                .is_some_and(|it| it != address)
+        });
+        let verdict = probe(dialler, &address, purpose, broker);
+        tokio::select! {
+            biased; // The simulation must be repeatable.
+            verdict = timeout(self.session_timeout, verdict) => verdict.ok(),
+            _ = moved => None,
+        }
     }
 
     fn voters(&self) -> Vec<Member> {
