@@ -363,6 +363,7 @@ const OWN_KEYS: &[&str] = &[
     "leader.replication.throttled.rate",
     "log.recovery.flush.bytes",
     "log.recovery.flush.interval.ms",
+    "memory.budget.bytes",
     "metrics.clients.max",
     "metrics.partitions.max",
     "metrics.topics.max",

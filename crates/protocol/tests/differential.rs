@@ -18,6 +18,7 @@
 //! | error codes | plain numbers in the oracle | compared by number |
 //! | tagged fields whose size lies | the oracle accepts them | unit tests of `Decoder` |
 //! | busy partitions and times in a heartbeat | our own tagged fields | golden frames |
+//! | unreachable brokers in a heartbeat | our own tagged fields | round trips |
 //! | fields for followers in a Fetch response | our own tagged fields | golden frames |
 //! | a replica's log in AlterPartition | our own tagged field | round trips |
 //! | the time at which a range of records is due | our own tagged field | round trips |
@@ -81,7 +82,7 @@ const BEYOND_THEIRS: &[(ApiKey, &str)] = &[
     (ApiKey::ApiVersions, ", cluster_id: None, node_id: -1"),
     (
         ApiKey::BrokerHeartbeat,
-        ", busy_partitions: [], time_ms: -1",
+        ", busy_partitions: [], time_ms: -1, unreachable_brokers: [], is_responsive: false",
     ),
     (ApiKey::BrokerHeartbeat, ", times: []"),
     (
@@ -238,6 +239,8 @@ fn clear_own_fields(value: &mut dyn Any) {
     if let Some(beat) = value.downcast_mut::<BrokerHeartbeatRequest>() {
         beat.busy_partitions.clear();
         beat.time_ms = -1;
+        beat.unreachable_brokers.clear();
+        beat.is_responsive = false;
     }
     if let Some(beat) = value.downcast_mut::<BrokerHeartbeatResponse>() {
         beat.times.clear();
