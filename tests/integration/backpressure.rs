@@ -13,6 +13,7 @@ use odradek_protocol::{
         describe_configs::{
             DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResponse,
         },
+        fetch::FetchResponse,
         metadata::{MetadataRequest, MetadataResponse},
     },
 };
@@ -163,4 +164,27 @@ async fn a_slow_tls_consumer_costs_about_one_record_of_memory_and_loses_no_byte(
         .read_exact(&mut received)
         .unwrap();
     assert!(received == expected);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn long_polls_give_way_to_requests_that_need_their_memory() {
+    let broker = Broker::start_with(&[SMALLEST_BUDGET]);
+    create_topic(&broker, "idle", 1, &[]).await;
+    let mut last = Wire::connect(&broker);
+    let mut poll = fetch_raw::request(
+        topic_id(&mut last, "idle"),
+        vec![fetch_raw::asked(0, 0); 300],
+    );
+    poll.max_wait_ms = 3_600_000;
+    let mut idle: Vec<_> = (0..100).map(|_| Wire::connect(&broker)).collect();
+    for wire in &mut idle {
+        wire.send(fetch_raw::VERSION, &poll);
+    }
+    // This request needs the memory of several polls.
+    poll.topics[0]
+        .partitions
+        .resize(2700, fetch_raw::asked(0, 0));
+    poll.max_wait_ms = 0;
+    let response: FetchResponse = last.call(fetch_raw::VERSION, &poll);
+    assert_eq!(fetch_raw::only_partition(&response).high_watermark, 0);
 }

@@ -12,7 +12,7 @@ use std::{
 use odradek_protocol::messages::broker_document::{BrokerDocumentRequest, BrokerDocumentResponse};
 use parking_lot::Mutex;
 use tokio::{
-    sync::{mpsc, oneshot},
+    sync::{Notify, mpsc, oneshot},
     time::Instant,
 };
 use uuid::Uuid;
@@ -174,6 +174,8 @@ pub(crate) struct ConnectionInfo {
     /// Whether a request is queued behind the requests in flight. Only the connection writes this
     /// flag.
     pub(crate) has_waiting_request: AtomicBool,
+    /// Ends the wait of the connection's fetch, because other requests need its memory.
+    pub(crate) end_poll: Notify,
     /// How long the client has to wait because of a quota.
     pub(crate) mute: Arc<Mute>,
     /// When the throttle time of the last fetch under a quota ends.
@@ -206,6 +208,7 @@ impl ConnectionInfo {
             transactional_produces: Turns::default(),
             sequence_gaps: SequenceGaps::default(),
             has_waiting_request: AtomicBool::new(false),
+            end_poll: Notify::new(),
             mute: Arc::default(),
             fetch_paid_at: Mutex::new(None),
             traffic: OnceLock::new(),

@@ -15,7 +15,7 @@ use odradek_protocol::{
     },
 };
 use odradek_storage::read::LogSlice;
-use tokio::time::Instant;
+use tokio::{sync::Notify, time::Instant};
 
 use super::{context::RequestContext, error_code, leader_hint::LeaderHints};
 use crate::{
@@ -51,6 +51,8 @@ pub(crate) struct FetchParts<'a> {
     /// Whether consumers may read from followers, and so wait for the followers' high watermarks.
     pub(crate) is_rack_aware: bool,
     pub(crate) may_read: MayRead<'a>,
+    /// Ends the wait for records early.
+    pub(crate) end_poll: &'a Notify,
 }
 
 /// Handles a fetch. The returned slices fill the gaps of the response, in order.
@@ -73,6 +75,7 @@ pub(crate) async fn handle(
         nearest: &nearest,
         is_rack_aware: services.config.replication.is_rack_aware,
         may_read,
+        end_poll: &ctx.connection.end_poll,
     };
     let by_topic_id = TOPIC_IDS_FROM <= ctx.api_version;
     let (mut response, slices) = answer(parts, by_topic_id, reader, request).await;
@@ -188,7 +191,7 @@ pub(crate) async fn answer(
     pass.look(&resolve, parts.may_read, parts.disk).await;
     let waiting = sessions.wait();
     while 0 < followed && !pass.is_enough() && !session.take_hurry() {
-        if !pass.wait(deadline).await {
+        if !pass.wait(deadline, parts.end_poll).await {
             break;
         }
         pass.look(&resolve, parts.may_read, parts.disk).await;

@@ -161,7 +161,8 @@ impl Pass {
     ///
     /// A follower's high watermark waits only briefly. If the follower becomes the leader, that
     /// offset decides how soon consumers can continue.
-    pub(crate) async fn wait(&mut self, deadline: Instant) -> bool {
+    /// A notification of `end` counts as the deadline.
+    pub(crate) async fn wait(&mut self, deadline: Instant, end: &tokio::sync::Notify) -> bool {
         if self.lingers_until.is_none()
             && self.is_follower()
             && self.looked.iter().any(Looked::is_news)
@@ -175,6 +176,7 @@ impl Pass {
             () = session.linger.until(lingers_until.unwrap_or(deadline)),
                 if lingers_until.is_some() => false,
             () = sleep_until(deadline) => false,
+            () = end.notified() => false,
         }
     }
 

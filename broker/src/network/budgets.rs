@@ -10,7 +10,7 @@
 //! | `read_ahead`, `send_buffers` | | anything: who gets none does without, and never waits |
 //!
 //! **Invariant:** no holder waits for something that needs its own budget or an earlier one in the
-//! table, except for a fetch, whose wait has a time limit. So a Produce request holds nothing while
+//! table, except for a fetch, which ends its wait early. So a Produce request holds nothing while
 //! it waits for its followers, and a JoinGroup request nothing while it waits for other members.
 
 use std::sync::Arc;

@@ -20,7 +20,7 @@ use odradek_protocol::frame::FrameError;
 use tokio::{
     runtime::Handle,
     task::coop,
-    time::{Instant, sleep_until, timeout_at},
+    time::{Instant, sleep, sleep_until, timeout_at},
 };
 use tokio_util::sync::CancellationToken;
 
@@ -41,6 +41,9 @@ use crate::{
 
 /// How long in-flight requests may take after the peer has closed its side, or the broker stops.
 const DRAIN_MAX: Duration = Duration::from_secs(1);
+
+/// A fetch that holds memory waits only this long for records while others wait for that memory.
+const POLL_TURN: Duration = Duration::from_millis(200);
 
 /// Far enough to stand for "never".
 const NEVER: Duration = Duration::from_hours(365 * 24);
@@ -180,10 +183,12 @@ impl Connection {
             // muted or busy connection counts only after everything before it was read.
             let is_watched = self.muted_until.is_none()
                 && (!self.reader.is_behind() || self.pipeline.may_be_abandoned());
+            let is_polling = self.pipeline.has_large_fetch();
             tokio::select! {
                 biased; // Stop first, then make room by answering before taking more in.
                 () = &mut stopping => return self.drain(resources).await.and(Err(Closed::Stopping)),
                 answered = self.pipeline.next() => self.answer(answered?, resources).await?,
+                () = turn_ends(resources), if is_polling => self.info.end_poll.notify_waiters(),
                 () = lost(self.place.as_ref()) => return Err(Closed::NotLoggedIn),
                 limit = self.admission.expired() => return Err(Closed::OverLimit(limit)),
                 () = unmuted(self.muted_until) => self.last_active = Instant::now(),
@@ -378,5 +383,13 @@ async fn unmuted(muted_until: Option<Instant>) {
     match muted_until {
         Some(until) => sleep_until(until).await,
         None => pending().await,
+    }
+}
+
+/// Waits until a large fetch has had its turn, and others wait for its memory. Cancellation safe.
+async fn turn_ends(resources: &Resources) {
+    sleep(POLL_TURN).await;
+    while resources.budgets.requests.waiting() == 0 {
+        sleep(POLL_TURN).await;
     }
 }

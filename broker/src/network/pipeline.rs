@@ -105,6 +105,13 @@ impl Pipeline {
         Ok(())
     }
 
+    /// Whether a fetch is in flight that has reserved memory.
+    pub(crate) fn has_large_fetch(&self) -> bool {
+        self.under_way
+            .front()
+            .is_some_and(|it| it.kind == Kind::Fetch && it.reservation.is_some())
+    }
+
     /// Whether no request is in flight.
     pub(crate) fn is_empty(&self) -> bool {
         self.under_way.is_empty()

@@ -434,6 +434,7 @@ impl LeaderEndpoint for Dialler {
             self.network.check(self.me, leader)?;
             let listening = Arc::clone(&self.network.listening.lock()[&leader]);
             let parts = FetchParts {
+                end_poll: &tokio::sync::Notify::new(),
                 replicas: &listening.replicas,
                 sessions: &listening.sessions,
                 disk: &listening.disk,

@@ -73,6 +73,7 @@ impl Follower {
             ..Default::default()
         };
         let parts = FetchParts {
+            end_poll: &tokio::sync::Notify::new(),
             replicas: self.cluster.replicas(1),
             sessions: &self.sessions,
             disk: &DiskPool::start(1.try_into().unwrap(), Threads::System).unwrap(),
