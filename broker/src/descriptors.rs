@@ -47,6 +47,12 @@ pub(crate) fn flushes_max(files_max: usize) -> usize {
     (files_max / 16).clamp(2, 64)
 }
 
+/// How many replica fetchers all leaders together may have. Each takes two descriptors from the
+/// reserve, and the fetchers of other brokers take as many here.
+pub(crate) fn fetchers_max(files_max: usize) -> usize {
+    (files_max / 16).max(12)
+}
+
 /// The connection limit: `limit` minus `files_max` for log files, and minus the reserve.
 pub(crate) fn connections_max(limit: u64, files_max: usize) -> usize {
     let left = limit

@@ -388,6 +388,7 @@ fn logs(config: &Config, machine: &Machine, dir: &Arc<LogDir>, files_max: usize)
     Logs {
         dir: Arc::clone(dir),
         context: log_context(config, dir, files_max),
+        fetchers_max: crate::descriptors::fetchers_max(files_max),
         producer_bytes_max: config.memory.producer_state,
         random: machine.random.clone(),
     }

@@ -13,6 +13,8 @@ pub(crate) struct Logs {
     pub(crate) context: LogContext,
     /// Idle producers are evicted when the producer state of all logs needs more memory.
     pub(crate) producer_bytes_max: usize,
+    /// The replica fetchers that the process has descriptors for.
+    pub(crate) fetchers_max: usize,
     /// Makes the names of renamed directories unique.
     pub(crate) random: Random,
 }

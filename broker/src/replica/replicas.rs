@@ -60,6 +60,8 @@ pub(crate) struct Replicas {
     pub(super) deletions: Deletions,
     pub(super) backlog: Backlog,
     pub(crate) lost_leaders: LostLeaders,
+    /// The number of registered brokers.
+    pub(super) brokers: parking_lot::Mutex<usize>,
     /// The epoch of this broker's registration; -1 before the first one.
     broker_epoch: AtomicI64,
     start_report: OnceLock<StartReport>,
@@ -121,6 +123,7 @@ impl Replicas {
             deletions: Deletions::new(clock),
             backlog: Backlog::default(),
             lost_leaders: LostLeaders::default(),
+            brokers: parking_lot::Mutex::new(1),
             broker_epoch: AtomicI64::new(-1),
             start_report: OnceLock::new(),
         }
@@ -129,6 +132,13 @@ impl Replicas {
     /// The current configuration, including the changes that clients made at run time.
     pub(crate) const fn live_config(&self) -> &Arc<LiveConfig> {
         &self.live_config
+    }
+
+    /// The fetchers for each leader: `num.replica.fetchers`, as far as the descriptors allow.
+    pub(super) fn fetchers(&self) -> u32 {
+        let leaders = self.brokers.lock().saturating_sub(1).max(1);
+        let wanted = self.live_config.now().replication.fetchers;
+        (self.logs.fetchers_max / leaders).clamp(1, wanted as usize) as u32
     }
 
     /// The partition, if this broker leads it.

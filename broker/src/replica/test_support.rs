@@ -130,6 +130,7 @@ impl TestBroker {
                 dir,
                 context,
                 producer_bytes_max: 1 << 20,
+                fetchers_max: 64,
                 random: Random::System,
             },
             Arc::clone(&pool),

@@ -117,6 +117,7 @@ impl Applier {
             .changed_since(&before.configs)
             .iter()
             .any(depends);
+        *self.replicas.brokers.lock() = image.brokers.len();
         if reconfigured {
             replicas.live_config.update(&image.configs);
             let config = replicas.live_config.now();

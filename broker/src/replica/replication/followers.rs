@@ -63,7 +63,7 @@ pub(super) async fn run(
             },
             () = to_follow.has_work() => {}
         }
-        let fetchers = replicas.live_config.now().replication.fetchers;
+        let fetchers = replicas.fetchers();
         for partition in to_follow.take() {
             let Some(following) = partition.following() else {
                 continue;

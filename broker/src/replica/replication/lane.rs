@@ -198,7 +198,7 @@ impl LaneTask<'_> {
             Duration::from_millis(u64::try_from(response.throttle_time_ms).unwrap_or(0));
         let copied = copying::take_over(self.replicas, &self.session, response, self.thread).await;
         let now = Instant::now();
-        let fetchers = self.replicas.live_config.now().replication.fetchers;
+        let fetchers = self.replicas.fetchers();
         for (key, copied) in copied {
             match copied {
                 Copied::Done { has_changed } => {
