@@ -83,7 +83,7 @@ step_sim() {
   cargo xtask sim --jobs 2 --seeds "$seeds"
   cargo xtask sim --brokers 3 --jobs 2 --seeds "$seeds"
   cargo xtask sim --brokers 3 --bucket --jobs 2 --seeds $((seeds / 5)) --allow-missing-events
-  cargo xtask sim --brokers 5 --jobs 2 --seeds $((seeds * 2 / 5))
+  cargo xtask sim --brokers 5 --jobs 2 --seeds $((seeds * 3 / 5))
 }
 
 step_sim_quorum() { cargo xtask sim-quorum --jobs 2 --seeds "${SIM_SEEDS:-100}" --twice; }
