@@ -117,12 +117,11 @@ impl Applier {
             .changed_since(&before.configs)
             .iter()
             .any(depends);
-        *self.replicas.brokers.lock() = image.brokers.len();
+        *replicas.brokers.lock() = image.brokers.len();
         if reconfigured {
             replicas.live_config.update(&image.configs);
             let config = replicas.live_config.now();
-            let copy_limits = &replicas.services.copy_limits;
-            copy_limits.configure(&config.replication);
+            replicas.services.copy_limits.configure(&config.replication);
         }
         let changes = changes::between(&before, image, replicas.config.node_id, reconfigured);
         let Changes {
