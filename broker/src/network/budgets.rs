@@ -41,8 +41,8 @@ pub(crate) struct Budgets {
     pub(crate) responses: Arc<MemoryBudget>,
     pub(crate) read_ahead: Arc<MemoryBudget>,
     pub(crate) send_buffers: Arc<MemoryBudget>,
-    /// The long poll of one follower must not delay another one, so brokers reserve only frames.
-    /// The size of the cluster bounds the rest.
+    /// The long poll of one follower must not delay another one, so brokers reserve only arriving
+    /// frames. The size of the cluster bounds the rest.
     reserves_work: bool,
 }
 
@@ -59,6 +59,8 @@ pub(crate) struct Need<'a> {
 /// When a request returns its reservation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Until {
+    /// The handler may keep a slice of the frame for any time, as Raft's log does.
+    FrameHasArrived,
     FrameIsDropped,
     ResponseIsSent,
 }
@@ -119,8 +121,10 @@ impl Budgets {
         Some(Need {
             budget,
             bytes: buffer_pool::capacity_for(frame_bytes) + frame_bytes * work_factor,
-            until: if work_factor == 0 {
+            until: if kind == Kind::Produce {
                 Until::FrameIsDropped
+            } else if work_factor == 0 {
+                Until::FrameHasArrived
             } else {
                 Until::ResponseIsSent
             },

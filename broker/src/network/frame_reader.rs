@@ -70,7 +70,7 @@ impl Frame {
         let (of_bytes, reservation) = match reserved {
             Some((reservation, Until::FrameIsDropped)) => (Some(reservation), None),
             Some((reservation, Until::ResponseIsSent)) => (None, Some(reservation)),
-            None => (None, None),
+            Some((_, Until::FrameHasArrived)) | None => (None, None),
         };
         Self {
             bytes: Bytes::from_owner(Owner {

@@ -293,3 +293,22 @@ async fn between_two_requests_no_buffer_is_held() {
     }
     assert_eq!(Arc::strong_count(&resources.pool), 1);
 }
+
+#[tokio::test]
+async fn entries_that_the_metadata_log_keeps_do_not_stop_the_next_ones() {
+    let config = crate::config::Config::for_test("/data".as_ref(), "memory.budget.bytes=67108864");
+    let resources = Resources {
+        budgets: Budgets::of_brokers(&config),
+        ..resources(0)
+    };
+    let (mut client, server) = connected().await;
+    let (mut reader, mut sent) = (FrameReader::default(), produce_frame(20_000));
+    let key = odradek_protocol::ApiKey::QuorumMessage.number();
+    sent[4..6].copy_from_slice(&key.to_be_bytes());
+    let mut kept = Vec::new();
+    while kept.len() * sent.len() < config.memory.broker_requests {
+        client.write_all(&sent).await.unwrap();
+        kept.push(next_frame(&mut reader, &server, &resources).await.unwrap());
+    }
+    assert_eq!(resources.budgets.used_bytes(), 0);
+}
