@@ -6,6 +6,7 @@
 //! |---|---|---|
 //! | `produce` | the append | its sender, the disk, a transaction coordinator |
 //! | `requests` | the response is sent | its peer, the broker's work, `responses` |
+//! | `requests`, for brokers, JoinGroup and SyncGroup | the frame has arrived | its sender |
 //! | `responses` | the response is sent | its reader |
 //! | `read_ahead`, `send_buffers` | | anything: who gets none does without, and never waits |
 //!
