@@ -22,6 +22,7 @@ use std::{
 };
 
 use axum::{Router, http::StatusCode, routing::get};
+use odradek_config::{Config, quorum::QuorumRole};
 use odradek_storage::{
     disk::RealDisk,
     log_dir::{self, LogDirError},
@@ -32,7 +33,6 @@ use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 use uuid::Uuid;
 
 use crate::{
-    config::{Config, quorum::QuorumRole},
     format::{self, FormatOptions},
     random::Random,
     shutdown::StopSignals,

@@ -5,11 +5,11 @@ use std::{
     thread,
 };
 
+use odradek_config::Surroundings;
 use tempfile::TempDir;
 use tokio::sync::oneshot;
 
 use super::*;
-use crate::config::{self, Surroundings};
 
 fn config(folder: &TempDir) -> Config {
     let at = |name: &str| folder.path().join(name).display().to_string();
@@ -21,7 +21,7 @@ fn config(folder: &TempDir) -> Config {
         format!("admin.token.file={}", at("token")),
         format!("log.dirs={}", at("data")),
     ];
-    let loaded = config::load(None, &settings, &Surroundings::default());
+    let loaded = odradek_config::load(None, &settings, &Surroundings::default());
     loaded.unwrap().config
 }
 

@@ -17,6 +17,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use odradek_config::{Config, quorum::QuorumRole};
 use odradek_security::tls::server::ClientAuth;
 use odradek_storage::log_dir::LogDir;
 use odradek_tier::store::Store;
@@ -33,7 +34,6 @@ use crate::{
     bootstrap,
     client_ports::ClientPorts,
     clock::Clock,
-    config::{Config, quorum::QuorumRole},
     console::ConsoleService,
     descriptors, heap,
     machine::Machine,

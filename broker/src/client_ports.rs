@@ -8,13 +8,13 @@
 
 use std::{error::Error, mem, net::SocketAddr, sync::Arc, time::Duration};
 
+use odradek_config::{Config, listeners::Listener as Configured};
 use odradek_metadata::MetadataImage;
 use tokio::{runtime::Handle, sync::watch, task::JoinHandle, time::sleep};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     api::context::Services,
-    config::{Config, listeners::Listener as Configured},
     error_chain::ErrorChain,
     metadata::registration,
     network::{Network, gate::Gate, listener::Listener},

@@ -7,6 +7,7 @@
 use std::{io, path::Path, sync::Arc};
 
 use clap::Args;
+use odradek_config::{Config, FirstStart, quorum::QuorumRole};
 use odradek_metadata::features::{METADATA_VERSIONS, TRANSACTION_VERSION, TRANSACTION_VERSIONS};
 use odradek_storage::{
     checkpoint::{self, CheckpointError, DirIdentity},
@@ -16,7 +17,6 @@ use odradek_storage::{
 };
 
 use crate::{
-    config::{Config, FirstStart, quorum::QuorumRole},
     initial_users::{self, InitialUser},
     machine::Machine,
     metadata::initial_levels::{FEATURES, InitialLevels},

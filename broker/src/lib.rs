@@ -51,7 +51,6 @@ pub mod broker;
 mod certificates;
 mod client_ports;
 mod clock;
-pub mod config;
 #[cfg(feature = "process")]
 mod console;
 mod coordinator;
@@ -87,3 +86,5 @@ mod threads;
 mod tier;
 mod token_keys;
 pub mod voters;
+
+pub use odradek_config as config;

@@ -14,6 +14,7 @@ use std::{
     time::Duration,
 };
 
+use odradek_config::{Config, quorum::QuorumRole};
 use odradek_connection::Address;
 use odradek_protocol::messages::peer_hello;
 use odradek_storage::{
@@ -32,7 +33,6 @@ use tokio::{
 
 use crate::{
     api::{self, authorizer::Authorizer, context::Services},
-    config::{Config, quorum::QuorumRole},
     coordinator::{
         Coordinator, internal_topic, share_state::ShareStates, transaction::Transactions,
     },
@@ -363,7 +363,7 @@ fn open_directory(config: &Config, machine: &Machine) -> Result<LogDir, LogDirEr
 fn voter_addresses(config: &Config, own: String) -> VoterAddresses {
     let mut bootstrap_servers = Vec::new();
     if config.quorum == QuorumRole::WithPeers {
-        let named = crate::config::quorum::controllers(&config.settings);
+        let named = odradek_config::quorum::controllers(&config.settings);
         bootstrap_servers.extend(named.iter().map(ToString::to_string));
     }
     VoterAddresses {

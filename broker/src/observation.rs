@@ -31,6 +31,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use odradek_config::{listeners::Address, security::ADMIN_LISTENER};
 use odradek_quorum::QuorumHealth;
 use odradek_storage::{log_dir::LogDir, uuid_text};
 use parking_lot::Mutex;
@@ -40,7 +41,6 @@ use tokio::{runtime::Handle, sync::watch};
 use self::{gauges::Gauges, traffic::TrafficMetrics};
 use crate::{
     api::{context::Services, remote_ends},
-    config::{listeners::Address, security::ADMIN_LISTENER},
     coordinator::{group::error::GroupError, lag::PartitionLag},
     liveness::heartbeats::Heartbeats,
     network::Network,

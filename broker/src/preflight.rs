@@ -12,6 +12,14 @@ use std::{
     sync::Arc,
 };
 
+use odradek_config::{
+    Config,
+    console::CONSOLE_LISTENER,
+    listeners::Address,
+    problem::{Problem, Problems},
+    quorum::QuorumRole,
+    security::ADMIN_LISTENER,
+};
 use odradek_security::tls::{
     TlsError, TlsSettings,
     server::{ClientAuth, ServerTls},
@@ -25,14 +33,6 @@ use rustix::fs::Access;
 
 use crate::{
     certificates::Renewed,
-    config::{
-        self, Config,
-        console::CONSOLE_LISTENER,
-        listeners::Address,
-        problem::{Problem, Problems},
-        quorum::QuorumRole,
-        security::ADMIN_LISTENER,
-    },
     error_chain::ErrorChain,
     network::{gate::Gate, listener::Listener},
     telemetry::{admin_port::AdminPort, permission::Permission},
@@ -68,7 +68,7 @@ pub(crate) struct ConsolePort {
 /// Binds all ports and checks the data folder. Call it inside a tokio runtime.
 pub(crate) fn check(config: &Config) -> Result<Ports, Problems> {
     let mut problems = Vec::new();
-    let mut bind = |listener: &config::listeners::Listener| {
+    let mut bind = |listener: &odradek_config::listeners::Listener| {
         open_listener(config, listener)
             .map_err(|problem| problems.push(problem))
             .ok()
@@ -102,7 +102,7 @@ fn open_store(config: &Config) -> Result<Option<Arc<dyn Store>>, Problem> {
         .as_ref()
         .map(odradek_tier::cloud::CloudStore::open)
         .transpose();
-    let store = opened.map_err(|error| config::tier::problem(&config.settings, error))?;
+    let store = opened.map_err(|error| odradek_config::tier::problem(&config.settings, error))?;
     Ok(store.map(|it| Arc::new(it) as _))
 }
 
@@ -116,7 +116,7 @@ fn open_store(_: &Config) -> Result<Option<Arc<dyn Store>>, Problem> {
 /// runtime.
 pub(crate) fn open_listener(
     config: &Config,
-    listener: &config::listeners::Listener,
+    listener: &odradek_config::listeners::Listener,
 ) -> Result<Listener, Problem> {
     let gate = Gate::open(&config.security[&listener.name]);
     let gate = Arc::new(gate.map_err(|error| tls_problem(config, &listener.name, &error))?);

@@ -15,6 +15,7 @@ use std::{
 };
 
 use bytes::{Bytes, BytesMut};
+use odradek_config::{Config, listeners::Listener};
 use odradek_connection::Network;
 use odradek_disk::Disk;
 pub use odradek_metadata::MetadataImage;
@@ -32,7 +33,6 @@ use uuid::Uuid;
 use crate::{
     api::context::{ConnectionInfo, Services},
     clock::Clock,
-    config::{Config, listeners::Listener},
     format::{self, FormatError, FormatOptions},
     machine::Machine,
     network::{self, in_memory},

@@ -2,9 +2,8 @@
 
 use std::io;
 
+use odradek_config::problem::Problems;
 use odradek_storage::log_dir::LogDirError;
-
-use crate::config::problem::Problems;
 
 /// Why the broker did not start.
 #[derive(Debug, thiserror::Error)]

@@ -9,6 +9,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use odradek_config::security::ListenerOAuth;
 use odradek_connection::oauth::{FetchError, read_document};
 use odradek_security::oauth::{
     keys::{KeySet, KeySetError},
@@ -19,10 +20,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::{
-    config::security::ListenerOAuth,
-    disk::{DiskPool, pool::JobLost},
-};
+use crate::disk::{DiskPool, pool::JobLost};
 
 /// The shortest time between two fetches. A file is always read this often.
 const FETCH_PAUSE: Duration = Duration::from_secs(2);

@@ -2,6 +2,7 @@
 
 use std::{slice, sync::Arc, time::Duration};
 
+use odradek_config::{Config, dynamic::is_of_listeners, group, schema::Schema};
 use odradek_metadata::{
     ConfigResource, ConfigsImage, MetadataImage, ResourceKind,
     decide::{
@@ -18,10 +19,7 @@ use odradek_protocol::{
 };
 
 use super::{config_resource, context::RequestContext, error_code, topic_log};
-use crate::{
-    config::{Config, dynamic::is_of_listeners, group, schema::Schema},
-    error_chain::ErrorChain,
-};
+use crate::error_chain::ErrorChain;
 
 /// How long the response waits for the change to take effect on this broker. A timeout does not
 /// undo the change.

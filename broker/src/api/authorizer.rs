@@ -5,13 +5,14 @@ use std::{
     sync::atomic::{AtomicBool, Ordering},
 };
 
+use odradek_config::security::Authorization;
 use odradek_metadata::{
     MetadataImage,
     authorization::{Asker, Decision},
 };
 use odradek_protocol::acl::{Operation, ResourceType};
 
-use crate::{config::security::Authorization, telemetry::log_limiter::LogLimiter};
+use crate::telemetry::log_limiter::LogLimiter;
 
 /// Authorizes requests. Exists only if the configuration enables authorization.
 #[derive(Debug)]

@@ -9,6 +9,7 @@ use std::{
     sync::{Arc, LazyLock, OnceLock, atomic::AtomicBool},
 };
 
+use odradek_config::Config;
 use odradek_protocol::messages::broker_document::{BrokerDocumentRequest, BrokerDocumentResponse};
 use parking_lot::Mutex;
 use tokio::{
@@ -22,7 +23,6 @@ use super::{
 };
 use crate::{
     clock::Clock,
-    config::Config,
     coordinator::{
         Coordinator, share_offsets::ShareOffsets, share_state::ShareStates,
         transaction::Transactions,

@@ -2,6 +2,7 @@
 
 use std::{collections::HashSet, time::Duration};
 
+use odradek_config::Config;
 use odradek_metadata::decide::{
     Refusal,
     create_topics::{CreatedTopic, NewTopic},
@@ -23,7 +24,7 @@ use super::{
     throttle::{self, Excess},
     topic_log,
 };
-use crate::{config::Config, metadata::request::TopicSettings};
+use crate::metadata::request::TopicSettings;
 
 /// The first version that knows `ThrottlingQuotaExceeded` (KIP-599).
 const QUOTA_ERROR_FROM: i16 = 6;

@@ -6,9 +6,7 @@
 
 use std::borrow::Cow;
 
-use odradek_metadata::ConfigMap;
-
-use crate::config::{
+use odradek_config::{
     Config,
     group::keys::GROUP_KEYS,
     raw::Origin,
@@ -17,6 +15,7 @@ use crate::config::{
     table::{Key, Kind, Status, Update, accepted},
     topic::{TOPIC_KEYS, TopicKey},
 };
+use odradek_metadata::ConfigMap;
 
 /// Kafka's numbers for config sources.
 const SOURCE_TOPIC: i8 = 1;

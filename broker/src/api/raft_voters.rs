@@ -22,7 +22,6 @@ use odradek_quorum::{ChangeVotersError, Quorum, ReplicaKey};
 use tokio::time::{Instant, sleep};
 
 use super::{CloseConnection, context::RequestContext, error_code};
-use crate::config;
 
 /// The longest wait for a new voter to catch up. It is below the one minute that a forwarding
 /// broker waits.
@@ -104,7 +103,7 @@ async fn try_to_add(ctx: &RequestContext, request: AddRaftVoterRequest) -> Resul
 /// The address of a node that the static quorum lists, and that is not leaving the cluster.
 fn listed_address(ctx: &RequestContext, node_id: i32) -> Option<String> {
     let stays = ctx.services.metadata.image().duty(BrokerId(node_id)) != Duty::Leaving;
-    let mut listed = config::quorum::voters(&ctx.services.config.settings);
+    let mut listed = odradek_config::quorum::voters(&ctx.services.config.settings);
     listed.remove(&node_id).filter(|_| stays)
 }
 

@@ -2,13 +2,14 @@
 
 use std::{sync::Arc, time::Duration};
 
+use odradek_config::security::ListenerSasl;
 use odradek_protocol::ApiKey;
 use odradek_security::{exchange::Exchange, mechanism::Mechanism};
 use parking_lot::Mutex;
 use tokio::{sync::watch, time::Instant};
 
 use super::CloseConnection;
-use crate::{config::security::ListenerSasl, token_keys::TokenKeys};
+use crate::token_keys::TokenKeys;
 
 /// The maximum number of ApiVersions requests before the login. A client needs a second one if it
 /// is newer than the broker.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use odradek_config::group::QueueConfig;
 use odradek_protocol::{
     ErrorCode,
     messages::{leader_hint::LeaderIdAndEpoch, share_acknowledge::AcknowledgementBatch},
@@ -11,7 +12,6 @@ use super::{
     authorize::ShareRights, context::RequestContext, error_code, leader_hint::LeaderHints,
 };
 use crate::{
-    config::group::QueueConfig,
     coordinator::share_state::SharePartitionId,
     share::{
         error::ShareError,

@@ -9,7 +9,6 @@ use std::fmt;
 use uuid::Uuid;
 
 use super::context::RequestContext;
-use crate::config;
 
 /// Writes the line. `what` describes the change, such as `deleted`.
 pub(super) fn log(ctx: &RequestContext, topic: &str, id: Uuid, what: impl fmt::Display) {
@@ -33,7 +32,7 @@ pub(super) fn log_by_name(ctx: &RequestContext, topic: &str, what: impl fmt::Dis
 
 /// Warns about each of these new keys and values that has no effect.
 pub(super) fn warn_of_ignored<'a>(topic: &str, set: impl Iterator<Item = (&'a str, &'a str)>) {
-    for warning in set.filter_map(|(key, value)| config::topic::warning(key, value)) {
+    for warning in set.filter_map(|(key, value)| odradek_config::topic::warning(key, value)) {
         tracing::warn!(topic, "{warning}");
     }
 }

@@ -2,6 +2,7 @@
 
 use std::{net::Ipv4Addr, sync::Arc};
 
+use odradek_config::{console::CONSOLE_LISTENER, listeners::Address};
 use odradek_console::{Broker, Document, DutyChange, Sample, Soon};
 use odradek_metadata::{
     AclsImage,
@@ -17,12 +18,7 @@ use rustls::{ClientConfig, ServerConfig};
 use serde_json::Value;
 
 use super::documents::Documents;
-use crate::{
-    certificates::Renewed,
-    client_ports::Entrance,
-    config::{console::CONSOLE_LISTENER, listeners::Address},
-    telemetry::broker_routes::NotChanged,
-};
+use crate::{certificates::Renewed, client_ports::Entrance, telemetry::broker_routes::NotChanged};
 
 /// See the module's documentation.
 #[derive(Debug)]

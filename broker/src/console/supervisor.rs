@@ -5,6 +5,7 @@
 
 use std::{io, sync::Arc};
 
+use odradek_config::console::{CONSOLE_LISTENER, ConsoleConfig};
 use odradek_connection::Address;
 use odradek_console::{Console, Settings};
 use odradek_security::tls::{TlsError, TlsSettings};
@@ -14,7 +15,6 @@ use super::{backend::Backend, documents::Documents};
 use crate::{
     certificates::{LOOK_INTERVAL, Renewed},
     client_ports::Entrance,
-    config::console::{CONSOLE_LISTENER, ConsoleConfig},
     error_chain::ErrorChain,
     preflight::ConsolePort,
 };

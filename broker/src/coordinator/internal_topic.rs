@@ -7,14 +7,12 @@
 
 use std::time::Duration;
 
+use odradek_config::{Config, Offsets, Transactions, group::ShareGroups};
 use odradek_metadata::decide::{create_topics::NewTopic, internal_topics::InternalTopic};
 use odradek_protocol::ErrorCode;
 
 use super::state_log::StateTopic;
-use crate::{
-    config::{Config, Offsets, Transactions, group::ShareGroups},
-    metadata::{ChangeError, MetadataHandle, request::TopicSettings},
-};
+use crate::metadata::{ChangeError, MetadataHandle, request::TopicSettings};
 
 /// The topic that stores groups and their committed offsets.
 pub(crate) const OFFSETS_TOPIC: &str = "__consumer_offsets";

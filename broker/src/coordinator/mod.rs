@@ -51,6 +51,7 @@ pub(crate) mod transaction;
 
 use std::sync::Arc;
 
+use odradek_config::Config;
 use odradek_metadata::{Delta, MetadataImage};
 use odradek_protocol::{BrokerId, LeaderEpoch, TopicPartition};
 use parking_lot::Mutex;
@@ -58,7 +59,6 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
     clock::Clock,
-    config::Config,
     disk::DiskPool,
     gauge::Gauge,
     metadata::{ChangeError, MetadataHandle},

@@ -15,6 +15,7 @@ mod modern_groups;
 use std::{collections::BTreeMap, sync::Arc};
 
 use hashbrown::HashMap;
+use odradek_config::Config;
 use odradek_protocol::{
     EncodeError, TopicPartition,
     group_records::{GroupValue, StateKey},
@@ -37,8 +38,7 @@ use super::{
     timers::Timers,
 };
 use crate::{
-    clock::Clock, config::Config, error_chain::ErrorChain, metadata::MetadataHandle,
-    telemetry::metrics::Metrics,
+    clock::Clock, error_chain::ErrorChain, metadata::MetadataHandle, telemetry::metrics::Metrics,
 };
 
 /// See the module's documentation.

@@ -3,11 +3,11 @@
 
 use std::{path::Path, sync::mpsc};
 
+use odradek_config::Config;
 use odradek_protocol::records::{BatchRecords, control::Outcome};
 
 use super::*;
 use crate::{
-    config::Config,
     coordinator::{
         internal_topic::{OFFSETS_TOPIC, offsets_log},
         replay::{Replay, Replayed},

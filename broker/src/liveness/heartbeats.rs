@@ -5,6 +5,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use odradek_config::Liveness;
 use odradek_metadata::MetadataImage;
 use odradek_protocol::{
     BrokerId, ErrorCode,
@@ -26,7 +27,6 @@ use super::{
     times,
 };
 use crate::{
-    config::Liveness,
     error_chain::ErrorChain,
     metadata::MetadataHandle,
     peer::{active_controller::ActiveController, dial::Dialler, identity::PeerIdentity},

@@ -7,6 +7,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use odradek_config::Liveness;
 use odradek_protocol::{
     BrokerId,
     messages::peer_hello::{CONTROLLER, PROBE},
@@ -20,7 +21,6 @@ use super::{
     sessions::Sessions,
 };
 use crate::{
-    config::Liveness,
     metadata::MetadataHandle,
     peer::{dial::Dialler, directory},
     telemetry::log_limiter::LogLimiter,

@@ -5,6 +5,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use odradek_config::Liveness;
 use odradek_metadata::decide::unreachable_leaders::Unreachable;
 use odradek_protocol::BrokerId;
 use parking_lot::Mutex;
@@ -14,7 +15,7 @@ use super::{
     probation::{Health, Probation},
     reachability::Report,
 };
-use crate::{config::Liveness, metadata::MetadataHandle};
+use crate::metadata::MetadataHandle;
 
 /// The time between two looks at the reports.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);

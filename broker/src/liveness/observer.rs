@@ -16,6 +16,7 @@ use std::{
     time::Duration,
 };
 
+use odradek_config::Liveness;
 use odradek_connection::Address;
 use odradek_metadata::{
     BrokerImage,
@@ -44,7 +45,6 @@ use super::{
     sessions::{Lost, Sessions},
 };
 use crate::{
-    config::Liveness,
     metadata::{ChangeError, MetadataHandle, request::LifeChange},
     peer::{dial::Dialler, directory, identity::PeerIdentity},
 };

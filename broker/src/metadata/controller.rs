@@ -9,13 +9,13 @@
 use std::ops::Range;
 
 use bytes::Bytes;
+use odradek_config::schema::Schema;
 use odradek_metadata::{
     MetadataImage,
     decide::{
         Refusal, acls,
         alter_configs::{self, Alteration},
-        alter_partition, controlled_shutdown,
-        create_partitions::{self},
+        alter_partition, controlled_shutdown, create_partitions,
         create_topics::{self, CreatedTopic, NewTopic, TopicRules},
         delete_topics::{self, DeletedTopic, TopicReference},
         duties,
@@ -26,13 +26,11 @@ use odradek_metadata::{
         leaderless::{self, UncleanElection},
         producer_ids, quotas,
         reassign_partitions::reassign_partitions,
-        registration::{self},
-        removal, scram,
+        registration, removal, scram,
         shortage::{Short, falling_short},
         tier::{claim, pointers, restore},
         unreachable_leaders::{self, Unreachable},
-        unregistration,
-        update_features::{self},
+        unregistration, update_features,
     },
     records::{self, Record},
 };
@@ -46,7 +44,7 @@ use super::{
     queue,
     request::{ChangeError, LifeChange, Reply, Request, TierRequest, TopicSettings},
 };
-use crate::{config::schema::Schema, error_chain::ErrorChain, random::Random};
+use crate::{error_chain::ErrorChain, random::Random};
 
 /// The most partitions that get their preferred leaders back in one request.
 const RESTORED_LEADERS_MAX: usize = 1000;

@@ -1,15 +1,13 @@
 //! Builds the registration that this broker sends when it starts.
 
+use odradek_config::{Config, listeners::Address};
 use odradek_metadata::{
     decide::registration::{Predecessor, Registration},
     features,
     records::{BrokerEndpoint, RegisterBrokerRecord},
 };
 
-use crate::{
-    config::{Config, listeners::Address},
-    peer::identity::PeerIdentity,
-};
+use crate::peer::identity::PeerIdentity;
 
 /// Builds the registration of this start.
 ///

@@ -16,13 +16,14 @@
 
 use std::sync::Arc;
 
+use odradek_config::Config;
 use odradek_protocol::Decoder;
 
 use super::{
     buffer_pool,
     memory_budget::{MemoryBudget, Priority},
 };
-use crate::{api::Kind, config::Config};
+use crate::api::Kind;
 
 /// A connection may always hold this much of a request. Heartbeats, commits and most fetches fit,
 /// so they never wait for memory.

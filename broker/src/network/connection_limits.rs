@@ -6,10 +6,10 @@
 
 use std::{collections::HashMap, net::IpAddr, sync::Arc, time::Duration};
 
+use odradek_config::Config;
 use parking_lot::Mutex;
 
 use crate::{
-    config::Config,
     newcomers::{Newcomers, Place},
     telemetry::metrics::Refusal,
 };

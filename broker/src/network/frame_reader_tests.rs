@@ -296,7 +296,7 @@ async fn between_two_requests_no_buffer_is_held() {
 
 #[tokio::test]
 async fn entries_that_the_metadata_log_keeps_do_not_stop_the_next_ones() {
-    let config = crate::config::Config::for_test("/data".as_ref(), "memory.budget.bytes=67108864");
+    let config = odradek_config::Config::for_test("/data".as_ref(), "memory.budget.bytes=67108864");
     let resources = Resources {
         budgets: Budgets::of_brokers(&config),
         ..resources(0)

@@ -5,6 +5,7 @@
 
 use std::{io, net::IpAddr, sync::Arc};
 
+use odradek_config::security::{ListenerSecurity, ListenerTls};
 use odradek_security::{
     distinguished_name::{self, UnreadableCertificate},
     mapping_rules::MappingRules,
@@ -21,7 +22,6 @@ use crate::{
         sasl_session::{SaslRules, SaslSession},
     },
     certificates::Renewed,
-    config::security::{ListenerSecurity, ListenerTls},
     disk::DiskPool,
     newcomers::{Newcomers, Place},
     telemetry::metrics::Metrics,

@@ -18,7 +18,6 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
     api::context::ConnectionInfo,
-    config,
     network::{
         Network,
         connection::Connection,
@@ -47,7 +46,7 @@ impl Listener {
         name: &str,
         gate: &Arc<Gate>,
         address: SocketAddr,
-        config: &config::Network,
+        config: &odradek_config::Network,
     ) -> io::Result<Self> {
         let socket = match address {
             SocketAddr::V4(_) => TcpSocket::new_v4(),

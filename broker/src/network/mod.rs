@@ -41,12 +41,12 @@ use std::{
     time::Duration,
 };
 
+use odradek_config::quorum::QuorumRole;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     api::context::Services,
-    config::quorum::QuorumRole,
     disk::pool::DiskPool,
     error_chain::ErrorChain,
     gauge::Gauge,

@@ -1,5 +1,6 @@
 #![allow(clippy::unwrap_used)]
 
+use odradek_config::schema::Schema;
 use odradek_metadata::{
     decide::create_topics::{NewTopic, TopicRules, create_topics},
     records::{PartitionRecord, RegisterBrokerRecord},
@@ -7,7 +8,6 @@ use odradek_metadata::{
 use uuid::Uuid;
 
 use super::*;
-use crate::config::schema::Schema;
 
 fn register(image: &mut MetadataImage, id: i32, fenced: bool) {
     let record = RegisterBrokerRecord {

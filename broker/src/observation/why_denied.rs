@@ -18,6 +18,7 @@ use axum::{
     http::StatusCode,
     routing::get,
 };
+use odradek_config::security::Authorization;
 use odradek_metadata::{
     AclsImage,
     authorization::{Asker, Decision},
@@ -25,7 +26,7 @@ use odradek_metadata::{
 use odradek_protocol::acl::{CLUSTER_NAME, DENY, Operation, PREFIXED, ResourceType};
 use serde::Serialize;
 
-use crate::{api::context::Services, config::security::Authorization};
+use crate::api::context::Services;
 
 /// The parameters of a request.
 #[derive(Debug)]

@@ -10,6 +10,7 @@
 
 use std::{future, time::Duration};
 
+use odradek_config::Config;
 use odradek_connection::{Address, CallError};
 use odradek_metadata::features::{METADATA_VERSION, RECOVERY};
 use odradek_protocol::messages::{
@@ -24,10 +25,7 @@ use super::{
     dial::{DialError, Dialler, PeerConnection},
     known_quorum::KnownQuorum,
 };
-use crate::{
-    config::{self, Config},
-    error_chain::ErrorChain,
-};
+use crate::error_chain::ErrorChain;
 
 /// The time limit for each answer of a controller.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
@@ -92,7 +90,7 @@ async fn apply(config: &Config, dialler: &Dialler, own_address: &str, timeout_ms
         voter_directory_id: dialler.me.directory_id,
         listeners: vec![Listener { name, host, port }],
     };
-    let controllers = config::quorum::controllers(&config.settings).into_iter();
+    let controllers = odradek_config::quorum::controllers(&config.settings).into_iter();
     let controllers: Vec<_> = controllers
         .map(|it| Address::new(it.host, it.port))
         .collect();

@@ -3,16 +3,13 @@
 
 use std::sync::Arc;
 
+use odradek_config::security::{Peer, Peers};
 use odradek_connection::{login::Login, security::Security};
 use odradek_protocol::messages::peer_hello::{PROBE, REPLICATION, SHARE_GROUPS, TRANSACTIONS};
 use odradek_security::tls::{TlsError, TlsSettings, client::ClientConfig};
 use tokio_util::sync::CancellationToken;
 
-use crate::{
-    certificates::Renewed,
-    config::security::{Peer, Peers},
-    disk::DiskPool,
-};
+use crate::{certificates::Renewed, disk::DiskPool};
 
 /// The security settings for connections to other brokers. Clones share their state.
 #[derive(Debug, Clone, Default)]

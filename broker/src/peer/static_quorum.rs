@@ -9,13 +9,13 @@ use std::{collections::BTreeMap, time::Duration};
 
 use bytes::Bytes;
 use futures_util::future::{join, join_all};
+use odradek_config::Config;
 use odradek_quorum::{
     Lane, Location, PeerMessage, PeerRequest, PeerResponse, Quorum, ReplicaKey, Transport as _,
 };
 use tokio::time::{sleep, timeout};
 
 use super::{admission, dial::Dialler, quorum_transport::QuorumTransport};
-use crate::config::{self, Config};
 
 /// The time limit for the answer of a voter, with its TLS handshake and its login.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(3);
@@ -44,7 +44,10 @@ enum Verdict {
 impl StaticQuorum {
     /// `None` unless `controller.quorum.voters` lists this node.
     pub(crate) fn of(config: &Config) -> Option<Self> {
-        let (me, voters) = (config.node_id.0, config::quorum::voters(&config.settings));
+        let (me, voters) = (
+            config.node_id.0,
+            odradek_config::quorum::voters(&config.settings),
+        );
         voters.contains_key(&me).then_some(Self { me, voters })
     }
 

@@ -17,6 +17,7 @@ use std::{
     time::Duration,
 };
 
+use odradek_config::QuotaWindows;
 use odradek_protocol::quota::QuotaKind;
 use parking_lot::Mutex;
 use prometheus_client::{
@@ -25,9 +26,7 @@ use prometheus_client::{
 };
 use tokio::time::{Instant, sleep};
 
-use crate::{
-    config::QuotaWindows, metadata::Images, random::Random, telemetry::log_limiter::LogLimiter,
-};
+use crate::{metadata::Images, random::Random, telemetry::log_limiter::LogLimiter};
 use buckets::{Allowance, Buckets};
 pub(crate) use mute::Mute;
 

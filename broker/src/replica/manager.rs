@@ -6,6 +6,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use odradek_config::Config;
 use odradek_metadata::MetadataImage;
 use odradek_storage::{
     log_dir::{LogDirError, PreviousStop},
@@ -31,7 +32,6 @@ use super::{
 };
 use crate::{
     clock::Clock,
-    config::Config,
     disk::{DiskPool, Work},
     error_chain::ErrorChain,
     metadata::{epoch_file::missing_logs, publisher::ActedIndex},

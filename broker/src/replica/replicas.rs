@@ -11,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+use odradek_config::{Config, dynamic::LiveConfig};
 use odradek_protocol::{LeaderEpoch, TopicPartition};
 use odradek_storage::{
     checkpoint::Checkpoint,
@@ -40,7 +41,6 @@ use super::{
 };
 use crate::{
     clock::Clock,
-    config::{Config, dynamic::LiveConfig},
     disk::{DiskPool, Work},
     error_chain::ErrorChain,
     telemetry::metrics::Metrics,

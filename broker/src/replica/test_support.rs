@@ -7,6 +7,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use odradek_config::Config;
 use odradek_logged_errors::ErrorCheck;
 use odradek_metadata::{
     MetadataImage,
@@ -48,7 +49,7 @@ use super::{
     partition::following::LeaderOffsets,
 };
 use crate::{
-    clock::Clock, config::Config, disk::DiskPool, metadata::publisher::ActedIndex, random::Random,
+    clock::Clock, disk::DiskPool, metadata::publisher::ActedIndex, random::Random,
     telemetry::metrics::Metrics, threads::Threads,
 };
 
@@ -233,7 +234,7 @@ impl TestBroker {
         let rules = TopicRules {
             default_partitions: 1,
             default_replication_factor: 1,
-            schema: &crate::config::schema::Schema,
+            schema: &odradek_config::schema::Schema,
         };
         let created = create_topics(&self.image, &[topic], rules, Uuid::new_v4).remove(0);
         self.take_over(created.unwrap().records);

@@ -37,11 +37,11 @@ use std::{
     },
 };
 
+use odradek_config::group::QueueConfig;
 use odradek_protocol::messages::peer_hello;
 use parking_lot::Mutex;
 
 use crate::{
-    config::group::QueueConfig,
     coordinator::share_state::{SharePartitionId, ShareStates, operation::Key},
     disk::DiskPool,
     gauge::Gauge,

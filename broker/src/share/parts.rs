@@ -2,12 +2,13 @@
 
 use std::{sync::Arc, time::Duration};
 
+use odradek_config::{
+    Config,
+    group::{GroupConfig, QueueConfig},
+};
+
 use super::records::rules::{Now, Rules};
 use crate::{
-    config::{
-        Config,
-        group::{GroupConfig, QueueConfig},
-    },
     coordinator::share_state::ShareStates,
     disk::DiskPool,
     metadata::MetadataHandle,

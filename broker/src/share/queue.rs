@@ -8,6 +8,7 @@
 
 use std::sync::Arc;
 
+use odradek_config::group::QueueConfig;
 use odradek_protocol::LeaderEpoch;
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, Notify, watch};
@@ -23,7 +24,6 @@ use super::{
     waiters::Waiters,
 };
 use crate::{
-    config::group::QueueConfig,
     coordinator::share_state::{operation::Key, progress::Progress},
     replica::{Partition, PartitionError},
 };

@@ -5,19 +5,17 @@
 
 use std::{convert::Infallible, time::Duration};
 
+use odradek_config::group::OffsetReset;
 use odradek_protocol::{ErrorCode, LeaderEpoch};
 use odradek_storage::timestamps::TimestampQuery;
 use tokio::time::sleep;
 
 use super::{error::ShareError, parts::millis, queue::Queue, records::Records};
-use crate::{
-    config::group::OffsetReset,
-    coordinator::{
-        internal_topic::SHARE_STATE_TOPIC,
-        share_state::{
-            operation::{Operation, State},
-            progress::Progress,
-        },
+use crate::coordinator::{
+    internal_topic::SHARE_STATE_TOPIC,
+    share_state::{
+        operation::{Operation, State},
+        progress::Progress,
     },
 };
 

@@ -14,6 +14,7 @@ use std::{
     thread,
 };
 
+use odradek_config::mask::Mask;
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::{
     Layer, Registry,
@@ -28,7 +29,6 @@ use tracing_subscriber::{
 };
 
 use super::log_levels::{self, CurrentLevels, Levels, PANIC};
-use crate::config::mask::Mask;
 
 /// The format of log lines.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

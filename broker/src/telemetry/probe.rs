@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use crate::config::{Config, listeners::Address};
+use odradek_config::{Config, listeners::Address};
 
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
 const ANSWER_BYTES_MAX: u64 = 4096;

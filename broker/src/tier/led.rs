@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use odradek_config::topic::{IS_COPY_DISABLED, IS_TIERED, is_on};
 use odradek_metadata::{
     MetadataImage, decide::tier::restore::TRANSACTIONS_TOPIC, tier_records::Pointer,
 };
@@ -12,10 +13,7 @@ use odradek_protocol::{
 use odradek_tier::{bucket::folder_of, names::Folder};
 
 use super::{Tier, problems::TierError};
-use crate::{
-    config::topic::{IS_COPY_DISABLED, IS_TIERED, is_on},
-    replica::Partition,
-};
+use crate::replica::Partition;
 
 /// The most changes in one entry of the metadata log.
 const CHANGES_MAX: usize = 2000;

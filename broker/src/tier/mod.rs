@@ -32,6 +32,7 @@ mod upload;
 
 use std::{sync::Arc, time::Duration};
 
+use odradek_config::Config;
 use odradek_tier::bucket::Bucket;
 use parking_lot::Mutex;
 use prometheus_client::registry::Registry;
@@ -49,8 +50,8 @@ use self::{
     upload::freshness::Freshness,
 };
 use crate::{
-    clock::Clock, config::Config, disk::DiskPool, machine::Machine, metadata::MetadataHandle,
-    random::Random, replica::Replicas, threads::Threads,
+    clock::Clock, disk::DiskPool, machine::Machine, metadata::MetadataHandle, random::Random,
+    replica::Replicas, threads::Threads,
 };
 
 /// The longest time between two looks at the partitions.

@@ -43,7 +43,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     command
         .current_dir(workspace::root())
         .args(["test", "--quiet", "--workspace"])
-        .args(["--lib", "config::document"])
+        .args(["--lib", "document::"])
         .env("ODRADEK_UPDATE_DOCS", "1");
     workspace::run(&mut command)
 }

@@ -66,8 +66,21 @@ const CRATES: &[(&str, &[&str])] = &[
     ),
     ("kubectl-odradek", &[]),
     (
+        "odradek-config",
+        &[
+            "odradek-connection",
+            "odradek-metadata",
+            "odradek-protocol",
+            "odradek-security",
+            "odradek-storage",
+            "odradek-text",
+            "odradek-tier",
+        ],
+    ),
+    (
         "odradek-broker",
         &[
+            "odradek-config",
             "odradek-connection",
             "odradek-console",
             "odradek-protocol",

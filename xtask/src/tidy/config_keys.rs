@@ -2,7 +2,7 @@
 
 use super::{File, Findings};
 
-const CONFIG: &str = "broker/src/config/mod.rs";
+const CONFIG: &str = "crates/config/src/lib.rs";
 
 /// Every public field of the typed configuration must be read somewhere in the broker.
 pub(super) fn check(files: &[File], findings: &mut Findings) {
@@ -11,7 +11,10 @@ pub(super) fn check(files: &[File], findings: &mut Findings) {
     };
     let broker: Vec<&File> = files
         .iter()
-        .filter(|file| file.path.starts_with("broker/src/") && !file.path.ends_with("_tests.rs"))
+        .filter(|file| {
+            file.path.starts_with("broker/src/") || file.path.starts_with("crates/config/")
+        })
+        .filter(|file| !file.path.ends_with("_tests.rs"))
         .collect();
     for (number, line) in config.text.lines().enumerate() {
         let field = line

@@ -31,7 +31,6 @@ const LAYERS: &[(&str, &[&str])] = &[
             "telemetry",
             "certificates heap token_keys",
             "disk start_error",
-            "config",
             "machine",
             "clock descriptors error_chain gauge newcomers random shutdown tasks threads",
         ],

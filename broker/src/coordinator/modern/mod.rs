@@ -50,6 +50,7 @@ use std::{
     sync::{Arc, Weak},
 };
 
+use odradek_config::group::Timing;
 use odradek_metadata::MetadataImage;
 use odradek_protocol::group_records::GroupValue;
 pub(crate) use odradek_protocol::membership_records::Kind;
@@ -59,7 +60,6 @@ use super::{
     assign::Assignor,
     group::{Effects, MemberId, Now},
 };
-use crate::config::group::Timing;
 pub(crate) use heartbeat::{Heartbeat, HeartbeatAnswer};
 pub(crate) use queues::Claimed;
 use state::State;

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use odradek_config::group::Timing;
 use odradek_metadata::{
     MetadataImage,
     records::{PartitionRecord, TopicRecord},
@@ -16,16 +17,13 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::{Context, Heartbeat, HeartbeatAnswer, Kind, ModernGroup, by_name, classic::by_id};
-use crate::{
-    config::group::Timing,
-    coordinator::{
-        assign::{Assignor, Partitions},
-        group::{
-            CONSUMER, Effect, GroupError, JoinRequest, MemberId, Now, Protocol, RequestId,
-            SyncRequest, Timer,
-        },
-        history::Rebalance,
+use crate::coordinator::{
+    assign::{Assignor, Partitions},
+    group::{
+        CONSUMER, Effect, GroupError, JoinRequest, MemberId, Now, Protocol, RequestId, SyncRequest,
+        Timer,
     },
+    history::Rebalance,
 };
 
 pub(super) const SESSION: Duration = Duration::from_secs(45);

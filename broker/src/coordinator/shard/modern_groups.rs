@@ -6,6 +6,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use odradek_config::group::GroupConfig;
 use odradek_protocol::{
     EncodeError, TopicPartition, group_records::GroupValue, membership_records::Record,
 };
@@ -13,7 +14,6 @@ use tokio::{sync::oneshot, time::timeout};
 
 use super::{Shard, ShardState, group_record};
 use crate::{
-    config::group::GroupConfig,
     coordinator::{
         assign::Assignor,
         group::{Effects, Group, GroupError, Now},

@@ -24,6 +24,7 @@ pub(crate) mod wire;
 
 use std::sync::Arc;
 
+use odradek_config::Config;
 use odradek_metadata::MetadataImage;
 use odradek_protocol::{BrokerId, ErrorCode, messages::peer_hello};
 use tokio::{sync::Notify, time::timeout};
@@ -36,7 +37,6 @@ use super::{
     state_log::{StateLog, StateTopic},
 };
 use crate::{
-    config::Config,
     disk::DiskPool,
     metadata::{ChangeError, MetadataHandle},
     peer::{brokers::BrokerConnections, dial::Dialler},

@@ -21,6 +21,7 @@ mod upkeep;
 
 use std::{sync::Arc, time::Duration};
 
+use odradek_config::Config;
 use odradek_metadata::MetadataImage;
 use odradek_protocol::{
     BrokerId, LeaderEpoch, TopicPartition,
@@ -38,7 +39,6 @@ use super::{
 };
 use crate::{
     clock::Clock,
-    config::Config,
     disk::DiskPool,
     error_chain::ErrorChain,
     metadata::{ChangeError, MetadataHandle},

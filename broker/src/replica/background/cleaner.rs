@@ -32,7 +32,6 @@ use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use crate::{
-    config,
     error_chain::ErrorChain,
     replica::{
         partition::{Partition, cleaning::Progress},
@@ -248,7 +247,7 @@ fn failed(replicas: &Arc<Replicas>, partition: &Arc<Partition>, error: &CleanErr
 }
 
 /// The current configuration of compaction.
-fn config(replicas: &Replicas) -> config::Cleaner {
+fn config(replicas: &Replicas) -> odradek_config::Cleaner {
     replicas.live_config.now().storage.cleaner.clone()
 }
 

@@ -12,11 +12,10 @@ use std::{
     time::Duration,
 };
 
+use odradek_config::Replication;
 use odradek_protocol::BrokerId;
 use parking_lot::Mutex;
 use tokio::time::Instant;
-
-use crate::config::Replication;
 
 /// The longest pause. Kafka measures rates over a window of about this length.
 const PAUSE_MAX: Duration = Duration::from_secs(10);

@@ -8,6 +8,7 @@
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
+use odradek_config::Replication;
 use odradek_protocol::{
     ErrorCode,
     messages::fetch::{FetchRequest, FetchResponse, ReplicaState},
@@ -20,7 +21,6 @@ use super::{
     session::{FetchSession, Key, pause},
 };
 use crate::{
-    config::Replication,
     disk::FetcherThread,
     replica::{
         partition::{Partition, role::Following, worklist::Worklist},

@@ -11,11 +11,12 @@ mod target;
 
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
+use odradek_config::group::QueueConfig;
 use odradek_protocol::ErrorCode;
 use tokio::time::sleep;
 
 use super::{error::ShareError, queue::Queue};
-use crate::{config::group::QueueConfig, error_chain::ErrorChain, replica::AppendError};
+use crate::{error_chain::ErrorChain, replica::AppendError};
 use letters::Letters;
 use target::Target;
 

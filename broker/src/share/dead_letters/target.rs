@@ -6,6 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use odradek_config::topic::{TAKES_DEAD_LETTERS, takes_dead_letters};
 use odradek_metadata::{TopicImage, decide::create_topics::NewTopic};
 use odradek_protocol::{
     ErrorCode,
@@ -15,7 +16,6 @@ use odradek_storage::append::AppendRequest;
 
 use super::LetterError;
 use crate::{
-    config::topic::{TAKES_DEAD_LETTERS, takes_dead_letters},
     coordinator::share_state::SharePartitionId,
     metadata::request::TopicSettings,
     replica::{AppendError, RequiredAcks},

@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use odradek_config::tier::RestoreConfig;
 use odradek_metadata::{
     MetadataImage, Phase,
     decide::tier::{
@@ -19,7 +20,6 @@ use tokio::time::sleep;
 
 use super::{claim, commit};
 use crate::{
-    config::tier::RestoreConfig,
     initial_users,
     tier::{Tier, access::REREAD_PAUSE, problems::TierError},
 };

@@ -1,0 +1,455 @@
+//! Loads the file or the variables, and the flags. The result is a [`Config`], or a list of all
+//! problems.
+//!
+//! Loading reads the configuration and the secrets that it names, and creates nothing.
+
+use std::{
+    collections::BTreeMap,
+    io,
+    path::{Path, PathBuf},
+};
+
+use odradek_protocol::BrokerId;
+use odradek_security::tls::TlsSettings;
+use odradek_text::{ReadError, properties::FILE_BYTES_MAX};
+
+use crate::{
+    Config, Fetch, Groups, Liveness, Loaded, Network, Offsets, QuotaWindows, Replication, Storage,
+    Surroundings, Topics, Transactions,
+    check::Checked,
+    console::ConsoleConfig,
+    group::{self, ConsumerGroups, GroupConfig, ShareGroups},
+    listeners::{self, Address, Listeners},
+    monitoring::Monitoring,
+    problem::{Problem, Problems, Warning, place},
+    quorum::{self, QuorumRole},
+    raw, secrets,
+    security::{self, ADMIN_LISTENER, Authorization, ListenerSecurity, Peers},
+    settings::Settings,
+    sizing::{self, Memory},
+    tier::TierConfig,
+    topic::TopicDefaults,
+    variables,
+};
+
+/// Reads and checks a configuration: first the file, or without a file the environment variables,
+/// then the overrides.
+pub fn load(
+    file: Option<&Path>,
+    overrides: &[String],
+    surroundings: &Surroundings,
+) -> Result<Loaded, Problems> {
+    load_into(Checked::lenient(), file, overrides, surroundings)
+}
+
+/// Like [`load`], but every unknown key is a problem.
+pub fn load_strictly(
+    file: Option<&Path>,
+    overrides: &[String],
+    surroundings: &Surroundings,
+) -> Result<Loaded, Problems> {
+    load_into(Checked::strict(), file, overrides, surroundings)
+}
+
+fn load_into(
+    mut checked: Checked,
+    file: Option<&Path>,
+    overrides: &[String],
+    surroundings: &Surroundings,
+) -> Result<Loaded, Problems> {
+    let problems = &mut checked.problems;
+    let mut entries = Vec::new();
+    if let Some(path) = file.or_else(|| variables::mounted_file(surroundings)) {
+        let name = path.display().to_string();
+        let text = odradek_text::read(path, FILE_BYTES_MAX);
+        match text.map(|text| raw::parse_properties(&name, &text)) {
+            Ok(Ok(found)) => entries = found,
+            Ok(Err(error)) => problems.push(error.into()),
+            Err(error) => problems.push(unreadable(name, &error)),
+        }
+    }
+    if file.is_none() {
+        entries.extend(variables::entries(surroundings, problems));
+    }
+    for text in overrides {
+        match raw::parse_override(text) {
+            Ok(entry) => entries.push(entry),
+            Err(error) => problems.push(error.into()),
+        }
+    }
+    if file.is_some() {
+        checked.warnings.extend(variables::ignored(surroundings));
+        return build(entries, checked, surroundings);
+    }
+    let entries = [
+        variables::defaults(surroundings, &entries, problems),
+        entries,
+    ]
+    .concat();
+    let first_start = variables::first_start(surroundings, &entries);
+    let loaded = build(entries, checked, surroundings)?;
+    Ok(Loaded {
+        first_start,
+        ..loaded
+    })
+}
+
+fn unreadable(name: String, error: &ReadError) -> Problem {
+    let (place, what, remedy) = match error {
+        ReadError::Io { error, .. } => (
+            name,
+            format!("cannot read the configuration ({error})"),
+            match error.kind() {
+                io::ErrorKind::NotFound => {
+                    "check the path, or start without a file to use the defaults"
+                }
+                _ => "make it readable to the user the broker runs as",
+            },
+        ),
+        ReadError::TooLarge { bytes_max, .. } => (
+            name,
+            format!("the file is larger than {} MiB", bytes_max >> 20),
+            "check that it is a file of properties",
+        ),
+        ReadError::NotText { error, .. } => (
+            format!("{name}:{}", error.line),
+            "this is not text in UTF-8, or in UTF-16 with a byte order mark".to_owned(),
+            "save the file as UTF-8",
+        ),
+    };
+    Problem {
+        place,
+        what,
+        remedy: remedy.to_owned(),
+    }
+}
+
+/// Checks entries that are already parsed, and builds the configuration from them.
+pub(super) fn build(
+    entries: Vec<raw::Entry>,
+    checked: Checked,
+    surroundings: &Surroundings,
+) -> Result<Loaded, Problems> {
+    let checked = check_each(entries, checked, surroundings);
+    let (mut settings, mut problems) = (checked.settings, checked.problems);
+    let mut warnings = checked.warnings;
+
+    let node_id = node_id(&settings, &mut problems);
+    check_session_timeouts(&settings, &mut problems);
+    let listeners = listeners::resolve(&settings, &mut problems);
+    let quorum = quorum::resolve(&settings, node_id, listeners.as_ref(), &mut problems);
+    let add_jaas = |it| secrets::add_jaas_file(&mut settings, it, surroundings).err();
+    let (jaas, mut found) = (listeners.as_ref().and_then(add_jaas), Vec::new());
+    let (security, peers) = security(&settings, listeners.as_ref(), &quorum, &mut found);
+    match jaas {
+        // The keys name all users, so the file is not needed.
+        Some(Problem { place, what, .. }) if found.is_empty() => {
+            warnings.push(Warning { place, what });
+        }
+        // Without the JAAS file, each listener would report its missing users too.
+        Some(problem) => problems.push(problem),
+        None => problems.extend(found),
+    }
+    let admin_listener = admin_listener(&settings, &mut problems);
+    let admin_tls =
+        security::resolve_http(&settings, "admin.ssl.enable", ADMIN_LISTENER, &mut problems);
+    let console = console(&settings, listeners.as_ref(), &security, &mut problems);
+    let tier = TierConfig::read(&settings, surroundings, &mut problems);
+    check_bootstrap(&settings, &quorum, listeners.as_ref(), &mut problems);
+    let directory = data_folder(&settings, surroundings, &mut problems);
+    let (Some(listeners), Some(directory), true) = (listeners, directory, problems.is_empty())
+    else {
+        return Err(Problems(problems));
+    };
+    warnings.extend(listeners::unopened(&settings, &listeners));
+    warnings.extend(group::warnings(&settings));
+    warnings.extend(alone_without_zookeeper(&settings, &quorum));
+    let node = Node {
+        id: node_id,
+        quorum,
+        listeners,
+        security,
+        peers,
+        admin_listener,
+        admin_tls,
+        console,
+        tier,
+        directory,
+    };
+    let config = Config::assemble(node, settings);
+    Ok(Loaded {
+        config,
+        warnings,
+        first_start: None,
+    })
+}
+
+/// Resolves the providers, and checks each key on its own.
+fn check_each(
+    entries: Vec<raw::Entry>,
+    mut checked: Checked,
+    surroundings: &Surroundings,
+) -> Checked {
+    if let Some(name) = &surroundings.host_name {
+        checked.settings.host_name.clone_from(name);
+    }
+    let (problems, warnings) = (&mut checked.problems, &mut checked.warnings);
+    let entries = secrets::resolve_providers(entries, surroundings, problems, warnings);
+    let folder = raw::last(&entries, "log.dirs").or_else(|| raw::last(&entries, "log.dir"));
+    let folder = folder.map(|entry| PathBuf::from(&entry.value));
+    for entry in entries {
+        // The metadata log is in the data folder anyway.
+        if entry.key != "metadata.log.dir" || folder.as_deref() != Some(Path::new(&entry.value)) {
+            checked.apply(entry);
+        }
+    }
+    sizing::derive_defaults(&mut checked.settings, surroundings.machine);
+    checked
+}
+
+/// Several brokers with files for ZooKeeper would each start, and each form a cluster.
+fn alone_without_zookeeper(settings: &Settings, quorum: &QuorumRole) -> Option<Warning> {
+    const KEY: &str = "zookeeper.connect";
+    (settings.text(KEY).is_some() && *quorum == QuorumRole::Alone).then(|| Warning {
+        place: place(settings.origin(KEY), KEY),
+        what: "this broker forms a cluster of its own; for several brokers, set \
+               controller.quorum.voters"
+            .to_owned(),
+    })
+}
+
+/// Node settings that are derived from several keys. They do not change while the broker runs.
+struct Node {
+    id: BrokerId,
+    quorum: QuorumRole,
+    listeners: Listeners,
+    security: BTreeMap<String, ListenerSecurity>,
+    peers: Peers,
+    admin_listener: Option<Address>,
+    admin_tls: Option<TlsSettings>,
+    console: Option<ConsoleConfig>,
+    tier: TierConfig,
+    directory: PathBuf,
+}
+
+impl Config {
+    /// Builds the configuration from the settings and the resolved node settings.
+    fn assemble(node: Node, settings: Settings) -> Self {
+        let Node {
+            id,
+            quorum,
+            listeners,
+            security,
+            peers,
+            admin_listener,
+            admin_tls,
+            console,
+            tier,
+            directory,
+        } = node;
+        Self {
+            node_id: id,
+            quorum,
+            rack: settings.text("broker.rack").map(str::to_owned),
+            listeners,
+            security,
+            peers,
+            authorization: Authorization::read(&settings),
+            admin_listener,
+            admin_tls,
+            console,
+            tier,
+            admin_token_file: settings.text("admin.token.file").map(PathBuf::from),
+            monitoring: Monitoring::new(&settings),
+            admin_bootstrap: settings.boolean("admin.bootstrap"),
+            network: Network::new(&settings),
+            memory: Memory::new(&settings),
+            topics: Topics::new(&settings),
+            topic_defaults: TopicDefaults::new(&settings),
+            storage: Storage::new(&settings, directory),
+            liveness: Liveness::new(&settings),
+            fetch: Fetch::new(&settings),
+            replication: Replication::new(&settings),
+            groups: Groups::new(&settings),
+            consumer_groups: ConsumerGroups::new(&settings),
+            share_groups: ShareGroups::new(&settings),
+            group_defaults: GroupConfig::defaults(&settings),
+            offsets: Offsets::new(&settings),
+            transactions: Transactions::new(&settings),
+            quotas: QuotaWindows::new(&settings),
+            settings,
+        }
+    }
+
+    /// A copy of this configuration with new values for the dynamic keys.
+    pub(super) fn with_settings(&self, settings: Settings) -> Self {
+        let node = Node {
+            id: self.node_id,
+            quorum: self.quorum.clone(),
+            listeners: self.listeners.clone(),
+            security: self.security.clone(),
+            peers: self.peers.clone(),
+            admin_listener: self.admin_listener.clone(),
+            admin_tls: self.admin_tls.clone(),
+            console: self.console.clone(),
+            tier: self.tier.clone(),
+            directory: self.storage.directory.clone(),
+        };
+        Self::assemble(node, settings)
+    }
+}
+
+fn node_id(settings: &Settings, problems: &mut Vec<Problem>) -> BrokerId {
+    let node_id = settings.number("node.id");
+    let broker_id: i32 = settings.number("broker.id");
+    if broker_id < 0 {
+        return BrokerId(node_id);
+    }
+    if settings.is_written("node.id") && node_id != broker_id {
+        let node_id = settings.shown(&["node.id"], node_id);
+        problems.push(settings.problem(
+            "broker.id",
+            format!("the value is {broker_id}, but node.id is {node_id}"),
+            "keep only node.id",
+        ));
+    }
+    BrokerId(broker_id)
+}
+
+/// If the minimum session timeout is above the maximum, no member can join any group.
+fn check_session_timeouts(settings: &Settings, problems: &mut Vec<Problem>) {
+    let min: i32 = settings.number("group.min.session.timeout.ms");
+    let max: i32 = settings.number("group.max.session.timeout.ms");
+    if max < min {
+        let min = settings.shown(&["group.min.session.timeout.ms"], min);
+        problems.push(settings.problem(
+            "group.max.session.timeout.ms",
+            format!("{max} is less than group.min.session.timeout.ms ({min})"),
+            "raise the maximum, or lower the minimum",
+        ));
+    }
+}
+
+/// Resolves the TLS and SASL settings of each listener, and those for connections to other nodes.
+fn security(
+    settings: &Settings,
+    listeners: Option<&Listeners>,
+    quorum: &QuorumRole,
+    problems: &mut Vec<Problem>,
+) -> (BTreeMap<String, ListenerSecurity>, Peers) {
+    let (mut found, mut peers) = (BTreeMap::new(), Peers::default());
+    let Some(listeners) = listeners else {
+        return (found, peers);
+    };
+    for listener in listeners.open.iter().chain(&listeners.controller) {
+        if let Some(security) = security::resolve(settings, listener, problems) {
+            found.insert(listener.name.clone(), security);
+        }
+    }
+    let mut open = listeners.open.iter();
+    let brokers = open.find(|listener| listener.name == listeners.inter_broker);
+    if let Some(brokers) = brokers
+        && *quorum != QuorumRole::Alone
+    {
+        let (name, protocol) = &listeners.of_controllers;
+        peers = security::resolve_peers(settings, brokers, (name, *protocol), problems);
+    }
+    (found, peers)
+}
+
+fn admin_listener(settings: &Settings, problems: &mut Vec<Problem>) -> Option<Address> {
+    let text = settings
+        .text("admin.listener")
+        .filter(|text| !text.is_empty())?;
+    let address = Address::parse(text);
+    if address.is_none() {
+        problems.push(settings.problem(
+            "admin.listener",
+            format!("\"{text}\" is not an address"),
+            "write it as host:port, or leave the value empty to switch the admin port off",
+        ));
+    }
+    address
+}
+
+fn console(
+    settings: &Settings,
+    listeners: Option<&Listeners>,
+    security: &BTreeMap<String, ListenerSecurity>,
+    problems: &mut Vec<Problem>,
+) -> Option<ConsoleConfig> {
+    let console = ConsoleConfig::read(settings, problems)?;
+    // A listener without an entry has a problem of its own.
+    let listeners =
+        listeners.filter(|all| all.open.iter().all(|it| security.contains_key(&it.name)));
+    problems.extend(console.problem(settings, listeners?, security));
+    Some(console)
+}
+
+/// With `admin.bootstrap`, the node needs an admin port and a token to receive its cluster id and
+/// voters. A voter also needs a controller listener.
+fn check_bootstrap(
+    settings: &Settings,
+    quorum: &QuorumRole,
+    listeners: Option<&Listeners>,
+    problems: &mut Vec<Problem>,
+) {
+    if !settings.boolean("admin.bootstrap") {
+        return;
+    }
+    let is_empty = |key| settings.text(key).unwrap_or_default().is_empty();
+    let missing = ["admin.listener", "admin.token.file"].into_iter();
+    for key in missing.filter(|key| is_empty(key)) {
+        problems.push(settings.problem(
+            "admin.bootstrap",
+            format!("this node cannot receive the bootstrap request without {key}"),
+            &format!("set {key}"),
+        ));
+    }
+    let votes = !matches!(quorum, QuorumRole::Follower(_));
+    if votes && listeners.is_some_and(|listeners| listeners.controller.is_none()) {
+        problems.push(settings.problem(
+            "admin.bootstrap",
+            "the other controllers cannot reach this node".to_owned(),
+            "add a controller listener, for example CONTROLLER://host:9093 in listeners",
+        ));
+    }
+}
+
+fn data_folder(
+    settings: &Settings,
+    surroundings: &Surroundings,
+    problems: &mut Vec<Problem>,
+) -> Option<PathBuf> {
+    let key = if settings.text("log.dirs").is_some() {
+        "log.dirs"
+    } else {
+        "log.dir"
+    };
+    let folders: Vec<_> = settings.list(key).collect();
+    match folders[..] {
+        [folder] => Some(PathBuf::from(folder)),
+        [] => {
+            let folder = surroundings.data_folder();
+            if folder.is_none() {
+                problems.push(settings.problem(
+                    "log.dirs",
+                    "there is no home folder for the default data folder".to_owned(),
+                    "set log.dirs to the path of the data folder",
+                ));
+            }
+            folder
+        }
+        [..] => {
+            problems.push(settings.problem(
+                key,
+                format!(
+                    "it lists {} folders, but only one is supported so far",
+                    folders.len()
+                ),
+                "keep one; use RAID or LVM to join disks",
+            ));
+            None
+        }
+    }
+}

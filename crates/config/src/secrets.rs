@@ -1,0 +1,134 @@
+//! Fetches the secrets that a configuration keeps in other places: the values of config providers,
+//! and the JAAS file that `KAFKA_OPTS` names.
+//!
+//! **Invariant:** this happens once, for the configuration from startup. A value that a client sets
+//! never comes here, because the client could then read the broker's files and variables.
+
+use std::path::Path;
+
+use odradek_security::{mechanism::Mechanism, secret::Secret};
+use odradek_text::{
+    jaas::{self, JaasFile},
+    properties::FILE_BYTES_MAX,
+    providers::{self, Providers},
+};
+
+use crate::{
+    listeners::{self, Listeners},
+    problem::{Problem, Warning, place},
+    raw::{Entry, Origin},
+    security,
+    security_protocol::SecurityProtocol,
+    settings::Settings,
+    surroundings::Surroundings,
+};
+
+/// Replaces each `${…}` of a declared provider, and drops the keys of single providers.
+pub(super) fn resolve_providers(
+    entries: Vec<Entry>,
+    surroundings: &Surroundings,
+    problems: &mut Vec<Problem>,
+    warnings: &mut Vec<Warning>,
+) -> Vec<Entry> {
+    let providers = Providers::declared(entries.iter().map(|it| (&*it.key, &*it.value)));
+    let variable = |name: &str| {
+        let value = surroundings.variables.get(name);
+        value.map(Secret::reveal).map(str::to_owned)
+    };
+    let mut resolved = Vec::with_capacity(entries.len());
+    for entry in entries {
+        if entry.key != providers::KEY && providers::is_key(&entry.key) {
+            continue;
+        }
+        let place = place(&entry.origin, &entry.key);
+        match providers.resolve(&entry.value, variable) {
+            Ok(Some(value)) => resolved.push(Entry {
+                key: entry.key,
+                value: value.trim().to_owned(),
+                origin: Origin::Provider(Box::new(entry.origin)),
+            }),
+            Ok(None) => {
+                let usual = ["${env:", "${file:", "${directory:"];
+                if usual.iter().any(|start| entry.value.contains(start)) {
+                    let what = "the ${…} stays as it is, because config.providers does not list \
+                                its provider";
+                    let what = what.to_owned();
+                    warnings.push(Warning { place, what });
+                }
+                resolved.push(entry);
+            }
+            Err(error) => problems.push(Problem {
+                place,
+                what: error.to_string(),
+                remedy: "repair the ${…} or its provider, or write the value itself".to_owned(),
+            }),
+        }
+    }
+    resolved
+}
+
+/// Takes each missing `listener.name.NAME.MECHANISM.sasl.jaas.config` from the JAAS file. As in
+/// Kafka, the section `NAME.KafkaServer` is used if it exists, and otherwise `KafkaServer`.
+pub(super) fn add_jaas_file(
+    settings: &mut Settings,
+    listeners: &Listeners,
+    surroundings: &Surroundings,
+) -> Result<(), Problem> {
+    let protocols = listeners.open.iter().map(|it| it.protocol);
+    let mut protocols = protocols.chain([listeners.of_controllers.1]);
+    let is_needed = protocols.any(SecurityProtocol::uses_sasl);
+    let options = surroundings.variable(jaas::VARIABLE).unwrap_or_default();
+    let file = match JaasFile::named_in(options) {
+        Ok(Some(file)) => file,
+        Err(error) if is_needed => {
+            return Err(Problem {
+                place: jaas::VARIABLE.to_owned(),
+                what: error.to_string(),
+                remedy: "repair the file, or remove java.security.auth.login.config".to_owned(),
+            });
+        }
+        Ok(None) | Err(_) => return Ok(()),
+    };
+    // The map also has the listeners that a client may add later.
+    for name in listeners::protocols(settings, &mut Vec::new()).keys() {
+        let own = format!("{}.{}", name.to_lowercase(), jaas::SERVER);
+        let has_own = file.section(&own).next().is_some();
+        let section = if has_own { &*own } else { jaas::SERVER };
+        for mechanism in Mechanism::ALL {
+            let key = security::jaas_key(mechanism);
+            let mut modules = file.section(section);
+            if settings.of_listener(name, &key).is_none()
+                && let Some(module) = modules.find(|it| it.class() == class_of(mechanism))
+            {
+                settings.set_of_listener(name, &key, module.config().to_owned());
+            }
+        }
+    }
+    Ok(())
+}
+
+/// The content of a file as the value of a key. `variable` has named the file.
+pub(super) fn of_file(
+    variable: &str,
+    key: &str,
+    path: &Path,
+    problems: &mut Vec<Problem>,
+) -> Option<Entry> {
+    let text = odradek_text::read(path, FILE_BYTES_MAX).map_err(|error| {
+        problems.push(Problem {
+            place: variable.to_owned(),
+            what: format!("cannot read {error}"),
+            remedy: format!("mount the file there, or set {key} instead"),
+        });
+    });
+    Some(Entry::of_variable(variable, key, &text.ok()?))
+}
+
+/// The name of Kafka's login module for a mechanism.
+pub(super) const fn class_of(mechanism: Mechanism) -> &'static str {
+    match mechanism {
+        Mechanism::Plain => "PlainLoginModule",
+        Mechanism::Scram(_) => "ScramLoginModule",
+        Mechanism::OAuthBearer => "OAuthBearerLoginModule",
+    }
+}

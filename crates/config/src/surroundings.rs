@@ -1,0 +1,125 @@
+//! Reads the environment variables, the host name and the size of the machine.
+
+use std::{
+    collections::BTreeMap,
+    env,
+    ffi::OsString,
+    fs,
+    os::unix::fs::MetadataExt as _,
+    path::{Path, PathBuf},
+};
+
+use odradek_security::secret::Secret;
+
+use crate::machine_size::{MachineSize, REQUEST_VARIABLE};
+
+/// The environment and the machine of the broker. The default has no variables.
+#[derive(Debug, Clone, Default)]
+pub struct Surroundings {
+    /// `$XDG_DATA_HOME`.
+    pub data_home: Option<OsString>,
+    /// `$HOME`.
+    pub home: Option<OsString>,
+    /// The environment variables whose names and values are text.
+    pub variables: BTreeMap<String, Secret>,
+    /// The full name of this machine. `None` stands for `localhost`.
+    pub host_name: Option<String>,
+    /// The cores and the memory.
+    pub machine: MachineSize,
+}
+
+impl Surroundings {
+    /// Reads the variables of this process, and the name of its machine.
+    pub fn of_this_process() -> Self {
+        let variables = env::vars_os().filter_map(|(name, value)| {
+            Some((name.into_string().ok()?, value.into_string().ok()?.into()))
+        });
+        let system = rustix::system::uname();
+        let name = system.nodename().to_str().ok().filter(|it| !it.is_empty());
+        let hosts = fs::read_to_string("/etc/hosts").unwrap_or_default();
+        Self {
+            data_home: env::var_os("XDG_DATA_HOME"),
+            home: env::var_os("HOME"),
+            variables: variables.collect(),
+            host_name: name.map(|name| full_name(name, &hosts).to_owned()),
+            machine: MachineSize::read(Path::new("/"), env::var(REQUEST_VARIABLE).ok().as_deref()),
+        }
+    }
+
+    /// The value of a variable. `None` if it is unset or empty.
+    pub(super) fn variable(&self, name: &str) -> Option<&str> {
+        let value = self.variables.get(name)?.reveal();
+        (!value.is_empty()).then_some(value)
+    }
+
+    /// The default data folder. A relative `$XDG_DATA_HOME` is ignored, as its specification
+    /// demands.
+    pub(super) fn data_folder(&self) -> Option<PathBuf> {
+        let data_home = self
+            .data_home
+            .as_ref()
+            .map(PathBuf::from)
+            .filter(|p| p.is_absolute());
+        let home = || Some(PathBuf::from(self.home.as_ref()?).join(".local/share"));
+        let folder = data_home
+            .or_else(home)
+            .filter(|folder| folder.is_absolute())?;
+        Some(folder.join("odradek"))
+    }
+
+    /// The default data folder in the image: the one that has data, or else the one on a volume. A
+    /// change of variables must not move it. `root` is the root of the file system.
+    pub(super) fn folder_of_image(&self, root: &Path, is_bitnami: bool) -> PathBuf {
+        let [first, second] = ["var/lib/kafka/data", "bitnami/kafka/data"].map(|it| root.join(it));
+        let (guess, other) = if is_bitnami {
+            (second, first)
+        } else {
+            (first, second)
+        };
+        let device = |path: &Path| path.metadata().ok().map(|it| it.dev());
+        let is_on_volume = |folder: &&PathBuf| {
+            let found = folder.ancestors().take(2).find_map(device);
+            found.is_some() && found != device(root)
+        };
+        let (usual, of_home) = ([&guess, &other], self.data_folder());
+        let mut all = usual.into_iter().chain(&of_home);
+        let formatted = all.find(|it| it.join("meta.properties").exists());
+        let found = formatted.or_else(|| usual.into_iter().find(is_on_volume));
+        found.unwrap_or(&guess).clone()
+    }
+}
+
+/// The host name with its domain, if the text of `/etc/hosts` has one. Other pods of Kubernetes can
+/// resolve only that name.
+fn full_name<'a>(name: &'a str, hosts: &'a str) -> &'a str {
+    let lines = hosts.lines().filter_map(|line| line.split('#').next());
+    let mut first_names = lines.filter_map(|line| line.split_whitespace().nth(1));
+    let has_domain = |full: &&str| {
+        let rest = full.strip_prefix(name);
+        rest.is_some_and(|rest| rest.starts_with('.'))
+    };
+    first_names.find(has_domain).unwrap_or(name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_variable_does_not_move_the_data_folder_of_the_image() -> std::io::Result<()> {
+        let (root, surroundings) = (tempfile::tempdir()?, Surroundings::default());
+        let folder = surroundings.folder_of_image(root.path(), false);
+        assert_ne!(surroundings.folder_of_image(root.path(), true), folder);
+        fs::create_dir_all(&folder)?;
+        fs::write(folder.join("meta.properties"), "")?;
+        assert_eq!(surroundings.folder_of_image(root.path(), true), folder);
+        Ok(())
+    }
+
+    #[test]
+    fn the_host_name_gets_its_domain_from_the_hosts_file() {
+        let hosts = "127.0.0.1 localhost\n# 10.0.0.1 b-1.old\n10.0.0.2\tb-1.all.svc\tb-1\n";
+        assert_eq!(full_name("b-1", hosts), "b-1.all.svc");
+        assert_eq!(full_name("b", hosts), "b");
+    }
+}
