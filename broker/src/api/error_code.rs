@@ -14,7 +14,7 @@ use odradek_storage::{
 
 use crate::{
     coordinator::{
-        group::GroupError,
+        group::{GroupError, WriteFailure},
         offsets::{commit::PositionError, delete::DeletionError},
         state_log::StateLogError,
         transaction::{leader::MarkerError, shard::TransactionError, state},
@@ -110,7 +110,7 @@ pub(crate) fn of_group(error: &GroupError) -> ErrorCode {
         GroupError::UnreleasedInstance => ErrorCode::UnreleasedInstanceId,
         GroupError::UnknownAssignor(_) => ErrorCode::UnsupportedAssignor,
         GroupError::InvalidPattern(_) => ErrorCode::InvalidRegularExpression,
-        GroupError::NotStored(error) => of_state_log(error),
+        GroupError::NotStored(failure) => of_write(*failure),
     }
 }
 
@@ -133,18 +133,14 @@ pub(crate) fn of_deletion(error: DeletionError) -> ErrorCode {
 
 /// Why the state of a group was not stored.
 pub(crate) fn of_state_log(error: &StateLogError) -> ErrorCode {
-    match error {
-        // A retry would fail too, on this broker and on any other.
-        error if error.is_too_large() => ErrorCode::UnknownServerError,
-        // Clients look for the coordinator again.
-        StateLogError::Partition(PartitionError::NotLeader | PartitionError::StorageOffline)
-        | StateLogError::Append(
-            AppendError::Log(LogAppendError::Io(_) | LogAppendError::Offline)
-            | AppendError::NotLeader,
-        )
-        | StateLogError::Stopping => ErrorCode::NotCoordinator,
-        // Clients retry later on this broker.
-        _ => ErrorCode::CoordinatorNotAvailable,
+    of_write(error.failure())
+}
+
+const fn of_write(failure: WriteFailure) -> ErrorCode {
+    match failure {
+        WriteFailure::TooLarge => ErrorCode::UnknownServerError,
+        WriteFailure::Deposed => ErrorCode::NotCoordinator,
+        WriteFailure::Unavailable => ErrorCode::CoordinatorNotAvailable,
     }
 }
 

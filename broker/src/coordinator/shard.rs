@@ -238,7 +238,7 @@ impl Shard {
         if let Err(error) = &outcome {
             tracing::warn!(group = &**group, error = %ErrorChain(error), "cannot store a group");
         }
-        let outcome = outcome.map_err(GroupError::NotStored);
+        let outcome = outcome.map_err(GroupError::from);
         self.on_group(state, group, |group, now, effects| {
             group.on_stored(storing, outcome, now, effects);
         });

@@ -29,6 +29,7 @@ use odradek_storage::{
 use parking_lot::Mutex;
 use tokio::{sync::oneshot, time::timeout};
 
+use super::group::{GroupError, WriteFailure};
 use crate::{
     clock::Clock,
     replica::{AppendError, AppendReply, Partition, PartitionError, Replicas, RequiredAcks},
@@ -90,7 +91,27 @@ pub(crate) enum StateLogError {
     Stopping,
 }
 
+impl From<StateLogError> for GroupError {
+    fn from(error: StateLogError) -> Self {
+        Self::NotStored(error.failure())
+    }
+}
+
 impl StateLogError {
+    /// The meaning of this error for a client.
+    pub(crate) fn failure(&self) -> WriteFailure {
+        match self {
+            _ if self.is_too_large() => WriteFailure::TooLarge,
+            Self::Partition(PartitionError::NotLeader | PartitionError::StorageOffline)
+            | Self::Append(
+                AppendError::Log(LogAppendError::Io(_) | LogAppendError::Offline)
+                | AppendError::NotLeader,
+            )
+            | Self::Stopping => WriteFailure::Deposed,
+            _ => WriteFailure::Unavailable,
+        }
+    }
+
     /// Whether the records do not fit into one batch of the topic.
     pub(crate) fn is_too_large(&self) -> bool {
         use LogAppendError::{RecordListTooLarge, RecordTooLarge};

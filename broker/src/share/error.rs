@@ -1,5 +1,6 @@
 //! Why a request of a share consumer failed, as a whole or for one partition.
 
+use super::records::settle::AcknowledgeError;
 use crate::replica::PartitionError;
 
 /// See the module's documentation. Clients see the messages.
@@ -33,4 +34,13 @@ pub(crate) enum ShareError {
     NotStored,
     #[error("the records cannot be read")]
     Unreadable,
+}
+
+impl From<AcknowledgeError> for ShareError {
+    fn from(error: AcknowledgeError) -> Self {
+        match error {
+            AcknowledgeError::Malformed(rule) => Self::Malformed(rule),
+            AcknowledgeError::NotHeld => Self::NotHeld,
+        }
+    }
 }

@@ -1,7 +1,5 @@
 //! Errors of group requests.
 
-use crate::coordinator::state_log::StateLogError;
-
 /// See the module's documentation. `api/error_code.rs` maps them to Kafka's error codes.
 #[derive(Debug, Clone, thiserror::Error)]
 pub(crate) enum GroupError {
@@ -76,5 +74,19 @@ pub(crate) enum GroupError {
     InvalidPattern(String),
     /// The group's state could not be written.
     #[error("store the group")]
-    NotStored(#[from] StateLogError),
+    NotStored(#[from] WriteFailure),
+}
+
+/// Why a coordinator could not write to its log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum WriteFailure {
+    /// A retry would fail too, on this broker and on any other.
+    #[error("the records do not fit into one batch")]
+    TooLarge,
+    /// The client must look for the coordinator again.
+    #[error("this broker cannot write the log any more")]
+    Deposed,
+    /// The write may still succeed. The client retries on this broker.
+    #[error("the log cannot commit records at the moment")]
+    Unavailable,
 }

@@ -56,7 +56,7 @@ use member::Member;
 use roster::Roster;
 use subscriptions::Subscriptions;
 
-pub(crate) use error::GroupError;
+pub(crate) use error::{GroupError, WriteFailure};
 pub(crate) use join::{JoinAnswer, JoinRefusal, JoinRequest, Joined, JoinedMember, Protocol};
 pub(crate) use member::drop_repetition;
 pub(crate) use presence::{Claim, Leaver};

@@ -23,7 +23,7 @@ use super::{
     GroupError, GroupState, JoinRequest, RequestId, Settings,
     test_support::{World, protocols, request, settings},
 };
-use crate::coordinator::state_log::StateLogError;
+use crate::coordinator::group::WriteFailure;
 
 const SEEDS: u64 = 2000;
 
@@ -165,7 +165,7 @@ impl Simulation {
                 let _ = self.world.store_next(Ok(()));
             }
             6 => {
-                let refused = GroupError::NotStored(StateLogError::TimedOut);
+                let refused = GroupError::NotStored(WriteFailure::Unavailable);
                 let _ = self.world.store_next(Err(refused));
             }
             7..=9 => {

@@ -8,7 +8,6 @@ use super::{
     ALL, Holder, Records, State,
     rules::{AT_ONCE, Now, Rules},
 };
-use crate::share::error::ShareError;
 
 /// A member's verdict on records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,6 +21,15 @@ pub(crate) enum Verdict {
     Renew,
 }
 
+/// Why acknowledgements are refused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum AcknowledgeError {
+    /// The request breaks this rule of the protocol.
+    Malformed(&'static str),
+    /// The member does not hold every record.
+    NotHeld,
+}
+
 /// Verdicts on ranges that ascend, and do not overlap.
 pub(crate) type Verdicts = Vec<(Range<i64>, Verdict)>;
 
@@ -29,7 +37,7 @@ pub(crate) type Verdicts = Vec<(Range<i64>, Verdict)>;
 pub(crate) fn verdicts(
     batches: &[AcknowledgementBatch],
     may_renew: bool,
-) -> Result<Verdicts, ShareError> {
+) -> Result<Verdicts, AcknowledgeError> {
     let (mut verdicts, mut next) = (Vec::new(), 0);
     for batch in batches {
         let (first, last, types) = (
@@ -38,7 +46,7 @@ pub(crate) fn verdicts(
             &batch.acknowledge_types,
         );
         if first < next || last < first || last == i64::MAX {
-            return Err(ShareError::Malformed(
+            return Err(AcknowledgeError::Malformed(
                 "the acknowledged offsets must ascend",
             ));
         }
@@ -46,7 +54,7 @@ pub(crate) fn verdicts(
             1 => last - first + 1,
             count if count == last - first + 1 => 1,
             _ => {
-                return Err(ShareError::Malformed(
+                return Err(AcknowledgeError::Malformed(
                     "a batch needs one type, or one per offset",
                 ));
             }
@@ -59,7 +67,11 @@ pub(crate) fn verdicts(
                 Some(2) => Verdict::Release,
                 Some(3) => Verdict::Reject,
                 Some(4) if may_renew => Verdict::Renew,
-                _ => return Err(ShareError::Malformed("the acknowledge type is not allowed")),
+                _ => {
+                    return Err(AcknowledgeError::Malformed(
+                        "the acknowledge type is not allowed",
+                    ));
+                }
             };
             let end = next + offsets_per_type * run.len() as i64;
             verdicts.push((next..end, verdict));
@@ -78,12 +90,12 @@ impl Records {
         verdicts: &[(Range<i64>, Verdict)],
         rules: &Rules,
         now: Now,
-    ) -> Result<(), ShareError> {
+    ) -> Result<(), AcknowledgeError> {
         if !verdicts
             .iter()
             .all(|(offsets, _)| offsets.end <= self.start_offset || self.is_held(holder, offsets))
         {
-            return Err(ShareError::NotHeld);
+            return Err(AcknowledgeError::NotHeld);
         }
         let until_ms = now.monotonic_ms + rules.lock_ms;
         for (offsets, verdict) in verdicts {

@@ -5,10 +5,13 @@ use odradek_protocol::messages::share_acknowledge::AcknowledgementBatch;
 use super::{
     acquire::{Batch, Claim, Room},
     rules::Rules,
-    settle::{Verdict, Verdict::*, verdicts},
+    settle::{
+        AcknowledgeError,
+        Verdict::{self, *},
+        verdicts,
+    },
     *,
 };
-use crate::share::error::ShareError;
 
 const ANN: Holder = Holder(1);
 const BOB: Holder = Holder(2);
@@ -318,6 +321,6 @@ fn acknowledgements_are_read_in_runs_and_malformed_ones_are_refused() {
         batch(5, 5, &[-1]),
     ] {
         let read = verdicts(&[batch(0, 2, &[1]), second], false);
-        assert!(matches!(read, Err(ShareError::Malformed(_))));
+        assert!(matches!(read, Err(AcknowledgeError::Malformed(_))));
     }
 }

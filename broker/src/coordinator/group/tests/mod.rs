@@ -23,7 +23,7 @@ use super::{
         DELAY, REBALANCE, SESSION, World, protocols, request, settings, static_request,
     },
 };
-use crate::coordinator::{history::Outcome, state_log::StateLogError};
+use crate::coordinator::{group::WriteFailure, history::Outcome};
 
 const MOMENT: Duration = Duration::from_millis(1);
 

@@ -132,7 +132,7 @@ fn a_static_return_that_cannot_be_stored_is_undone() {
     world.settle();
     world.log_is_fast = false;
     let back = world.join(static_request("one"));
-    world.store_next(Err(GroupError::NotStored(StateLogError::Stopping)));
+    world.store_next(Err(GroupError::NotStored(WriteFailure::Deposed)));
     assert_error!(world.join_error(back), GroupError::NotStored(_));
     assert!(world.heartbeat_with(&former, Some("one"), 1).is_ok());
     assert!(world.group.is_leader(&former));

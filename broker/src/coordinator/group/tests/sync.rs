@@ -45,7 +45,7 @@ fn a_log_that_refuses_the_assignment_makes_everybody_join_again() {
     world.join_as(&member);
     world.gather();
     let sync = world.sync(&member, &[(&member, "all")]);
-    world.store_next(Err(GroupError::NotStored(StateLogError::Stopping)));
+    world.store_next(Err(GroupError::NotStored(WriteFailure::Deposed)));
     assert_error!(world.sync_error(sync), GroupError::NotStored(_));
     assert_eq!(world.group.state(), GroupState::PreparingRebalance);
     world.log_is_fast = true;
