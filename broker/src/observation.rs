@@ -32,6 +32,7 @@ use std::{
 };
 
 use odradek_config::{listeners::Address, security::ADMIN_LISTENER};
+use odradek_coordinator::group::error::GroupError;
 use odradek_quorum::QuorumHealth;
 use odradek_storage::{log_dir::LogDir, uuid_text};
 use parking_lot::Mutex;
@@ -41,7 +42,7 @@ use tokio::{runtime::Handle, sync::watch};
 use self::{gauges::Gauges, traffic::TrafficMetrics};
 use crate::{
     api::{context::Services, remote_ends},
-    coordinator::{group::error::GroupError, lag::PartitionLag},
+    coordinator::lag::PartitionLag,
     liveness::heartbeats::Heartbeats,
     network::Network,
     peer::dial::Dialler,

@@ -2,6 +2,7 @@
 //! in its transaction. The transaction then writes to the group's partition of
 //! `__consumer_offsets`.
 
+use odradek_coordinator::transaction::{ProducerIdentity, TransactionVersion};
 use odradek_protocol::{
     ErrorCode,
     messages::add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse},
@@ -11,13 +12,7 @@ use super::{
     context::RequestContext,
     error_code::{self, FencedFrom},
 };
-use crate::{
-    coordinator::{
-        Coordinator,
-        transaction::state::{ProducerIdentity, TransactionVersion},
-    },
-    error_chain::ErrorChain,
-};
+use crate::{coordinator::Coordinator, error_chain::ErrorChain};
 
 /// Adds the group's partition of `__consumer_offsets` to the transaction.
 pub(super) async fn handle(

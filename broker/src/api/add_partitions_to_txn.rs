@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use odradek_coordinator::transaction::{ProducerIdentity, TransactionVersion};
 use odradek_protocol::{
     ErrorCode, TopicPartition,
     messages::add_partitions_to_txn::{
@@ -16,7 +17,6 @@ use super::{
     error_code::{self, FencedFrom},
     transaction_partitions::{Answers, Question, answer, check_known},
 };
-use crate::coordinator::transaction::state::{ProducerIdentity, TransactionVersion};
 
 /// Adds partitions to the transaction, or only verifies that they belong to it.
 pub(super) async fn handle(

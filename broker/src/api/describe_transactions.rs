@@ -1,5 +1,6 @@
 //! DescribeTransactions: the state of transactional ids on this coordinator (KIP-664).
 
+use odradek_coordinator::transaction::Transaction;
 use odradek_protocol::{
     ErrorCode,
     messages::describe_transactions::{
@@ -9,7 +10,6 @@ use odradek_protocol::{
 };
 
 use super::{context::RequestContext, error_code};
-use crate::coordinator::transaction::state::Transaction;
 
 /// Describes each transactional id independently.
 pub(super) async fn handle(

@@ -1,6 +1,7 @@
 //! EndTxn: commits or aborts a transaction. The response is sent when the decision is final. The
 //! partitions get their transaction markers a little later.
 
+use odradek_coordinator::transaction::{ProducerIdentity, TransactionVersion};
 use odradek_protocol::{
     messages::end_txn::{EndTxnRequest, EndTxnResponse},
     records::control::Outcome,
@@ -10,7 +11,6 @@ use super::{
     context::RequestContext,
     error_code::{self, FencedFrom},
 };
-use crate::coordinator::transaction::state::{ProducerIdentity, TransactionVersion};
 
 /// From this version on, each transaction has its own epoch, and the response has the next epoch
 /// (KIP-890).

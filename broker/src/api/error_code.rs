@@ -4,6 +4,10 @@
 //! code to the application. So each code is chosen for that effect, like Kafka's code in the same
 //! situation. The exact cause is in the error's own text.
 
+use odradek_coordinator::{
+    group::{GroupError, WriteFailure},
+    transaction,
+};
 use odradek_metadata::decide::Refusal;
 use odradek_protocol::{ErrorCode, records::BatchError};
 use odradek_quorum::{ChangeVotersError, ProposeError};
@@ -14,10 +18,9 @@ use odradek_storage::{
 
 use crate::{
     coordinator::{
-        group::{GroupError, WriteFailure},
         offsets::{commit::PositionError, delete::DeletionError},
         state_log::StateLogError,
-        transaction::{leader::MarkerError, shard::TransactionError, state},
+        transaction::{leader::MarkerError, shard::TransactionError},
     },
     error_chain::ErrorChain,
     liveness::observer::HeartbeatError,
@@ -240,12 +243,12 @@ pub(crate) fn of_transaction(error: &TransactionError) -> ErrorCode {
             ErrorCode::CoordinatorLoadInProgress
         }
         TransactionError::Refused(refusal) => match refusal {
-            state::Refusal::Concurrent => ErrorCode::ConcurrentTransactions,
-            state::Refusal::UnknownProducer => ErrorCode::InvalidProducerIdMapping,
-            state::Refusal::Fenced => ErrorCode::ProducerFenced,
-            state::Refusal::InvalidState => ErrorCode::InvalidTxnState,
+            transaction::Refusal::Concurrent => ErrorCode::ConcurrentTransactions,
+            transaction::Refusal::UnknownProducer => ErrorCode::InvalidProducerIdMapping,
+            transaction::Refusal::Fenced => ErrorCode::ProducerFenced,
+            transaction::Refusal::InvalidState => ErrorCode::InvalidTxnState,
             // Not expected here: the caller handles this refusal by retrying with a producer id.
-            state::Refusal::ProducerIdNeeded => ErrorCode::UnknownServerError,
+            transaction::Refusal::ProducerIdNeeded => ErrorCode::UnknownServerError,
         },
         TransactionError::NotStored(error) => of_state_log(error),
         TransactionError::EmptyId => ErrorCode::InvalidRequest,

@@ -1,6 +1,11 @@
 //! ConsumerGroupDescribe and ShareGroupDescribe: the epochs, members and assignments of groups.
 
 use hashbrown::HashSet;
+use odradek_coordinator::{
+    assign::Partition,
+    consumer_group::{Kind, Member, to_wire},
+    group::GroupError,
+};
 use odradek_metadata::MetadataImage;
 use odradek_protocol::messages::{
     consumer_group_describe::{
@@ -10,11 +15,6 @@ use odradek_protocol::messages::{
 };
 
 use super::{authorized_operations, context::RequestContext, error_code};
-use crate::coordinator::{
-    assign::Partition,
-    group::GroupError,
-    modern::{Kind, Member, to_wire},
-};
 
 /// Describes each consumer group independently.
 pub(super) async fn consumer_groups(
@@ -61,7 +61,7 @@ fn describe(
     let (coordinator, image) = (&ctx.services.coordinator, ctx.services.metadata.image());
     // The answer does not depend on the feature levels: a group outlives a lowered level, and
     // `GroupIdNotFound` makes every client look for a classic group.
-    match coordinator.describe_modern(&group_id, kind) {
+    match coordinator.describe_consumer_group(&group_id, kind) {
         Ok(view) => consumer::DescribedGroup {
             group_id,
             group_state: view.state.to_owned(),

@@ -1,5 +1,6 @@
 //! ConsumerGroupHeartbeat and ShareGroupHeartbeat: a member joins, stays in or leaves its group.
 
+use odradek_coordinator::consumer_group::{Heartbeat, JOIN, Kind, from_wire, to_wire};
 use odradek_protocol::{
     messages::{
         consumer_group_heartbeat::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse},
@@ -9,7 +10,6 @@ use odradek_protocol::{
 };
 
 use super::{authorize, context::RequestContext, error_code};
-use crate::coordinator::modern::{Heartbeat, JOIN, Kind, from_wire, to_wire};
 
 /// From this version on, a consumer chooses its member id (KIP-1082).
 const OWN_ID_FROM: i16 = 1;
@@ -77,7 +77,7 @@ async fn answer(
     let member_id = heartbeat.member_id.to_string();
     let (coordinator, rights) = (&ctx.services.coordinator, || authorize::visible_topics(ctx));
     match coordinator
-        .modern_heartbeat(group, kind, heartbeat, rights)
+        .consumer_group_heartbeat(group, kind, heartbeat, rights)
         .await
     {
         Ok(answer) => ConsumerGroupHeartbeatResponse {

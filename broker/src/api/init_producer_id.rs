@@ -4,6 +4,7 @@
 //! request, and bumps its epoch itself (KIP-360). For a transactional id, the transaction
 //! coordinator decides the id and epoch.
 
+use odradek_coordinator::transaction::ProducerIdentity;
 use odradek_protocol::{
     ErrorCode,
     messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse},
@@ -13,7 +14,7 @@ use super::{
     context::RequestContext,
     error_code::{self, FencedFrom},
 };
-use crate::{coordinator::transaction::state::ProducerIdentity, error_chain::ErrorChain};
+use crate::error_chain::ErrorChain;
 
 /// Means "no producer id" or "no epoch".
 const NONE: i16 = -1;

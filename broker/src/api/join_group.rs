@@ -3,6 +3,9 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use odradek_coordinator::group::{
+    JoinRefusal, JoinRequest, Joined, JoinedMember, Protocol, RequestId,
+};
 use odradek_protocol::{
     ErrorCode,
     messages::join_group::{
@@ -11,9 +14,6 @@ use odradek_protocol::{
 };
 
 use super::{context::RequestContext, error_code};
-use crate::coordinator::group::{
-    JoinRefusal, JoinRequest, Joined, JoinedMember, Protocol, RequestId,
-};
 
 /// From this version on, a new dynamic member must join a second time, with its member id
 /// (KIP-394).

@@ -1,12 +1,12 @@
 //! LeaveGroup: members leave, or an operator removes them (KIP-345).
 
+use odradek_coordinator::group::{GroupError, Leaver};
 use odradek_protocol::{
     ErrorCode,
     messages::leave_group::{LeaveGroupRequest, LeaveGroupResponse, MemberResponse},
 };
 
 use super::{context::RequestContext, error_code};
-use crate::coordinator::group::{GroupError, Leaver};
 
 /// From this version on several members may leave at once.
 const SEVERAL_FROM: i16 = 3;

@@ -3,6 +3,7 @@
 //! With `require_stable`, a partition gets a retriable error while an open transaction has a
 //! pending offset for it (KIP-447).
 
+use odradek_coordinator::group::GroupError;
 use odradek_protocol::{
     ErrorCode, LeaderEpoch,
     messages::offset_fetch::{
@@ -12,10 +13,7 @@ use odradek_protocol::{
 };
 
 use super::{context::RequestContext, error_code};
-use crate::coordinator::{
-    group::GroupError,
-    offsets::{CommittedOffset, GroupOffsets},
-};
+use crate::coordinator::offsets::{CommittedOffset, GroupOffsets};
 
 /// From this version on, a request asks about several groups (KIP-709).
 const GROUPS_FROM: i16 = 8;
@@ -84,7 +82,7 @@ fn read(
     let shard = ctx.services.coordinator.shard_of(&request.group_id)?;
     let state = shard.active()?;
     let entry = state.groups.get(&*request.group_id);
-    if let Some(group) = entry.and_then(|entry| entry.group.modern()) {
+    if let Some(group) = entry.and_then(|entry| entry.group.consumer_group()) {
         group.validate_fetch(request.member_id.as_deref(), request.member_epoch)?;
     }
     let offsets = entry.map(|entry| &entry.offsets);

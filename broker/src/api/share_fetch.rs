@@ -5,6 +5,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use odradek_coordinator::share_partition::acquire::Room;
 use odradek_protocol::{
     Records,
     messages::share_fetch::{
@@ -24,7 +25,6 @@ use crate::{
     coordinator::share_state::{SharePartitionId, wire::by_topic},
     share::{
         error::ShareError,
-        records::acquire::Room,
         requests::{Results, Wanted},
         seat::Delivery,
         session::{CLOSE, Member, OPEN, Session},

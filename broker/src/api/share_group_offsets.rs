@@ -2,6 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use odradek_coordinator::{
+    assign::Partitions,
+    consumer_group::{Kind, by_name},
+    group::GroupError,
+};
 use odradek_metadata::MetadataImage;
 use odradek_protocol::{
     ErrorCode,
@@ -29,12 +34,7 @@ use tokio::runtime::Handle;
 use uuid::Uuid;
 
 use super::{context::RequestContext, error_code, group_describe::message, remote_ends};
-use crate::coordinator::{
-    assign::Partitions,
-    group::GroupError,
-    lag::PartitionLag,
-    modern::{Kind, by_name},
-};
+use crate::coordinator::lag::PartitionLag;
 
 /// The start offset of a partition that the group has not read.
 const NO_OFFSET: i64 = -1;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use odradek_config::group::QueueConfig;
+use odradek_coordinator::share_partition::settle::{Verdict, verdicts};
 use odradek_protocol::{
     ErrorCode,
     messages::{leader_hint::LeaderIdAndEpoch, share_acknowledge::AcknowledgementBatch},
@@ -15,7 +16,6 @@ use crate::{
     coordinator::share_state::SharePartitionId,
     share::{
         error::ShareError,
-        records::settle::{Verdict, verdicts},
         requests::Results,
         session::{Member, Session},
     },

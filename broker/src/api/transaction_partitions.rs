@@ -6,6 +6,7 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use odradek_coordinator::transaction::{ProducerIdentity, TransactionVersion};
 use odradek_protocol::{
     ErrorCode, TopicPartition,
     messages::add_partitions_to_txn::{
@@ -16,13 +17,7 @@ use odradek_protocol::{
 use tokio::time::{Instant, sleep};
 
 use super::{context::Services, error_code};
-use crate::{
-    coordinator::transaction::{
-        Transactions,
-        state::{ProducerIdentity, TransactionVersion},
-    },
-    error_chain::ErrorChain,
-};
+use crate::{coordinator::transaction::Transactions, error_chain::ErrorChain};
 
 /// The first and the longest pause between retries. The markers of the previous transaction take a
 /// few milliseconds to reach every partition.

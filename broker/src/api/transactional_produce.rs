@@ -7,6 +7,7 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use odradek_coordinator::transaction::{ProducerIdentity, TransactionVersion};
 use odradek_protocol::{
     ErrorCode, TopicPartition, messages::produce::ProduceRequest, records::BatchHeader,
 };
@@ -17,10 +18,7 @@ use super::{
     context::RequestContext,
     transaction_partitions::{Question, confirm},
 };
-use crate::{
-    coordinator::transaction::state::{ProducerIdentity, TransactionVersion},
-    replica::{Partition, PartitionError, Replicas},
-};
+use crate::replica::{Partition, PartitionError, Replicas};
 
 /// From this version on, a partition's leader adds the partition to the transaction (KIP-890).
 const ADDS_PARTITIONS_FROM: i16 = 12;

@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use odradek_coordinator::transaction::{ProducerIdentity, TransactionVersion};
 use odradek_protocol::{
     ErrorCode, LeaderEpoch, TopicPartition,
     messages::txn_offset_commit::{
@@ -24,7 +25,6 @@ use crate::coordinator::{
     Coordinator,
     offsets::commit::{Commit, NewPosition},
     state_log::InTransaction,
-    transaction::state::{ProducerIdentity, TransactionVersion},
 };
 
 /// From this version on the group's coordinator adds its partition to the transaction (KIP-890).

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use odradek_coordinator::transaction::{ProducerIdentity, TransactionVersion};
 use odradek_protocol::{
     ErrorCode, TopicPartition,
     messages::write_txn_markers::{
@@ -13,13 +14,7 @@ use odradek_protocol::{
 };
 
 use super::{context::RequestContext, error_code};
-use crate::{
-    coordinator::transaction::{
-        leader::EndOfTransaction,
-        state::{ProducerIdentity, TransactionVersion},
-    },
-    error_chain::ErrorChain,
-};
+use crate::{coordinator::transaction::leader::EndOfTransaction, error_chain::ErrorChain};
 
 /// Writes markers, and answers when every in-sync replica has them.
 pub(super) async fn handle(

@@ -2,11 +2,14 @@
 
 use std::sync::Arc;
 
-use super::{
-    Coordinator,
+use odradek_coordinator::{
+    consumer_group::{ConsumerGroupView, Kind},
     group::{GroupError, GroupView},
     kind::AnyGroup,
-    modern::{Kind, ModernView},
+};
+
+use super::{
+    Coordinator,
     shard::{Entry, Shard, group_record},
     state_log::{Appending, StateLogError},
 };
@@ -49,20 +52,20 @@ impl Coordinator {
         let entry = state.groups.get(group).ok_or(GroupError::NotFound)?;
         match &entry.group {
             AnyGroup::Classic(group) => Ok(group.view()),
-            group @ AnyGroup::Modern(_) => Err(group.other_kind()),
+            group @ AnyGroup::Consumer(_) => Err(group.other_kind()),
         }
     }
 
     /// A snapshot of a consumer group or a share group.
-    pub(crate) fn describe_modern(
+    pub(crate) fn describe_consumer_group(
         &self,
         group: &str,
         kind: Kind,
-    ) -> Result<ModernView, GroupError> {
+    ) -> Result<ConsumerGroupView, GroupError> {
         let shard = self.shard_of(group)?;
         let mut state = shard.active()?;
         state.of_kind(group, kind)?;
-        shard.with_modern(&mut state, group, |group, cx| group.view(cx))
+        shard.with_consumer_group(&mut state, group, |group, cx| group.view(cx))
     }
 
     /// Deletes a group that has no members, with its offsets. Returns when the deletion is stored
@@ -79,11 +82,11 @@ impl Coordinator {
 fn delete(shard: &Arc<Shard>, id: &str) -> Result<Appending, GroupError> {
     let mut state = shard.active()?;
     let Entry { group, offsets } = state.groups.get(id).ok_or(GroupError::NotFound)?;
-    match group.modern() {
+    match group.consumer_group() {
         _ if !group.is_empty() => return Err(GroupError::NotEmpty),
         // The states of a share group's partitions must be deleted first.
         Some(group) if group.queues().next().is_some() => return Err(GroupError::Busy),
-        Some(_) => return shard.delete_modern(&mut state, id),
+        Some(_) => return shard.delete_consumer_group(&mut state, id),
         None => {}
     }
     let mut records = offsets.tombstones(id).map_err(StateLogError::from)?;

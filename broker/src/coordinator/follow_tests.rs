@@ -3,16 +3,13 @@
 
 use std::{path::Path, time::Duration};
 
+use odradek_coordinator::group::{JoinRequest, Protocol, RequestId, SyncRequest};
 use odradek_quorum::ReplicaKey;
 use prometheus_client::registry::Registry;
 use tokio::time::timeout;
 use uuid::Uuid;
 
-use super::{
-    group::{JoinRequest, Protocol, RequestId, SyncRequest},
-    shards::StateShard as _,
-    *,
-};
+use super::{shards::StateShard as _, *};
 use crate::{
     metadata::{Metadata, test_support::start_alone},
     replica::test_support::{TestBroker, until},

@@ -1,14 +1,13 @@
 //! The heartbeats of consumer groups and share groups.
 
+use odradek_coordinator::{
+    consumer_group::{Heartbeat, HeartbeatAnswer, JOIN, Kind, Matches, SUBSCRIPTION_BYTES_MAX},
+    group::GroupError,
+    pattern,
+};
 use odradek_metadata::MetadataImage;
 
-use super::{
-    Coordinator,
-    group::GroupError,
-    modern::{Heartbeat, HeartbeatAnswer, JOIN, Kind, Matches, SUBSCRIPTION_BYTES_MAX},
-    pattern,
-    shard::Shard,
-};
+use super::{Coordinator, shard::Shard};
 
 impl Coordinator {
     /// Checks that the cluster serves this kind of group.
@@ -30,7 +29,7 @@ impl Coordinator {
     /// future does not undo anything.
     ///
     /// `rights` returns the test whether the member may describe a topic.
-    pub(crate) async fn modern_heartbeat<F: Fn(&str) -> bool>(
+    pub(crate) async fn consumer_group_heartbeat<F: Fn(&str) -> bool>(
         &self,
         group: &str,
         kind: Kind,
@@ -61,10 +60,11 @@ impl Coordinator {
         let (answer, barrier) = {
             let mut state = shard.active()?;
             if request.epoch == JOIN {
-                shard.make_modern(&mut state, group, kind)?;
+                shard.make_consumer_group(&mut state, group, kind)?;
             }
             state.of_kind(group, kind)?;
-            let answer = shard.on_modern(&mut state, group, |it, cx| it.heartbeat(request, cx))?;
+            let answer =
+                shard.on_consumer_group(&mut state, group, |it, cx| it.heartbeat(request, cx))?;
             (answer, shard.barrier(&mut state, group))
         };
         barrier.passed().await?;
@@ -105,7 +105,7 @@ fn pattern_to_match(
     let pattern = match &request.pattern {
         _ if request.epoch < JOIN => None,
         None if request.epoch != JOIN => {
-            let group = state.modern(group).ok();
+            let group = state.consumer_group(group).ok();
             group.and_then(|it| it.outdated_pattern(&request.member_id, image.applied_index))
         }
         sent => sent.as_ref(),

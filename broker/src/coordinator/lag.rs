@@ -8,13 +8,14 @@
 
 use std::{fmt, sync::Arc};
 
+use odradek_coordinator::group::GroupError;
 use prometheus_client::{
     collector::Collector,
     encoding::{DescriptorEncoder, EncodeMetric},
     metrics::{MetricType, gauge::ConstGauge},
 };
 
-use super::{Coordinator, group::GroupError, shard::Entry};
+use super::{Coordinator, shard::Entry};
 
 /// The maximum number of lag series in one scrape. A series takes about 100 bytes of the response.
 pub(crate) const SERIES_MAX: usize = 10_000;

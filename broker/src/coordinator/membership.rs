@@ -3,15 +3,17 @@
 
 use std::sync::Arc;
 
-use tokio::sync::oneshot;
-
-use super::{
-    Coordinator,
+use odradek_coordinator::{
+    consumer_group::Kind,
     group::{
         Claim, GroupError, JoinAnswer, JoinRefusal, JoinRequest, Leaver, SyncAnswer, SyncRequest,
         drop_repetition,
     },
-    modern::Kind,
+};
+use tokio::sync::oneshot;
+
+use super::{
+    Coordinator,
     shard::{Shard, ShardState},
 };
 
@@ -68,9 +70,9 @@ impl Coordinator {
             Err(GroupError::Loading) => return Ok(()),
             Err(error) => return Err(error),
         };
-        if state.modern(group).is_ok() {
-            let alive =
-                shard.on_modern(&mut state, group, |it, cx| it.classic_heartbeat(claim, cx));
+        if state.consumer_group(group).is_ok() {
+            let alive = shard
+                .on_consumer_group(&mut state, group, |it, cx| it.classic_heartbeat(claim, cx));
             // A group that is becoming classic starts all sessions anew.
             return alive.unwrap_or(Ok(()));
         }
@@ -88,8 +90,8 @@ impl Coordinator {
     ) -> Result<Departures, GroupError> {
         let shard = self.shard_of_members(group)?;
         let mut state = shard.active()?;
-        if state.modern(group).is_ok() {
-            return shard.on_modern(&mut state, group, |group, cx| {
+        if state.consumer_group(group).is_ok() {
+            return shard.on_consumer_group(&mut state, group, |group, cx| {
                 leavers
                     .iter()
                     .map(|it| group.classic_leave(*it, cx))
@@ -137,9 +139,10 @@ fn begin_join(
     group: &str,
     mut request: JoinRequest,
 ) -> Result<oneshot::Receiver<JoinAnswer>, GroupError> {
-    if state.modern(group).is_ok() {
+    if state.consumer_group(group).is_ok() {
         drop_repetition(&mut request.protocols);
-        return shard.on_modern(state, group, |group, cx| answered(group.join(request, cx)));
+        return shard
+            .on_consumer_group(state, group, |group, cx| answered(group.join(request, cx)));
     }
     // The client has a member id of a group that no longer exists.
     if !request.member_id.is_empty() && !state.groups.contains_key(group) {
@@ -160,8 +163,9 @@ fn begin_sync(
     group: &str,
     mut request: SyncRequest,
 ) -> Result<oneshot::Receiver<SyncAnswer>, GroupError> {
-    if state.modern(group).is_ok() {
-        return shard.on_modern(state, group, |group, cx| answered(group.sync(&request, cx)));
+    if state.consumer_group(group).is_ok() {
+        return shard
+            .on_consumer_group(state, group, |group, cx| answered(group.sync(&request, cx)));
     } else if !state.groups.contains_key(group) {
         return Err(GroupError::UnknownMember);
     }

@@ -5,9 +5,6 @@
 //! - [`Coordinator`], in this file: all groups of this broker.
 //! - [`shards`]: finds the shard of a group.
 //! - [`shard`]: the groups of one partition of `__consumer_offsets`, behind one lock.
-//! - [`kind`]: one group of any kind.
-//! - [`group`]: a classic group, as a pure state machine.
-//! - [`modern`]: a consumer group or a share group, likewise. It uses [`assign`] and [`pattern`].
 //! - [`state_log`]: appends to one partition of `__consumer_offsets`, in order.
 //! - [`replay`], [`load`]: read that partition from the first record to the last, when its shard is
 //!   loaded.
@@ -19,25 +16,18 @@
 //! - [`membership`], [`heartbeats`], [`administration`]: the requests of members and of operators.
 //! - [`share_offsets`]: changes the states of a share group's partitions.
 //! - [`timers`]: runs the groups' timers.
-//! - [`history`]: records why groups rebalanced.
 //! - [`report`]: the description of a group on the admin port.
 //! - [`lag`]: consumer lag.
 
 pub(crate) mod administration;
-pub(crate) mod assign;
 #[cfg(test)]
 mod follow_tests;
-pub(crate) mod group;
 mod heartbeats;
-pub(crate) mod history;
 pub(crate) mod internal_topic;
-mod kind;
 pub(crate) mod lag;
 mod load;
 mod membership;
-pub(crate) mod modern;
 pub(crate) mod offsets;
-mod pattern;
 mod replay;
 mod report;
 mod restore;
@@ -52,6 +42,7 @@ pub(crate) mod transaction;
 use std::sync::Arc;
 
 use odradek_config::Config;
+use odradek_coordinator::group::{GroupError, Settings};
 use odradek_metadata::{Delta, MetadataImage};
 use odradek_protocol::{BrokerId, LeaderEpoch, TopicPartition};
 use parking_lot::Mutex;
@@ -65,7 +56,6 @@ use crate::{
     replica::Replicas,
     telemetry::metrics::Metrics,
 };
-use group::{GroupError, Settings};
 use internal_topic::{OFFSETS_TOPIC, offsets_log};
 use shard::{Shard, Shared};
 use shards::Shards;

@@ -7,18 +7,17 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
+use odradek_coordinator::{
+    consumer_group::{ConsumerGroupView, Kind, by_name},
+    group::{CONSUMER, GroupError, GroupView, MemberView},
+    history::Rebalance,
+    kind::CLASSIC,
+};
 use odradek_metadata::MetadataImage;
 use odradek_protocol::{DecodeError, Decoder, Format, Wire};
 use serde::Serialize;
 
-use super::{
-    Coordinator,
-    group::{CONSUMER, GroupError, GroupView, MemberView},
-    history::Rebalance,
-    kind::CLASSIC,
-    lag::PartitionLag,
-    modern::{Kind, ModernView, by_name},
-};
+use super::{Coordinator, lag::PartitionLag};
 
 /// The maximum number of members, and of offsets, in one document.
 const SHOWN_MAX: usize = 1000;
@@ -111,9 +110,9 @@ impl Coordinator {
     ) -> Result<GroupReport, GroupError> {
         let of_kind = match self.describe_group(group) {
             Err(GroupError::OtherKind(_)) => {
-                let view = self.describe_modern(group, Kind::Consumer);
-                let view = view.or_else(|_| self.describe_modern(group, Kind::Share))?;
-                of_modern(view, &self.metadata.image())
+                let view = self.describe_consumer_group(group, Kind::Consumer);
+                let view = view.or_else(|_| self.describe_consumer_group(group, Kind::Share))?;
+                of_consumer_group(view, &self.metadata.image())
             }
             view => of_classic(view?),
         };
@@ -150,7 +149,7 @@ fn of_classic(view: GroupView) -> GroupReport {
     }
 }
 
-fn of_modern(view: ModernView, image: &MetadataImage) -> GroupReport {
+fn of_consumer_group(view: ConsumerGroupView, image: &MetadataImage) -> GroupReport {
     let members = view
         .members
         .iter()

@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use hashbrown::HashSet;
+use odradek_coordinator::group::Now;
 use odradek_metadata::MetadataImage;
 use odradek_protocol::{
     group_records::{GroupValue, OffsetValue, StateKey},
@@ -19,7 +20,6 @@ use odradek_protocol::{
 };
 
 use super::{
-    group::Now,
     load::Load,
     offsets::{CommittedOffset, delete::forget_orphans, lowered::Lowered},
     replay::Replay,
@@ -104,7 +104,9 @@ impl Replay for Loading {
                     Some(())
                 }
                 // The tombstone of a classic group says nothing about a group of another kind.
-                StateKey::Group { group } if value.is_none() && state.modern(&group).is_ok() => {
+                StateKey::Group { group }
+                    if value.is_none() && state.consumer_group(&group).is_ok() =>
+                {
                     Some(())
                 }
                 StateKey::Group { group } => {
@@ -115,7 +117,7 @@ impl Replay for Loading {
                 StateKey::Unknown { .. } => {
                     // Records of streams groups are ignored, and stay in the log.
                     if let Some((kind, id, record)) = Record::decode(&key, value.as_ref()).ok()? {
-                        state.restore_modern(&id, kind, record, self.now);
+                        state.restore_consumer_group(&id, kind, record, self.now);
                     }
                     Some(())
                 }

@@ -1,7 +1,7 @@
 //! The groups of one partition of `__consumer_offsets`, behind one lock.
 //!
-//! The shard drives the pure state machine of [`group`](super::group). It passes each event in
-//! under the lock, and carries out the effects before it releases the lock. [`modern_groups`] does
+//! The shard drives the pure state machine of [`group`](odradek_coordinator::group). It passes each event in
+//! under the lock, and carries out the effects before it releases the lock. [`consumer_groups`] does
 //! the same for consumer groups and share groups.
 //!
 //! **Invariants:**
@@ -10,12 +10,21 @@
 //! - The lock is never held across an `.await`.
 //! - Every waiting request gets a response: from its group, or when the shard ends.
 
-mod modern_groups;
+mod consumer_groups;
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use hashbrown::HashMap;
 use odradek_config::Config;
+use odradek_coordinator::{
+    consumer_group::ConsumerGroup,
+    group::{
+        Effect, Effects, Group, GroupError, JoinAnswer, Now, RequestId, Settings, Storing,
+        SyncAnswer, Timer,
+    },
+    history::{History, Rebalance},
+    kind::AnyGroup,
+};
 use odradek_protocol::{
     EncodeError, TopicPartition,
     group_records::{GroupValue, StateKey},
@@ -25,13 +34,6 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::{sync::oneshot, time::Instant};
 
 use super::{
-    group::{
-        Effect, Effects, Group, GroupError, JoinAnswer, Now, RequestId, Settings, Storing,
-        SyncAnswer, Timer,
-    },
-    history::{History, Rebalance},
-    kind::AnyGroup,
-    modern::ModernGroup,
     offsets::{CommittedOffset, GroupOffsets},
     shards::StateShard,
     state_log::{StateLog, StateLogError, StateRecord},
@@ -82,7 +84,7 @@ struct Waiting {
     joins: HashMap<RequestId, oneshot::Sender<JoinAnswer>>,
     syncs: HashMap<RequestId, oneshot::Sender<SyncAnswer>>,
     /// The answers that wait for a write, by group.
-    writes: BTreeMap<Arc<str>, Vec<modern_groups::Waiter>>,
+    writes: BTreeMap<Arc<str>, Vec<consumer_groups::Waiter>>,
     next: u64,
 }
 
@@ -260,7 +262,10 @@ impl Shard {
         for TopicPartition { topic, partition } in offsets {
             entry.offsets.remove(topic, *partition);
         }
-        if entry.group.modern().is_none() && entry.group.is_empty() && entry.offsets.is_empty() {
+        if entry.group.consumer_group().is_none()
+            && entry.group.is_empty()
+            && entry.offsets.is_empty()
+        {
             state.groups.remove(group);
             self.shared.history.lock().forget(group);
         }
@@ -274,7 +279,8 @@ impl Shard {
             });
             if let Timer::Member(id) = timer {
                 // A group that refuses the event has no use for the timer.
-                let _ = self.on_modern(&mut state, group, |group, cx| group.on_ring(id, cx));
+                let _ =
+                    self.on_consumer_group(&mut state, group, |group, cx| group.on_ring(id, cx));
             }
         }
     }
@@ -289,7 +295,7 @@ impl Shard {
         let ids: Vec<_> = state.groups.keys().cloned().collect();
         for id in ids {
             self.on_group(&mut state, &id, Group::resume);
-            let _ = self.on_modern(&mut state, &id, ModernGroup::resume);
+            let _ = self.on_consumer_group(&mut state, &id, ConsumerGroup::resume);
         }
     }
 }

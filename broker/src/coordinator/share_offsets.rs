@@ -5,14 +5,16 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use odradek_coordinator::{
+    assign::Partition,
+    consumer_group::{Claimed, ConsumerGroup, Kind},
+    group::GroupError,
+};
 use odradek_protocol::ErrorCode;
 
 use super::{
     Coordinator,
-    assign::Partition,
-    group::GroupError,
     lag::PartitionLag,
-    modern::{Claimed, Kind, ModernGroup},
     shard::{Shard, ShardState},
     share_state::{FROM_THE_BEGINNING, SharePartitionId, ShareStates, Summary},
 };
@@ -42,14 +44,14 @@ pub(crate) struct ShareOffsets<'a> {
 impl ShareOffsets<'_> {
     /// Starts to create the states that the members wait for. The next call repeats a failure.
     pub(crate) fn create_missing(self, group: &str) {
-        let claim = |group: &mut ModernGroup| {
+        let claim = |group: &mut ConsumerGroup| {
             let unready = group.claim_unready().map(|it| (it, Change::Create));
             unready.or_else(|| Some((group.claim_unconfirmed()?, Change::Repair)))
         };
         if let Ok(shard) = self.groups.shard_of(group)
             && let Ok(mut state) = shard.active()
             && let Ok(Some((claimed, change))) =
-                shard.on_modern(&mut state, group, |it, _| claim(it))
+                shard.on_consumer_group(&mut state, group, |it, _| claim(it))
         {
             drop(self.start(&shard, &mut state, group, claimed, change));
         }
@@ -60,7 +62,7 @@ impl ShareOffsets<'_> {
         let shard = self.groups.shard_of(group)?;
         let mut state = shard.active()?;
         Ok(state
-            .modern(group)
+            .consumer_group(group)
             .map(|it| it.queues().collect())
             .unwrap_or_default())
     }
@@ -143,10 +145,10 @@ impl ShareOffsets<'_> {
         let shard = self.groups.shard_of_members(group)?;
         let mut state = shard.active()?;
         if matches!(change, Change::Reset(_)) {
-            shard.make_modern(&mut state, group, Kind::Share)?;
+            shard.make_consumer_group(&mut state, group, Kind::Share)?;
         }
         state.of_kind(group, Kind::Share)?;
-        let claimed = shard.on_modern(&mut state, group, |it, cx| {
+        let claimed = shard.on_consumer_group(&mut state, group, |it, cx| {
             it.claim_to_change(partitions, cx)
         })??;
         Ok(self.start(&shard, &mut state, group, claimed, change))
@@ -177,7 +179,7 @@ impl ShareOffsets<'_> {
             let barrier = {
                 let mut state = shard.active()?;
                 state.of_kind(&group, Kind::Share)?;
-                shard.on_modern(&mut state, &group, |group, cx| match change {
+                shard.on_consumer_group(&mut state, &group, |group, cx| match change {
                     Change::Create | Change::Reset(_) => group.mark(&done, true, cx),
                     Change::Repair if failed.is_empty() => group.confirm_states(),
                     Change::Repair => {}

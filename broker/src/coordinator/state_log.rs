@@ -17,6 +17,7 @@
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use odradek_coordinator::group::{GroupError, WriteFailure};
 use odradek_protocol::{
     EncodeError, LeaderEpoch,
     records::{BatchBuilder, Compression},
@@ -29,7 +30,6 @@ use odradek_storage::{
 use parking_lot::Mutex;
 use tokio::{sync::oneshot, time::timeout};
 
-use super::group::{GroupError, WriteFailure};
 use crate::{
     clock::Clock,
     replica::{AppendError, AppendReply, Partition, PartitionError, Replicas, RequiredAcks},

@@ -1,7 +1,7 @@
 //! The timers of all groups: one heap, and one task that sleeps until the earliest timer.
 //!
 //! An idle group has no entry. A member has one, however often it sends heartbeats: see
-//! [`group::alarm`](super::group). Entries of deleted groups stay until they expire.
+//! [`group::alarm`](odradek_coordinator::group). Entries of deleted groups stay until they expire.
 
 use std::{
     cmp::Reverse,
@@ -9,6 +9,7 @@ use std::{
     sync::{Arc, Weak},
 };
 
+use odradek_coordinator::group::Timer;
 use parking_lot::Mutex;
 use tokio::{
     sync::Notify,
@@ -16,7 +17,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{group::Timer, shard::Shard};
+use super::shard::Shard;
 
 /// How many timers fire before the task yields.
 const RINGS_AT_ONCE: usize = 64;

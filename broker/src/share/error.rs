@@ -1,6 +1,7 @@
 //! Why a request of a share consumer failed, as a whole or for one partition.
 
-use super::records::settle::AcknowledgeError;
+use odradek_coordinator::share_partition::settle::AcknowledgeError;
+
 use crate::replica::PartitionError;
 
 /// See the module's documentation. Clients see the messages.

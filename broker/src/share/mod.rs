@@ -20,7 +20,6 @@ mod dead_letters;
 pub(crate) mod error;
 mod parts;
 mod queue;
-pub(crate) mod records;
 pub(crate) mod requests;
 mod scan;
 pub(crate) mod seat;
@@ -38,6 +37,7 @@ use std::{
 };
 
 use odradek_config::group::QueueConfig;
+use odradek_coordinator::share_partition::Holder;
 use odradek_protocol::messages::peer_hello;
 use parking_lot::Mutex;
 
@@ -55,7 +55,6 @@ use crate::{
 use error::ShareError;
 use parts::Parts;
 use queue::Queue;
-use records::Holder;
 use seat::Seat;
 use session::Sessions;
 

@@ -6,8 +6,8 @@ use odradek_config::{
     Config,
     group::{GroupConfig, QueueConfig},
 };
+use odradek_coordinator::share_partition::rules::{Now, Rules};
 
-use super::records::rules::{Now, Rules};
 use crate::{
     coordinator::share_state::ShareStates,
     disk::DiskPool,

@@ -9,6 +9,13 @@
 use std::sync::Arc;
 
 use odradek_config::group::QueueConfig;
+use odradek_coordinator::{
+    share_partition::{
+        Records,
+        rules::{Now, Rules},
+    },
+    share_progress::Progress,
+};
 use odradek_protocol::LeaderEpoch;
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, Notify, watch};
@@ -16,15 +23,11 @@ use tokio::sync::{Mutex as AsyncMutex, Notify, watch};
 use super::{
     error::ShareError,
     parts::{Parts, rules},
-    records::{
-        Records,
-        rules::{Now, Rules},
-    },
     scan::{Scan, readable_end},
     waiters::Waiters,
 };
 use crate::{
-    coordinator::share_state::{operation::Key, progress::Progress},
+    coordinator::share_state::operation::Key,
     replica::{Partition, PartitionError},
 };
 

@@ -3,12 +3,12 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use futures_util::future::join_all;
+use odradek_coordinator::share_partition::{acquire::Room, settle::Verdicts};
 use tokio::time::{Instant, timeout_at};
 
 use super::{
     Queues,
     error::ShareError,
-    records::{acquire::Room, settle::Verdicts},
     seat::{Delivery, Seat},
     session::Session,
     waiters::Waiter,

@@ -6,6 +6,7 @@
 
 use std::{io, ops::Range, sync::Arc};
 
+use odradek_coordinator::share_partition::acquire::Batch;
 use odradek_protocol::records::{BatchHeader, HEADER_LEN};
 use odradek_storage::{
     error::ReadError,
@@ -13,7 +14,7 @@ use odradek_storage::{
     read::{Located, LogSlice, LogView, ReadRequest},
 };
 
-use super::{error::ShareError, records::acquire::Batch};
+use super::error::ShareError;
 use crate::{
     disk::DiskPool,
     replica::{

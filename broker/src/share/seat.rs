@@ -8,17 +8,17 @@
 
 use std::{ops::Range, sync::Arc};
 
+use odradek_coordinator::share_partition::{
+    Holder,
+    acquire::{Claim, Room},
+    settle::Verdict,
+};
 use odradek_protocol::messages::share_fetch::AcquiredRecords;
 use odradek_storage::read::LogSlice;
 
 use super::{
     error::ShareError,
     queue::{LEASE_MS, Queue},
-    records::{
-        Holder,
-        acquire::{Claim, Room},
-        settle::Verdict,
-    },
     scan::{first_damage, readable_bytes},
 };
 

@@ -6,17 +6,15 @@
 use std::{convert::Infallible, time::Duration};
 
 use odradek_config::group::OffsetReset;
+use odradek_coordinator::{share_partition::Records, share_progress::Progress};
 use odradek_protocol::{ErrorCode, LeaderEpoch};
 use odradek_storage::timestamps::TimestampQuery;
 use tokio::time::sleep;
 
-use super::{error::ShareError, parts::millis, queue::Queue, records::Records};
+use super::{error::ShareError, parts::millis, queue::Queue};
 use crate::coordinator::{
     internal_topic::SHARE_STATE_TOPIC,
-    share_state::{
-        operation::{Operation, State},
-        progress::Progress,
-    },
+    share_state::operation::{Operation, State},
 };
 
 /// The most ranges in one request.

@@ -78,8 +78,13 @@ const CRATES: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "odradek-coordinator",
+        &["odradek-config", "odradek-metadata", "odradek-protocol"],
+    ),
+    (
         "odradek-broker",
         &[
+            "odradek-coordinator",
             "odradek-config",
             "odradek-connection",
             "odradek-console",

@@ -88,8 +88,8 @@ const LAYERS: &[(&str, &[&str])] = &[
 const KNOWN: &[(&str, &str, &str)] = &[
     ("broker/src/coordinator", "offsets", "shard"),
     ("broker/src/coordinator", "timers", "shard"),
-    ("broker/src/coordinator/group", "member", "join"),
-    ("broker/src/coordinator/group", "stored", "join"),
+    ("crates/coordinator/src/group", "member", "join"),
+    ("crates/coordinator/src/group", "stored", "join"),
     ("crates/cli/src", "tools", "arguments"),
     ("crates/cli/src/tools/dump_log", "group_records", "decoder"),
     ("crates/client/src/admin", "leaders", "offsets"),

@@ -8,7 +8,7 @@
 //! - `configs`: configuration of topics, brokers and groups
 //! - `fetch`: an exception, because a fetch session reads topics that its request omits
 //! - `groups`: classic groups, and committed offsets
-//! - `modern_groups`: the members of consumer groups and share groups
+//! - `consumer_groups`: the members of consumer groups and share groups
 //! - `queues`: the records and the stored state of share groups
 //! - `share_offsets`: the start offsets of share groups
 //! - `topics`: topics and their records
@@ -21,9 +21,9 @@
 
 mod cluster;
 mod configs;
+mod consumer_groups;
 mod fetch;
 mod groups;
-mod modern_groups;
 mod queues;
 mod share_offsets;
 mod topics;
@@ -43,8 +43,8 @@ use odradek_protocol::{
 use uuid::Uuid;
 
 use super::{authorized_operations, context::RequestContext};
+pub(super) use consumer_groups::visible_topics;
 pub(super) use fetch::readable_topics;
-pub(super) use modern_groups::visible_topics;
 pub(super) use queues::ShareRights;
 
 /// A request that is authorized before it is served.

@@ -6,6 +6,10 @@
 
 use std::sync::Arc;
 
+use odradek_coordinator::{
+    consumer_group::Kind,
+    group::{Claim, GroupError},
+};
 use odradek_protocol::{
     EncodeError, LeaderEpoch, Uuid, group_records::StateKey, records::control::Outcome,
 };
@@ -14,8 +18,6 @@ use super::{CommittedOffset, tombstone};
 use crate::{
     coordinator::{
         Coordinator,
-        group::{Claim, GroupError},
-        modern::Kind,
         shard::{Shard, ShardState},
         state_log::{Appending, InTransaction, Marker, StateLogError, StateRecord},
     },
@@ -255,7 +257,7 @@ fn validate(
     if commit.transaction.is_some() && claim.is_nobody() {
         return Ok(());
     }
-    if let Ok(group) = state.modern(&commit.group) {
+    if let Ok(group) = state.consumer_group(&commit.group) {
         let partitions = pending
             .iter()
             .map(|it| (it.committed.topic_id, it.partition));

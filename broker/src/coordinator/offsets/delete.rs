@@ -6,6 +6,10 @@
 
 use std::sync::Arc;
 
+use odradek_coordinator::{
+    consumer_group::Kind,
+    group::{CONSUMER, GroupError},
+};
 use odradek_metadata::MetadataImage;
 use odradek_protocol::{EncodeError, TopicPartition};
 
@@ -13,8 +17,6 @@ use super::{CommittedOffset, tombstone};
 use crate::{
     coordinator::{
         Coordinator,
-        group::{CONSUMER, GroupError},
-        modern::Kind,
         shard::{Shard, ShardState},
         state_log::{Appending, StateLogError, StateRecord},
     },

@@ -7,6 +7,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use odradek_coordinator::{consumer_group::Kind, group::OffsetsAge, kind::AnyGroup};
 use odradek_protocol::{TopicPartition, group_records::StateKey};
 use tokio_util::sync::CancellationToken;
 
@@ -16,9 +17,6 @@ use super::{
 };
 use crate::coordinator::{
     Coordinator,
-    group::OffsetsAge,
-    kind::AnyGroup,
-    modern::Kind,
     shard::{Entry, Shard, ShardState},
     state_log::StateRecord,
 };
@@ -98,7 +96,7 @@ fn expire(shard: &Arc<Shard>, expiry: Expiry) {
                 .get(group)
                 .is_some_and(is_unused_consumer_group)
             {
-                drop(shard.delete_modern(&mut state, group));
+                drop(shard.delete_consumer_group(&mut state, group));
             }
             forgotten.extend(Forgotten::find(&state, group, expiry));
             if TOMBSTONES_MAX <= forgotten.iter().map(Forgotten::len).sum() {

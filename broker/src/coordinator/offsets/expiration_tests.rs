@@ -1,11 +1,11 @@
 #![allow(clippy::unwrap_used)]
 use bytes::{BufMut, Bytes};
+use odradek_coordinator::group::{Group, Now, Settings};
 use odradek_protocol::group_records::{GroupValue, MemberValue};
 use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::*;
-use crate::coordinator::group::{Group, Now, Settings};
 
 const NOW_MS: i64 = 1_000_000;
 const RETENTION_MS: i64 = 10_000;

@@ -15,7 +15,6 @@
 mod calls;
 mod lag;
 pub(crate) mod operation;
-pub(crate) mod progress;
 mod prune;
 mod remote;
 mod shard;

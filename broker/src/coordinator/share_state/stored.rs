@@ -4,6 +4,7 @@
 //! no leader epoch, so it fences every leader, even if the state epoch is the same as before.
 
 use bytes::Bytes;
+use odradek_coordinator::share_progress::{Progress, Stage};
 use odradek_protocol::{
     EncodeError, ErrorCode,
     share_records::{SNAPSHOT, ShareKey, ShareSnapshot, ShareUpdate, UPDATE},
@@ -12,7 +13,6 @@ use odradek_protocol::{
 use super::{
     FROM_THE_BEGINNING,
     operation::{Key, Operation, SharePartitionId, State},
-    progress::{Progress, Stage},
 };
 use crate::coordinator::state_log::StateRecord;
 

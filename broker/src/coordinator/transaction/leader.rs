@@ -6,6 +6,10 @@
 
 use std::{sync::Arc, time::Duration};
 
+use odradek_coordinator::{
+    group::GroupError,
+    transaction::{ProducerIdentity, TransactionVersion},
+};
 use odradek_protocol::{
     TopicPartition,
     records::{
@@ -20,12 +24,10 @@ use odradek_storage::{
 };
 use tokio::time::timeout;
 
-use super::state::{ProducerIdentity, TransactionVersion};
 use crate::{
     clock::Clock,
     coordinator::{
         Coordinator,
-        group::GroupError,
         internal_topic::OFFSETS_TOPIC,
         state_log::{Appending, Marker, StateLogError},
     },

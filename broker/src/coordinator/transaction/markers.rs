@@ -15,6 +15,7 @@ use std::{
     time::Duration,
 };
 
+use odradek_coordinator::transaction::{Decision, Refusal, Transaction};
 use odradek_protocol::{
     BrokerId, ErrorCode, TopicPartition,
     messages::write_txn_markers::{
@@ -30,7 +31,6 @@ use tokio_util::task::TaskTracker;
 use super::{
     leader::{EndOfTransaction, MarkerWriter},
     shard::{Executor, TransactionError, TransactionShard},
-    state::{Decision, Refusal, Transaction},
 };
 use crate::{
     error_chain::ErrorChain,

@@ -16,12 +16,14 @@ pub(crate) mod leader;
 pub(crate) mod markers;
 mod restore;
 pub(crate) mod shard;
-pub(crate) mod state;
 mod upkeep;
 
 use std::{sync::Arc, time::Duration};
 
 use odradek_config::Config;
+use odradek_coordinator::transaction::{
+    Decision, ProducerIdentity, Refusal, Transaction, TransactionVersion,
+};
 use odradek_metadata::MetadataImage;
 use odradek_protocol::{
     BrokerId, LeaderEpoch, TopicPartition,
@@ -48,7 +50,6 @@ use crate::{
 use leader::MarkerWriter;
 use markers::{Lane, Markers};
 use shard::{TransactionError, TransactionShard};
-use state::{Decision, ProducerIdentity, Refusal, Transaction, TransactionVersion};
 
 /// How long a client's request waits for the previous commit or abort to finish, which takes some
 /// milliseconds. After that the client must retry.

@@ -7,12 +7,13 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use odradek_coordinator::transaction::Transaction;
 use odradek_protocol::{
     records::{BatchRecords, control::Outcome},
     transaction_records::{self, TransactionValue},
 };
 
-use super::{shard::TransactionShard, state::Transaction};
+use super::shard::TransactionShard;
 use crate::coordinator::{load::Load, replay::Replay, shards::StateShard};
 
 /// Puts records into a shard.

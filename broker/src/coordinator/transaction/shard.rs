@@ -11,12 +11,12 @@
 
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
+use odradek_coordinator::transaction::{Decision, Refusal, Transaction};
 use odradek_protocol::{EncodeError, transaction_records};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
-use super::state::{Decision, Refusal, Transaction};
 use crate::{
     clock::Clock,
     coordinator::{

@@ -2,13 +2,10 @@
 
 use std::sync::Arc;
 
+use odradek_coordinator::transaction::{Decision, Refusal};
 use tokio::time::sleep;
 
-use super::{
-    Transactions,
-    shard::TransactionError,
-    state::{Decision, Refusal},
-};
+use super::{Transactions, shard::TransactionError};
 use crate::error_chain::ErrorChain;
 
 impl Transactions {

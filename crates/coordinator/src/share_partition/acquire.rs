@@ -1,0 +1,189 @@
+//! Gives available records to a member.
+//!
+//! **Invariant:** offsets are acquired only from batches that the caller has found in the log, and
+//! only if their batch fits into the response. Java's client reports an acquired offset without a
+//! batch as a gap, and the record would be lost.
+
+use std::ops::Range;
+
+use odradek_protocol::messages::share_fetch::AcquiredRecords;
+
+use super::{
+    Holder, RANGES_MAX, Records, State, UNFINISHED_MAX, len,
+    rules::{Now, Rules},
+};
+
+/// How long new records wait while there are too many ranges.
+const CROWDED_PAUSE_MS: i64 = 1000;
+
+/// A batch of the log.
+#[derive(Debug, Clone)]
+pub struct Batch {
+    pub offsets: Range<i64>,
+    /// Where the batch begins in its file.
+    pub position: u64,
+    pub bytes: u32,
+    pub timestamp_ms_max: i64,
+    /// False for markers, empty batches, and aborted batches that the group must not see.
+    pub is_deliverable: bool,
+}
+
+/// The room that is left in a response.
+#[derive(Debug, Clone, Copy)]
+pub struct Room {
+    pub records: i64,
+    pub bytes: u32,
+    /// Whether `records` applies even within a batch. Otherwise a batch is acquired to its end.
+    pub is_exact: bool,
+    /// The first batch of a response may have any size (KIP-74).
+    pub is_unused: bool,
+}
+
+impl Room {
+    pub const fn is_full(&self) -> bool {
+        self.records <= 0
+    }
+}
+
+/// One fetch's way through a share partition.
+#[derive(Debug)]
+pub struct Claim {
+    pub holder: Holder,
+    pub room: Room,
+    /// The fetch has passed the offsets below this one. So the response is in ascending order, and
+    /// has no batch twice.
+    pub next_offset: i64,
+    pub acquired: Vec<AcquiredRecords>,
+}
+
+impl Claim {
+    pub const fn new(holder: Holder, room: Room) -> Self {
+        Self {
+            holder,
+            room,
+            next_offset: 0,
+            acquired: Vec::new(),
+        }
+    }
+
+    fn add(&mut self, offsets: &Range<i64>, delivery_count: i16) {
+        self.room.records -= len(offsets);
+        let (first_offset, last_offset) = (offsets.start, offsets.end - 1);
+        match self.acquired.last_mut() {
+            Some(it)
+                if (it.last_offset + 1, it.delivery_count) == (first_offset, delivery_count) =>
+            {
+                it.last_offset = last_offset;
+            }
+            _ => self.acquired.push(AcquiredRecords {
+                first_offset,
+                last_offset,
+                delivery_count,
+            }),
+        }
+    }
+}
+
+impl Records {
+    /// The first offset from `from` on that may be available. It may be after the log's end.
+    pub fn first_available(&self, from: i64, rules: &Rules, now: Now) -> Option<i64> {
+        if rules.locks_max <= self.locked {
+            return None;
+        }
+        let found = self.available(&(from..i64::MAX), now);
+        found.map(|(offsets, _)| offsets.start)
+    }
+
+    fn available(&self, offsets: &Range<i64>, now: Now) -> Option<(Range<i64>, State)> {
+        let found = self.within(offsets).find(|(_, state)| match *state {
+            State::New { look_ms } => look_ms <= now.wall_ms && 0 < self.room_for_new(),
+            State::Returned { due_ms, .. } => due_ms <= now.wall_ms,
+            _ => false,
+        });
+        found.filter(|(offsets, _)| !offsets.is_empty())
+    }
+
+    const fn room_for_new(&self) -> i64 {
+        UNFINISHED_MAX - self.locked - self.returned - self.archiving
+    }
+
+    /// Acquires records, and returns the batches that the response must have.
+    ///
+    /// `batches` are consecutive in the log, and begin with the first one that reaches
+    /// `claim.next_offset`. So compaction has removed the offsets that none of them has.
+    pub fn acquire<'a>(
+        &mut self,
+        claim: &mut Claim,
+        batches: &'a [Batch],
+        rules: &Rules,
+        now: Now,
+    ) -> Vec<&'a Batch> {
+        let mut sent = Vec::new();
+        for batch in batches {
+            if claim.room.is_full() || rules.locks_max <= self.locked {
+                break;
+            }
+            self.skip(&(claim.next_offset..batch.offsets.start));
+            claim.next_offset = batch.offsets.end;
+            if !batch.is_deliverable {
+                self.skip(&batch.offsets);
+            } else if self.acquire_batch(claim, batch, rules, now) {
+                claim.room.bytes = claim.room.bytes.saturating_sub(batch.bytes);
+                claim.room.is_unused = false;
+                sent.push(batch);
+            }
+        }
+        sent
+    }
+
+    /// Returns whether any record was acquired.
+    fn acquire_batch(&mut self, claim: &mut Claim, batch: &Batch, rules: &Rules, now: Now) -> bool {
+        let (mut rest, mut is_sent) = (batch.offsets.clone(), false);
+        let (holder, until_ms) = (claim.holder, now.monotonic_ms + rules.lock_ms);
+        while let Some((offsets, state)) = self.available(&rest, now) {
+            rest.start = offsets.end;
+            let (deliveries, mut count) = if let State::Returned { deliveries, .. } = state {
+                (deliveries.saturating_add(1), len(&offsets))
+            } else if let Some(look_ms) = rules.next_look_ms(batch.timestamp_ms_max, now) {
+                self.postpone(offsets, look_ms, now);
+                continue;
+            } else {
+                (1, len(&offsets).min(self.room_for_new()))
+            };
+            if claim.room.bytes < batch.bytes && !claim.room.is_unused {
+                claim.room.records = 0;
+                break;
+            }
+            if claim.room.is_exact {
+                count = count
+                    .min(claim.room.records)
+                    .min(rules.locks_max - self.locked);
+            }
+            if count <= 0 {
+                break;
+            }
+            let offsets = offsets.start..offsets.start + count;
+            claim.add(&offsets, deliveries);
+            self.set(
+                offsets,
+                State::Acquired {
+                    deliveries,
+                    holder,
+                    until_ms,
+                },
+            );
+            is_sent = true;
+        }
+        is_sent
+    }
+
+    fn postpone(&mut self, mut offsets: Range<i64>, mut look_ms: i64, now: Now) {
+        if RANGES_MAX <= self.states.len()
+            && let Some((whole, _)) = self.states.get_key_value(&offsets.start)
+        {
+            offsets = whole.clone();
+            look_ms = look_ms.min(now.wall_ms + CROWDED_PAUSE_MS);
+        }
+        self.set(offsets, State::New { look_ms });
+    }
+}
