@@ -32,17 +32,15 @@ use uuid::Uuid;
 
 use crate::{
     api::context::{ConnectionInfo, Services},
-    clock::Clock,
-    format::{self, FormatError, FormatOptions},
-    machine::Machine,
+    machine::{Machine, clock::Clock, random::Random, tasks::Tasks, threads::Threads},
+    metadata::voters::InitialVoters,
     network::{self, in_memory},
-    node::Node,
+    node::{
+        Node,
+        format::{self, FormatError, FormatOptions},
+        start_error::StartError,
+    },
     observation::ListenerAddress,
-    random::Random,
-    start_error::StartError,
-    tasks::Tasks,
-    threads::Threads,
-    voters::InitialVoters,
 };
 
 /// The most files that the broker keeps open. With the low limit, files get reopened and synced

@@ -12,7 +12,7 @@ use super::{
     context::RequestContext,
     error_code::{self, FencedFrom},
 };
-use crate::{coordinator::Coordinator, error_chain::ErrorChain};
+use crate::{coordinator::Coordinator, diagnostics::error_chain::ErrorChain};
 
 /// Adds the group's partition of `__consumer_offsets` to the transaction.
 pub(super) async fn handle(

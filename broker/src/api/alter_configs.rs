@@ -19,7 +19,7 @@ use odradek_protocol::{
 };
 
 use super::{config_resource, context::RequestContext, error_code, topic_log};
-use crate::error_chain::ErrorChain;
+use crate::diagnostics::error_chain::ErrorChain;
 
 /// How long the response waits for the change to take effect on this broker. A timeout does not
 /// undo the change.

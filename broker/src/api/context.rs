@@ -22,7 +22,6 @@ use super::{
     authorizer::Authorizer, sasl_session::SaslSession, sequence_gaps::SequenceGaps, turns::Turns,
 };
 use crate::{
-    clock::Clock,
     coordinator::{
         Coordinator, share_offsets::ShareOffsets, share_state::ShareStates,
         transaction::Transactions,
@@ -30,6 +29,7 @@ use crate::{
     disk::DiskPool,
     fetch::SessionCache,
     liveness::observer::{LifeLine, Observer},
+    machine::{clock::Clock, random::Random},
     metadata::MetadataHandle,
     peer::{
         active_controller::ActiveController,
@@ -37,7 +37,6 @@ use crate::{
         inbound::{Inbound, InboundConnections},
     },
     quota::{Meter, Mute, Quotas},
-    random::Random,
     replica::Replicas,
     share::{Queues, session::SessionOwner},
     telemetry::{

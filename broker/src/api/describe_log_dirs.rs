@@ -17,7 +17,7 @@ use odradek_protocol::{
 use odradek_storage::log_dir::LogDir;
 
 use super::context::RequestContext;
-use crate::{error_chain::ErrorChain, replica::Partition};
+use crate::{diagnostics::error_chain::ErrorChain, replica::Partition};
 
 /// Describes the requested partitions. Partitions that are not in the directory are omitted.
 pub(super) async fn handle(

@@ -22,7 +22,7 @@ use crate::{
         state_log::StateLogError,
         transaction::{leader::MarkerError, shard::TransactionError},
     },
-    error_chain::ErrorChain,
+    diagnostics::error_chain::ErrorChain,
     liveness::observer::HeartbeatError,
     metadata::ChangeError,
     replica::{AppendError, DeleteRecordsError, PartitionError},

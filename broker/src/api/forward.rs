@@ -27,7 +27,7 @@ use uuid::Uuid;
 use super::{
     CloseConnection, EncodedResponse, Outcome, Request, context::RequestContext, start_here,
 };
-use crate::{error_chain::ErrorChain, random::Random};
+use crate::{diagnostics::error_chain::ErrorChain, machine::random::Random};
 
 /// How long a request waits for an active controller before it fails. An election takes a fraction
 /// of a second.

@@ -14,7 +14,7 @@ use super::{
     context::RequestContext,
     error_code::{self, FencedFrom},
 };
-use crate::error_chain::ErrorChain;
+use crate::diagnostics::error_chain::ErrorChain;
 
 /// Means "no producer id" or "no epoch".
 const NONE: i16 = -1;

@@ -23,7 +23,10 @@ use odradek_protocol::{
 use odradek_storage::timestamps::{TimestampOffset, TimestampQuery};
 
 use super::{context::RequestContext, error_code};
-use crate::{error_chain::ErrorChain, fetch::reading::stale_epoch, replica::Partition, tier::Tier};
+use crate::{
+    diagnostics::error_chain::ErrorChain, fetch::reading::stale_epoch, replica::Partition,
+    tier::Tier,
+};
 
 /// From this version on, clients know the retriable error `OffsetNotAvailable` (KIP-207).
 const OFFSET_NOT_AVAILABLE_FROM: i16 = 5;

@@ -41,7 +41,7 @@ use super::{
     turns::Turn,
 };
 use crate::{
-    error_chain::ErrorChain,
+    diagnostics::error_chain::ErrorChain,
     replica::{AppendError, AppendReply, Drains, Partition, PartitionError, RequiredAcks},
     telemetry::traffic::Traffic,
 };

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use tokio::{sync::watch, time::Instant};
 
 use super::CloseConnection;
-use crate::token_keys::TokenKeys;
+use crate::authentication::token_keys::TokenKeys;
 
 /// The maximum number of ApiVersions requests before the login. A client needs a second one if it
 /// is newer than the broker.

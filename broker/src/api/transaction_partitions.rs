@@ -17,7 +17,7 @@ use odradek_protocol::{
 use tokio::time::{Instant, sleep};
 
 use super::{context::Services, error_code};
-use crate::{coordinator::transaction::Transactions, error_chain::ErrorChain};
+use crate::{coordinator::transaction::Transactions, diagnostics::error_chain::ErrorChain};
 
 /// The first and the longest pause between retries. The markers of the previous transaction take a
 /// few milliseconds to reach every partition.

@@ -14,7 +14,9 @@ use odradek_protocol::{
 };
 
 use super::{context::RequestContext, error_code};
-use crate::{coordinator::transaction::leader::EndOfTransaction, error_chain::ErrorChain};
+use crate::{
+    coordinator::transaction::leader::EndOfTransaction, diagnostics::error_chain::ErrorChain,
+};
 
 /// Writes markers, and answers when every in-sync replica has them.
 pub(super) async fn handle(

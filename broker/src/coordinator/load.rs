@@ -17,7 +17,7 @@ use super::{
     replay::{Replay, ReplayError, Replayed},
     shards::StateShard,
 };
-use crate::{disk::DiskPool, error_chain::ErrorChain, replica::PartitionError};
+use crate::{diagnostics::error_chain::ErrorChain, disk::DiskPool, replica::PartitionError};
 
 /// The pause after the first failed load. It doubles with each failure.
 const PAUSE_MIN: Duration = Duration::from_millis(100);

@@ -49,9 +49,9 @@ use parking_lot::Mutex;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
-    clock::Clock,
+    diagnostics::gauge::Gauge,
     disk::DiskPool,
-    gauge::Gauge,
+    machine::clock::Clock,
     metadata::{ChangeError, MetadataHandle},
     replica::Replicas,
     telemetry::metrics::Metrics,

@@ -1,8 +1,8 @@
 //! The groups of one partition of `__consumer_offsets`, behind one lock.
 //!
-//! The shard drives the pure state machine of [`group`](odradek_coordinator::group). It passes each event in
-//! under the lock, and carries out the effects before it releases the lock. [`consumer_groups`] does
-//! the same for consumer groups and share groups.
+//! The shard drives the pure state machine of [`group`](odradek_coordinator::group). It passes each
+//! event in under the lock, and carries out the effects before it releases the lock.
+//! [`consumer_groups`] does the same for consumer groups and share groups.
 //!
 //! **Invariants:**
 //! - Records for the state log are enqueued under the lock, so the log has the same order as the
@@ -40,7 +40,8 @@ use super::{
     timers::Timers,
 };
 use crate::{
-    clock::Clock, error_chain::ErrorChain, metadata::MetadataHandle, telemetry::metrics::Metrics,
+    diagnostics::error_chain::ErrorChain, machine::clock::Clock, metadata::MetadataHandle,
+    telemetry::metrics::Metrics,
 };
 
 /// See the module's documentation.

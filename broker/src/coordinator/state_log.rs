@@ -31,7 +31,7 @@ use parking_lot::Mutex;
 use tokio::{sync::oneshot, time::timeout};
 
 use crate::{
-    clock::Clock,
+    machine::clock::Clock,
     replica::{AppendError, AppendReply, Partition, PartitionError, Replicas, RequiredAcks},
 };
 

@@ -11,7 +11,7 @@ use tokio::runtime::{Builder, Handle};
 use tokio_util::sync::CancellationToken;
 
 use super::job_queue::{JobLost, catch_panic};
-use crate::threads::{self, Threads};
+use crate::machine::threads::{self, Threads};
 
 /// See the module's documentation. Clones refer to the same thread.
 #[derive(Debug, Clone)]

@@ -14,7 +14,7 @@ use std::{
 
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::threads;
+use crate::machine::threads;
 
 /// An extra thread ends after this time without a job.
 const KEEP_ALIVE: Duration = Duration::from_secs(if cfg!(test) { 1 } else { 5 });

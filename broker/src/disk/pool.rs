@@ -42,8 +42,8 @@ use tokio_util::sync::CancellationToken;
 pub(crate) use super::job_queue::JobLost;
 use super::{fetcher_thread::FetcherThread, job_queue::JobQueue};
 use crate::{
-    gauge::Gauge,
-    threads::{self, Threads},
+    diagnostics::gauge::Gauge,
+    machine::threads::{self, Threads},
 };
 
 /// Work that must not wait for clients, nor for work of another kind.

@@ -21,7 +21,7 @@ use odradek_protocol::{BrokerId, ErrorCode};
 use parking_lot::Mutex;
 
 use super::{interest::Interest, linger::LingerTimer, subscription::Subscription};
-use crate::{gauge::Gauge, random::Random};
+use crate::{diagnostics::gauge::Gauge, machine::random::Random};
 
 /// When the cache is full, a session that was idle for this long may be evicted for a new one.
 /// Kafka's `min.incremental.fetch.session.eviction.ms`.

@@ -27,7 +27,7 @@ use super::{
     times,
 };
 use crate::{
-    error_chain::ErrorChain,
+    diagnostics::error_chain::ErrorChain,
     metadata::MetadataHandle,
     peer::{active_controller::ActiveController, dial::Dialler, identity::PeerIdentity},
     replica::Replicas,

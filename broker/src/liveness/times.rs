@@ -10,7 +10,7 @@ use odradek_protocol::{
     messages::broker_heartbeat::{BrokerHeartbeatRequest, BrokerTime},
 };
 
-use crate::{clock::Clock, gauge::Gauge};
+use crate::{diagnostics::gauge::Gauge, machine::clock::Clock};
 
 /// Tells the clock of broker `me` which brokers are registered, and the `times` that have arrived.
 pub(crate) fn note(clock: &Clock, me: BrokerId, image: &MetadataImage, times: &[BrokerTime]) {

@@ -44,7 +44,7 @@ use super::{
     queue,
     request::{ChangeError, LifeChange, Reply, Request, TierRequest, TopicSettings},
 };
-use crate::{error_chain::ErrorChain, random::Random};
+use crate::{diagnostics::error_chain::ErrorChain, machine::random::Random};
 
 /// The most partitions that get their preferred leaders back in one request.
 const RESTORED_LEADERS_MAX: usize = 1000;

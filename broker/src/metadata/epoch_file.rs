@@ -22,7 +22,7 @@ use odradek_storage::{
 };
 use uuid::Uuid;
 
-use crate::random::Random;
+use crate::machine::random::Random;
 
 const FILE_NAME: &str = "broker-epoch";
 

@@ -1,7 +1,7 @@
 //! The gauges of the controller and of the metadata log.
 
 use super::MetadataHandle;
-use crate::gauge::Gauge;
+use crate::diagnostics::gauge::Gauge;
 
 /// Reads all gauges now.
 pub(crate) fn gauges(metadata: &MetadataHandle) -> [Gauge; 3] {

@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::log_copy::{CopyError, LogCopy};
 use crate::{
-    error_chain::ErrorChain,
+    diagnostics::error_chain::ErrorChain,
     peer::dial::{DialError, Dialler},
     telemetry::log_limiter::LogLimiter,
 };

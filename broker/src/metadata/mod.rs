@@ -24,6 +24,8 @@
 //! Two threads run this: `controller` decides, and `quorum` commits. They do no disk work; other
 //! threads do it for them. A broker that does not vote has the thread `metadata` instead. So load
 //! from clients cannot delay the metadata, and a slow disk delays commits but not decisions.
+//!
+//! [`voters`] and [`initial_users`] are the first voters and users, as formatting stored them.
 
 mod controller;
 mod duty_change;
@@ -32,6 +34,7 @@ mod fencing;
 pub(crate) mod gauges;
 pub(crate) mod handle;
 pub(crate) mod initial_levels;
+pub mod initial_users;
 pub(crate) mod log_answer;
 mod log_copy;
 mod log_reader;
@@ -43,6 +46,7 @@ mod remote;
 pub(crate) mod request;
 mod tier;
 mod voter_file;
+pub mod voters;
 
 use std::{collections::BTreeMap, io, path::Path, sync::Arc, time::Duration};
 
@@ -53,6 +57,16 @@ use odradek_quorum::{Quorum, QuorumConfig, QuorumHealth, ReplicaKey};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use crate::{
+    machine::{
+        Machine,
+        threads::{Thread, Threads},
+    },
+    peer::{
+        dial::Dialler, identity::PeerIdentity, known_quorum::KnownQuorum,
+        quorum_transport::QuorumTransport,
+    },
+};
 use handle::LocalController;
 pub(crate) use handle::MetadataHandle;
 use initial_levels::InitialLevels;
@@ -60,16 +74,7 @@ use log_copy::LogCopy;
 use log_reader::LogReader;
 use publisher::Publisher;
 pub(crate) use request::ChangeError;
-
-use crate::{
-    machine::Machine,
-    peer::{
-        dial::Dialler, identity::PeerIdentity, known_quorum::KnownQuorum,
-        quorum_transport::QuorumTransport,
-    },
-    threads::{Thread, Threads},
-    voters::InitialVoters,
-};
+use voters::InitialVoters;
 
 /// The directory of the metadata log, inside the first log directory. No partition can have this
 /// name.

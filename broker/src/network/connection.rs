@@ -26,7 +26,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     api::{self, CloseConnection, EncodedResponse, Request, context::ConnectionInfo},
-    error_chain::ErrorChain,
+    authentication::newcomers::Place,
+    diagnostics::error_chain::ErrorChain,
     network::{
         Network, Resources,
         budgets::FREE_RESPONSE_BYTES,
@@ -36,7 +37,6 @@ use crate::{
         response_writer::{ResponseWriter, WriteError},
         transport::Transport,
     },
-    newcomers::Place,
 };
 
 /// How long in-flight requests may take after the peer has closed its side, or the broker stops.

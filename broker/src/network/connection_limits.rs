@@ -10,7 +10,7 @@ use odradek_config::Config;
 use parking_lot::Mutex;
 
 use crate::{
-    newcomers::{Newcomers, Place},
+    authentication::newcomers::{Newcomers, Place},
     telemetry::metrics::Refusal,
 };
 

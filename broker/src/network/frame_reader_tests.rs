@@ -8,8 +8,8 @@ use tokio::{io::AsyncWriteExt, net::TcpListener, time::timeout};
 use super::*;
 use crate::{
     disk::pool::DiskPool,
+    machine::threads::Threads,
     network::{budgets::Budgets, buffer_pool::BufferPool},
-    threads::Threads,
 };
 
 const REQUEST_BYTES_MAX: usize = 64 << 20;

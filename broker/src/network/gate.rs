@@ -1,7 +1,7 @@
 //! Admits a client to a listener: the TLS handshake, and the principal of its certificate. A SASL
 //! login comes later, with requests: see `api/sasl.rs`.
 //!
-//! Certificates are read again when their files change, see [`certificates`](crate::certificates).
+//! Certificates are read again when their files change, see [`certificates`](crate::authentication::certificates).
 
 use std::{io, net::IpAddr, sync::Arc};
 
@@ -21,9 +21,11 @@ use crate::{
         context::Principal,
         sasl_session::{SaslRules, SaslSession},
     },
-    certificates::Renewed,
+    authentication::{
+        certificates::Renewed,
+        newcomers::{Newcomers, Place},
+    },
     disk::DiskPool,
-    newcomers::{Newcomers, Place},
     telemetry::metrics::Metrics,
 };
 

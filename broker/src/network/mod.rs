@@ -47,10 +47,9 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     api::context::Services,
+    authentication::newcomers::Newcomers,
+    diagnostics::{error_chain::ErrorChain, gauge::Gauge},
     disk::pool::DiskPool,
-    error_chain::ErrorChain,
-    gauge::Gauge,
-    newcomers::Newcomers,
     telemetry::{log_limiter::LogLimiter, metrics::Refusal, stall::QueueSample},
 };
 use budgets::Budgets;

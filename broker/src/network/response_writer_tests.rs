@@ -10,8 +10,8 @@ use tokio::{io::AsyncReadExt, net::TcpListener, time::timeout};
 use super::*;
 use crate::{
     disk::pool::DiskPool,
+    machine::threads::Threads,
     network::{budgets::Budgets, buffer_pool::BufferPool},
-    threads::Threads,
 };
 
 const LONG: Duration = Duration::from_mins(1);

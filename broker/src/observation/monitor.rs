@@ -17,6 +17,7 @@ use tokio::runtime::Handle;
 use super::Observed;
 use crate::{
     api::context::Services,
+    machine::threads,
     network::Network,
     telemetry::{
         health::{Readiness, Stage},
@@ -24,7 +25,6 @@ use crate::{
         status::StallCause,
         watchdog::Watchdog,
     },
-    threads,
 };
 
 const DISK_THREADS: StallCause = StallCause {

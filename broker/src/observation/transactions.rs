@@ -4,7 +4,7 @@
 use odradek_protocol::transaction_records::TransactionStatus;
 
 use super::Observed;
-use crate::{gauge::Gauge, telemetry::status::HeldBackPartition};
+use crate::{diagnostics::gauge::Gauge, telemetry::status::HeldBackPartition};
 
 /// The maximum number of partitions shown. The longest blocked ones come first.
 const SHOWN_MAX: usize = 100;

@@ -25,7 +25,7 @@ use super::{
     dial::{DialError, Dialler, PeerConnection},
     known_quorum::KnownQuorum,
 };
-use crate::error_chain::ErrorChain;
+use crate::diagnostics::error_chain::ErrorChain;
 
 /// The time limit for each answer of a controller.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);

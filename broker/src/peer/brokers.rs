@@ -17,7 +17,7 @@ use super::{
     dial::{Dialler, PeerConnection},
     directory,
 };
-use crate::error_chain::ErrorChain;
+use crate::diagnostics::error_chain::ErrorChain;
 
 /// Another broker did not answer: it could not be reached, or the connection was lost meanwhile.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -9,7 +9,7 @@ use odradek_protocol::messages::peer_hello::{PROBE, REPLICATION, SHARE_GROUPS, T
 use odradek_security::tls::{TlsError, TlsSettings, client::ClientConfig};
 use tokio_util::sync::CancellationToken;
 
-use crate::{certificates::Renewed, disk::DiskPool};
+use crate::{authentication::certificates::Renewed, disk::DiskPool};
 
 /// The security settings for connections to other brokers. Clones share their state.
 #[derive(Debug, Clone, Default)]

@@ -26,7 +26,7 @@ use prometheus_client::{
 };
 use tokio::time::{Instant, sleep};
 
-use crate::{metadata::Images, random::Random, telemetry::log_limiter::LogLimiter};
+use crate::{machine::random::Random, metadata::Images, telemetry::log_limiter::LogLimiter};
 use buckets::{Allowance, Buckets};
 pub(crate) use mute::Mute;
 

@@ -4,7 +4,7 @@ use odradek_storage::retention::PendingDeletion;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use crate::clock::Clock;
+use crate::machine::clock::Clock;
 
 /// Files to be removed later. If the broker stops first, the next start removes them.
 #[derive(Debug)]

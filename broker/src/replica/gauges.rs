@@ -1,7 +1,7 @@
 //! The gauges of this broker's partitions and of their disk.
 
 use super::{partition::role::ReplicaCounts, replicas::Replicas};
-use crate::gauge::Gauge;
+use crate::diagnostics::gauge::Gauge;
 
 /// Reads all gauges now.
 pub(crate) fn gauges(replicas: &Replicas) -> impl Iterator<Item = Gauge> {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use odradek_storage::{log::LogContext, log_dir::LogDir};
 
-use crate::random::Random;
+use crate::machine::random::Random;
 
 /// The log directory, and things that all logs in it use.
 #[derive(Debug, Clone)]

@@ -31,9 +31,9 @@ use super::{
     replication::{self, endpoints::Endpoints},
 };
 use crate::{
-    clock::Clock,
+    diagnostics::error_chain::ErrorChain,
     disk::{DiskPool, Work},
-    error_chain::ErrorChain,
+    machine::clock::Clock,
     metadata::{epoch_file::missing_logs, publisher::ActedIndex},
     telemetry::metrics::Metrics,
 };

@@ -40,9 +40,9 @@ use super::{
     },
 };
 use crate::{
-    clock::Clock,
+    diagnostics::error_chain::ErrorChain,
     disk::{DiskPool, Work},
-    error_chain::ErrorChain,
+    machine::clock::Clock,
     telemetry::metrics::Metrics,
 };
 

@@ -49,8 +49,10 @@ use super::{
     partition::following::LeaderOffsets,
 };
 use crate::{
-    clock::Clock, disk::DiskPool, metadata::publisher::ActedIndex, random::Random,
-    telemetry::metrics::Metrics, threads::Threads,
+    disk::DiskPool,
+    machine::{clock::Clock, random::Random, threads::Threads},
+    metadata::publisher::ActedIndex,
+    telemetry::metrics::Metrics,
 };
 
 pub(crate) const NODE_ID: i32 = 1;

@@ -43,12 +43,12 @@ use parking_lot::Mutex;
 
 use crate::{
     coordinator::share_state::{SharePartitionId, ShareStates, operation::Key},
+    diagnostics::gauge::Gauge,
     disk::DiskPool,
-    gauge::Gauge,
+    machine::tasks::Tasks,
     metadata::MetadataHandle,
     peer::{brokers::BrokerConnections, dial::Dialler},
     replica::Replicas,
-    tasks::Tasks,
     telemetry::{log_limiter::KeyedLogLimiter, metrics::Metrics},
     tier::Tier,
 };

@@ -31,7 +31,7 @@ use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
 use super::permission::Permission;
-use crate::{
+use crate::authentication::{
     certificates::{LOOK_INTERVAL, Renewed},
     newcomers::Newcomers,
 };

@@ -33,7 +33,7 @@ const LOGGERS: &[&str] = &[
     "odradek_broker.api",
     "odradek_broker.api.authorize",
     "odradek_broker.api.sasl",
-    "odradek_broker.console",
+    "odradek_broker.process.console",
     "odradek_broker.coordinator",
     "odradek_broker.coordinator.transaction",
     "odradek_broker.disk",

@@ -50,8 +50,10 @@ use self::{
     upload::freshness::Freshness,
 };
 use crate::{
-    clock::Clock, disk::DiskPool, machine::Machine, metadata::MetadataHandle, random::Random,
-    replica::Replicas, threads::Threads,
+    disk::DiskPool,
+    machine::{Machine, clock::Clock, random::Random, threads::Threads},
+    metadata::MetadataHandle,
+    replica::Replicas,
 };
 
 /// The longest time between two looks at the partitions.

@@ -10,8 +10,8 @@ use odradek_tier::store::StoreError;
 use parking_lot::Mutex;
 
 use crate::{
+    diagnostics::error_chain::ErrorChain,
     disk::pool::JobLost,
-    error_chain::ErrorChain,
     metadata::ChangeError,
     replica::FollowError,
     telemetry::{log_limiter::LogLimiter, status::TierProblem},

@@ -9,7 +9,7 @@ use super::{
     problems::{TierError, Work},
 };
 use crate::{
-    gauge::Gauge,
+    diagnostics::gauge::Gauge,
     telemetry::status::{RestoreReport, TierProblem, TierStatus},
 };
 

@@ -38,7 +38,7 @@ use crate::{
     api::fetch::{FetchParts, answer},
     disk::DiskPool,
     fetch::{SessionCache, nearest::Nearest, reading::Reader},
-    random::Random,
+    machine::random::Random,
     replica::{
         Asking, ControllerEndpoint, Endpoints, FollowerIdentity, Lane, LeaderEndpoint, Partition,
         Replicas, Route, Unreachable,

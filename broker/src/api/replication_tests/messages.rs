@@ -13,12 +13,11 @@ use crate::{
     api::fetch::{FetchParts, answer},
     disk::DiskPool,
     fetch::{SessionCache, nearest::Nearest, reading::Reader},
-    random::Random,
+    machine::{random::Random, threads::Threads},
     replica::{
         FollowerIdentity,
         test_support::{enqueue, records},
     },
-    threads::Threads,
 };
 
 struct Follower {

@@ -21,7 +21,7 @@ use tokio::{sync::oneshot, time::timeout};
 use super::{Shard, ShardState, group_record};
 use crate::{
     coordinator::state_log::{Appending, StateLogError, StateRecord},
-    error_chain::ErrorChain,
+    diagnostics::error_chain::ErrorChain,
 };
 
 /// An answer that waits for a write.
@@ -108,8 +108,8 @@ impl Shard {
         (event(&mut cx), cx.effects)
     }
 
-    /// Creates or converts the group, so that it has this kind. [`Self::on_consumer_group`] has to follow,
-    /// and undoes this step if its event changes nothing.
+    /// Creates or converts the group, so that it has this kind. [`Self::on_consumer_group`] has to
+    /// follow, and undoes this step if its event changes nothing.
     pub(crate) fn make_consumer_group(
         self: &Arc<Self>,
         state: &mut ShardState,

@@ -13,7 +13,7 @@ use super::{
     operation::{Key, Operation, Outcome, SharePartitionId, State},
     wire::{Delete, Each, Initialize, Read, StateRequest, Summarize, Write},
 };
-use crate::{peer::brokers::BrokerConnections, tasks::Tasks};
+use crate::{machine::tasks::Tasks, peer::brokers::BrokerConnections};
 
 /// A request takes no more operations once it has this many partitions and ranges. It then stays
 /// below the size limit of requests.

@@ -25,12 +25,12 @@ use odradek_storage::{
 use tokio::time::timeout;
 
 use crate::{
-    clock::Clock,
     coordinator::{
         Coordinator,
         internal_topic::OFFSETS_TOPIC,
         state_log::{Appending, Marker, StateLogError},
     },
+    machine::clock::Clock,
     replica::{AppendError, AppendReply, Partition, PartitionError, Replicas, RequiredAcks},
 };
 

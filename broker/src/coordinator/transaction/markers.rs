@@ -33,7 +33,7 @@ use super::{
     shard::{Executor, TransactionError, TransactionShard},
 };
 use crate::{
-    error_chain::ErrorChain,
+    diagnostics::error_chain::ErrorChain,
     metadata::MetadataHandle,
     peer::brokers::{BrokerConnections, Unreachable},
 };

@@ -40,9 +40,9 @@ use super::{
     state_log::{StateLog, StateTopic},
 };
 use crate::{
-    clock::Clock,
+    diagnostics::error_chain::ErrorChain,
     disk::DiskPool,
-    error_chain::ErrorChain,
+    machine::clock::Clock,
     metadata::{ChangeError, MetadataHandle},
     peer::{brokers::BrokerConnections, dial::Dialler},
     replica::Replicas,

@@ -11,13 +11,13 @@ use tokio::time::timeout;
 
 use super::*;
 use crate::{
-    clock::Clock,
     coordinator::{
         internal_topic::TRANSACTIONS_TOPIC,
         load::load,
         state_log::{StateLog, StateTopic},
         transaction::shard::Executor,
     },
+    machine::clock::Clock,
     replica::test_support::{TestBroker, enqueue, records, until},
 };
 

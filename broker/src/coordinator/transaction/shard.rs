@@ -18,11 +18,11 @@ use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    clock::Clock,
     coordinator::{
         shards::StateShard,
         state_log::{Appending, StateLog, StateLogError, StateRecord},
     },
+    machine::clock::Clock,
 };
 
 /// Why a request about a transactional id was refused.

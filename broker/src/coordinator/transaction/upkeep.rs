@@ -6,7 +6,7 @@ use odradek_coordinator::transaction::{Decision, Refusal};
 use tokio::time::sleep;
 
 use super::{Transactions, shard::TransactionError};
-use crate::error_chain::ErrorChain;
+use crate::diagnostics::error_chain::ErrorChain;
 
 impl Transactions {
     /// Looks for overdue transactions every

@@ -57,7 +57,7 @@ use super::{
     },
     replicas::Replicas,
 };
-use crate::{error_chain::ErrorChain, metadata::publisher::ActedIndex};
+use crate::{diagnostics::error_chain::ErrorChain, metadata::publisher::ActedIndex};
 use changes::{Changes, Place};
 use local_log::{DeleteLogError, LogToOpen, OpenLogError};
 

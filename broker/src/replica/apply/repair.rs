@@ -6,7 +6,7 @@ use odradek_protocol::TopicPartition;
 
 use super::{Applier, changes::Place, local_log::OpenLogError};
 use crate::{
-    error_chain::ErrorChain,
+    diagnostics::error_chain::ErrorChain,
     replica::{
         catalog::{OfflinePartition, Slot},
         partition::{Partition, append_queue::AppendError},

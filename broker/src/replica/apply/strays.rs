@@ -20,7 +20,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    error_chain::ErrorChain,
+    diagnostics::error_chain::ErrorChain,
     replica::{log_dirs::Logs, replicas::Replicas},
 };
 

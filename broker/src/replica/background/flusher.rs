@@ -14,8 +14,8 @@ use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
+    diagnostics::error_chain::ErrorChain,
     disk::Work,
-    error_chain::ErrorChain,
     replica::{
         partition::{Partition, unflushed::Wake},
         replicas::Replicas,

@@ -15,8 +15,8 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
+    diagnostics::error_chain::ErrorChain,
     disk::Work,
-    error_chain::ErrorChain,
     replica::{partition::Partition, replicas::Replicas},
 };
 

@@ -16,7 +16,7 @@ use rustix::io::Errno;
 use tokio::time::Instant;
 
 use super::{Partition, role::RoleInEpoch};
-use crate::error_chain::ErrorChain;
+use crate::diagnostics::error_chain::ErrorChain;
 
 /// The fate of damaged records that a coordinator needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

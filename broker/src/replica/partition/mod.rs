@@ -74,8 +74,8 @@ use tokio::{sync::oneshot, time::Instant};
 use uuid::Uuid;
 
 use crate::{
-    clock::Clock,
     disk::DiskPool,
+    machine::clock::Clock,
     replica::cold_cache::ColdCache,
     telemetry::{log_limiter::LogLimiter, metrics::Metrics, traffic::Traffic},
 };

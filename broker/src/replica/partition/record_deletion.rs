@@ -12,7 +12,7 @@
 use odradek_storage::error::LogError;
 
 use super::{Partition, role::RoleInEpoch};
-use crate::error_chain::ErrorChain;
+use crate::diagnostics::error_chain::ErrorChain;
 
 /// The end of the range to delete.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

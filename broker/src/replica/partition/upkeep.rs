@@ -21,7 +21,7 @@ use super::{
     Partition, append_queue::AppendError, busy::RENEW_EVERY_MS, role::RoleInEpoch, unflushed::Wake,
     writer::Class,
 };
-use crate::error_chain::ErrorChain;
+use crate::diagnostics::error_chain::ErrorChain;
 
 impl Partition {
     /// Whether [`flush_in_background`](Self::flush_in_background) has any work. Does not block.

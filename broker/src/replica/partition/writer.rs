@@ -30,8 +30,8 @@ use super::{
     role::{RoleInEpoch, Standing},
 };
 use crate::{
+    diagnostics::error_chain::ErrorChain,
     disk::{SERIAL_TIME_MAX, Work},
-    error_chain::ErrorChain,
 };
 
 /// Partitions whose drains share one job of the disk pool. The job is scheduled on drop.

@@ -19,8 +19,8 @@ use super::{
     session::{FetchSession, Followed, Key},
 };
 use crate::{
+    diagnostics::error_chain::ErrorChain,
     disk::{FetcherThread, SERIAL_TIME_MAX},
-    error_chain::ErrorChain,
     replica::{
         cuts::{end_after_truncation, prepare_cuts},
         partition::{

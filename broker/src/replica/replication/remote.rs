@@ -16,7 +16,7 @@ use tokio::sync::watch;
 
 use super::endpoints::{Asking, ControllerEndpoint, Endpoints, LeaderEndpoint, Route, Unreachable};
 use crate::{
-    error_chain::ErrorChain,
+    diagnostics::error_chain::ErrorChain,
     peer::{
         active_controller::ActiveController, brokers::BrokerConnections, dial::Dialler,
         known_quorum::KnownQuorum,

@@ -16,7 +16,7 @@ use odradek_protocol::ErrorCode;
 use tokio::time::sleep;
 
 use super::{error::ShareError, queue::Queue};
-use crate::{error_chain::ErrorChain, replica::AppendError};
+use crate::{diagnostics::error_chain::ErrorChain, replica::AppendError};
 use letters::Letters;
 use target::Target;
 

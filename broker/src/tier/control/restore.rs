@@ -20,7 +20,7 @@ use tokio::time::sleep;
 
 use super::{claim, commit};
 use crate::{
-    initial_users,
+    metadata::initial_users,
     tier::{Tier, access::REREAD_PAUSE, problems::TierError},
 };
 

@@ -44,6 +44,7 @@ use crate::{
     api::{context::Services, remote_ends},
     coordinator::lag::PartitionLag,
     liveness::heartbeats::Heartbeats,
+    metadata::voters::InitialVoters,
     network::Network,
     peer::dial::Dialler,
     replica::SpaceReport,
@@ -62,7 +63,6 @@ use crate::{
         },
         watchdog::Watchdog,
     },
-    voters::InitialVoters,
 };
 
 /// How long the admin port waits for other brokers.

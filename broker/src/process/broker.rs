@@ -29,25 +29,20 @@ use tokio::{
     time::{sleep, timeout},
 };
 
+use super::{
+    bootstrap, client_ports::ClientPorts, console::ConsoleService, heap, preflight,
+    shutdown::StopSignals,
+};
 use crate::{
     api::context::Services,
-    bootstrap,
-    client_ports::ClientPorts,
-    clock::Clock,
-    console::ConsoleService,
-    descriptors, heap,
-    machine::Machine,
+    machine::{Machine, clock::Clock, descriptors, tasks::Tasks},
     network::{Network, listener::Listener},
-    node::Node,
+    node::{Node, start_error::StartError},
     observation::{
         ListenerAddress, Observed,
         monitor::{self, Monitor},
     },
     peer::admission,
-    preflight,
-    shutdown::StopSignals,
-    start_error::StartError,
-    tasks::Tasks,
     telemetry::{admin_http::AdminServer, health::Readiness},
 };
 

@@ -1,6 +1,16 @@
 //! The machine that a broker runs on: files, time, ids, threads, the network and the object store.
 //!
 //! The parts of the broker get these as arguments, so that the simulation can replace them.
+//!
+//! - [`clock`]: the time of day; [`random`]: random ids.
+//! - [`threads`]: starts threads; [`tasks`]: groups of tasks that end together.
+//! - [`descriptors`]: limits of open files and connections.
+
+pub(crate) mod clock;
+pub(crate) mod descriptors;
+pub(crate) mod random;
+pub(crate) mod tasks;
+pub(crate) mod threads;
 
 use std::{sync::Arc, time::Duration};
 
@@ -8,7 +18,9 @@ use odradek_connection::Network;
 use odradek_disk::{Disk, RealDisk};
 use odradek_tier::store::Store;
 
-use crate::{clock::Clock, random::Random, threads::Threads};
+use clock::Clock;
+use random::Random;
+use threads::Threads;
 
 /// See the module's documentation.
 #[derive(Debug, Clone)]

@@ -1,12 +1,17 @@
 //! A broker without its sockets: data folder, metadata, logs, groups, and their background work.
 //!
-//! [`Broker`](crate::broker::Broker) adds the sockets.
+//! [`Broker`](crate::process::broker::Broker) adds the sockets.
 //!
 //! Start: [`Node::open`] locks the directory, opens the metadata and builds the parts.
 //! [`Node::watch_over_others`] starts the work of a controller. [`Node::join`] registers with the
 //! cluster and opens the logs. [`Node::live`] starts the heartbeats, and [`Node::may_serve`] waits
 //! until the controller unfences this broker. Stop: [`Node::leave_to_stop`], then [`Node::stop`],
 //! so that the next start has nothing to recover.
+//!
+//! [`format`](mod@format) prepares the data folder; [`start_error`] says why a start failed.
+
+pub mod format;
+pub mod start_error;
 
 use std::{
     num::NonZeroUsize,
@@ -38,10 +43,12 @@ use crate::{
     },
     disk::DiskPool,
     fetch::SessionCache,
-    initial_users,
     liveness::{heartbeats::Heartbeats, observer::Observer, removals, times},
-    machine::Machine,
-    metadata::{Founders, Metadata, MetadataHandle, VoterAddresses, epoch_file, registration},
+    machine::{Machine, tasks::Tasks},
+    metadata::{
+        Founders, Metadata, MetadataHandle, VoterAddresses, epoch_file, initial_users,
+        registration, voters::InitialVoters,
+    },
     observation::ListenerAddress,
     peer::{
         active_controller::ActiveController, dial::Dialler, directory, identity::PeerIdentity,
@@ -50,15 +57,13 @@ use crate::{
     quota::Quotas,
     replica::{self, Endpoints, Incarnation, Logs},
     share::Queues,
-    start_error::StartError,
-    tasks::Tasks,
     telemetry::{
         log_limiter::{KeyedLogLimiter, LogLimiter},
         metrics::Metrics,
     },
     tier::Tier,
-    voters::InitialVoters,
 };
+use start_error::StartError;
 
 /// The time limit for a client's request that is forwarded to the active controller.
 const FORWARDED_TIME_MAX: Duration = Duration::from_mins(1);
@@ -388,7 +393,7 @@ fn logs(config: &Config, machine: &Machine, dir: &Arc<LogDir>, files_max: usize)
     Logs {
         dir: Arc::clone(dir),
         context: log_context(config, dir, files_max),
-        fetchers_max: crate::descriptors::fetchers_max(files_max),
+        fetchers_max: crate::machine::descriptors::fetchers_max(files_max),
         producer_bytes_max: config.memory.producer_state,
         random: machine.random.clone(),
     }
@@ -426,7 +431,7 @@ fn start_services(
     registry: &mut Registry,
 ) -> Result<(Arc<Services>, Arc<replica::Manager>), StartError> {
     let disk = start_disk_pool(config, machine)?;
-    disk.allow_flushes(crate::descriptors::flushes_max(files_max));
+    disk.allow_flushes(crate::machine::descriptors::flushes_max(files_max));
     let metadata = metadata.handle().clone();
     let metrics = Arc::new(Metrics::new(registry, api::SERVED.iter().copied()));
     let manager = Arc::new(replica::Manager::new(

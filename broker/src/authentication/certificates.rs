@@ -9,7 +9,7 @@ use odradek_security::tls::{TlsError, TlsSettings};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-use crate::{disk::DiskPool, error_chain::ErrorChain};
+use crate::{diagnostics::error_chain::ErrorChain, disk::DiskPool};
 
 /// The time between two checks of the files.
 pub(crate) const LOOK_INTERVAL: Duration = Duration::from_secs(1);

@@ -32,16 +32,16 @@ use tokio::{sync::mpsc, time::timeout};
 use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 use uuid::Uuid;
 
+use super::shutdown::StopSignals;
 use crate::{
-    format::{self, FormatOptions},
-    random::Random,
-    shutdown::StopSignals,
+    machine::random::Random,
+    metadata::voters::{self, InitialVoters},
+    node::format::{self, FormatOptions},
     telemetry::{
         admin_port::{AdminPort, Site},
         membership::{self, Cluster, Membership, Told},
         permission::Permission,
     },
-    voters::{self, InitialVoters},
 };
 
 const FILE_NAME: &str = "directory-id";

@@ -13,14 +13,14 @@ use odradek_metadata::MetadataImage;
 use tokio::{runtime::Handle, sync::watch, task::JoinHandle, time::sleep};
 use tokio_util::sync::CancellationToken;
 
+use super::preflight;
 use crate::{
     api::context::Services,
-    error_chain::ErrorChain,
+    diagnostics::error_chain::ErrorChain,
+    machine::tasks::Tasks,
     metadata::registration,
     network::{Network, gate::Gate, listener::Listener},
     observation::ListenerAddress,
-    preflight,
-    tasks::Tasks,
 };
 
 /// The time from a failed registration to the next one.

@@ -17,11 +17,13 @@ use odradek_storage::{
 };
 
 use crate::{
-    initial_users::{self, InitialUser},
     machine::Machine,
-    metadata::initial_levels::{FEATURES, InitialLevels},
+    metadata::{
+        initial_levels::{FEATURES, InitialLevels},
+        initial_users::{self, InitialUser},
+        voters::{InitialVoters, VotersFileError},
+    },
     peer::static_quorum::StaticQuorum,
-    voters::{InitialVoters, VotersFileError},
 };
 
 /// The cluster id that the nodes of a cluster share if `CLUSTER_ID` is not set. The image

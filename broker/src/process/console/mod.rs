@@ -24,7 +24,8 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use self::{documents::Documents, supervisor::Supervisor};
-use crate::{client_ports::Entrance, observation::Observed, preflight::ConsolePort};
+use super::{client_ports::Entrance, preflight::ConsolePort};
+use crate::observation::Observed;
 
 /// Each other broker sends one request at a time. Further requests wait in their connections.
 const WAITING_ORDERS_MAX: usize = 16;

@@ -20,7 +20,8 @@ use odradek_security::{
 use odradek_storage::disk::{Disk, read_file};
 use tokio_util::sync::CancellationToken;
 
-use crate::{metadata::MetadataHandle, random::Random, voters::write_durably};
+use super::voters::write_durably;
+use crate::{machine::random::Random, metadata::MetadataHandle};
 
 /// The file's name.
 const FILE_NAME: &str = "initial-users";

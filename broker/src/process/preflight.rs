@@ -32,8 +32,8 @@ use odradek_tier::store::Store;
 use rustix::fs::Access;
 
 use crate::{
-    certificates::Renewed,
-    error_chain::ErrorChain,
+    authentication::certificates::Renewed,
+    diagnostics::error_chain::ErrorChain,
     network::{gate::Gate, listener::Listener},
     telemetry::{admin_port::AdminPort, permission::Permission},
 };

@@ -18,7 +18,10 @@ use rustls::{ClientConfig, ServerConfig};
 use serde_json::Value;
 
 use super::documents::Documents;
-use crate::{certificates::Renewed, client_ports::Entrance, telemetry::broker_routes::NotChanged};
+use crate::{
+    authentication::certificates::Renewed, process::client_ports::Entrance,
+    telemetry::broker_routes::NotChanged,
+};
 
 /// See the module's documentation.
 #[derive(Debug)]

@@ -13,10 +13,9 @@ use tokio::{sync::watch, time::sleep};
 
 use super::{backend::Backend, documents::Documents};
 use crate::{
-    certificates::{LOOK_INTERVAL, Renewed},
-    client_ports::Entrance,
-    error_chain::ErrorChain,
-    preflight::ConsolePort,
+    authentication::certificates::{LOOK_INTERVAL, Renewed},
+    diagnostics::error_chain::ErrorChain,
+    process::{client_ports::Entrance, preflight::ConsolePort},
 };
 
 /// The owner of a running console.

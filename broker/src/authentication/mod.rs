@@ -1,0 +1,9 @@
+//! The parts that every port needs to find out who its clients are.
+//!
+//! - [`certificates`]: reads certificate files again when they change.
+//! - [`token_keys`]: keeps the public keys of an identity provider up to date.
+//! - [`newcomers`]: limits the connections that are not authenticated yet.
+
+pub(crate) mod certificates;
+pub(crate) mod newcomers;
+pub(crate) mod token_keys;
