@@ -7,13 +7,11 @@
 //! - [`throttle`]: charges a request to its client's quotas.
 //! - [`error_code`]: maps internal errors to Kafka's error codes.
 //! - [`forward`]: sends a client's request to the active controller.
-//! - [`reachability`]: finds the leader of a partition at an address that the client can reach.
-//! - [`remote_ends`]: asks leaders for their high watermarks, for the lag of groups.
-//! - [`election_wait`]: delays a Metadata response until a dead leader has a successor.
-//! - [`sequence_gaps`]: keeps a batch from overtaking an earlier batch that was refused.
+//! - [`sasl`]: the login; [`topic_log`]: logs who changed a topic.
 //!
-//! Each API has a file with its handler. Handlers know neither sockets nor encodings. Their
-//! signature:
+//! Each API has a file with its handler, in [`records`], [`groups`], [`share`], [`transactions`],
+//! [`topics`], [`configs`], [`users`], [`cluster`] or [`peers`]. Handlers know neither sockets nor
+//! encodings. Their signature:
 //!
 //! ```text
 //! pub(crate) async fn handle(ctx: &RequestContext, request: XRequest) -> XResponse
@@ -26,96 +24,27 @@
 //! A handler is cancelled by dropping its future, when the client disconnects or the broker stops.
 //! So a handler passes work that must finish to another owner before the first `.await`.
 
-mod acls;
-mod add_offsets_to_txn;
-mod add_partitions_to_txn;
-mod allocate_producer_ids;
-mod alter_configs;
-mod alter_partition;
-mod alter_partition_reassignments;
-mod alter_tier;
 mod api_versions;
 mod authorize;
-mod authorized_operations;
-pub(crate) mod authorizer;
-mod broker_document;
-mod broker_heartbeat;
-mod broker_loggers;
-mod broker_registration;
-mod client_quotas;
-mod config_resource;
+mod cluster;
+mod configs;
 pub(crate) mod context;
-mod create_partitions;
-mod create_topics;
-mod delete_groups;
-mod delete_records;
-mod delete_topics;
-mod describe_cluster;
-mod describe_configs;
-mod describe_groups;
-mod describe_log_dirs;
-mod describe_producers;
-mod describe_quorum;
-mod describe_topic_partitions;
-pub(crate) mod describe_transactions;
-mod effective_config;
-mod elect_leaders;
-mod election_wait;
-mod end_txn;
-mod envelope;
 pub(crate) mod error_code;
-mod fetch;
-mod find_coordinator;
 mod forward;
-mod group_describe;
-mod group_heartbeat;
-mod heartbeat;
-mod incremental_alter_configs;
-mod init_producer_id;
-mod join_group;
-mod leader_hint;
-mod leave_group;
-mod list_config_resources;
-mod list_groups;
-mod list_offsets;
-mod list_partition_reassignments;
-mod list_transactions;
-mod metadata;
-mod metadata_log;
-mod offset_commit;
-mod offset_delete;
-mod offset_fetch;
-mod offset_for_leader_epoch;
-mod own_listeners;
-mod peer_hello;
-mod produce;
-mod quorum_message;
-mod raft_voters;
-mod reachability;
-pub(crate) mod remote_ends;
+mod groups;
+mod peers;
+pub(crate) mod records;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod replication_tests;
 mod request;
 mod sasl;
-pub(crate) mod sasl_session;
-mod sequence_gaps;
-mod share_acknowledge;
-mod share_fetch;
-mod share_group_offsets;
-mod share_group_state;
-mod share_request;
-mod sync_group;
+mod share;
 mod throttle;
 mod topic_log;
-mod transaction_partitions;
-mod transactional_produce;
-mod turns;
-mod txn_offset_commit;
-mod unregister_broker;
-mod update_features;
-mod user_scram_credentials;
-mod write_txn_markers;
+mod topics;
+pub(crate) mod transactions;
+mod users;
 
 use std::{future::ready, pin::Pin, sync::Arc};
 
@@ -223,7 +152,7 @@ pub(crate) fn start(
     if is_for_controllers && !connection.is_privileged(&services.config) {
         return Err(CloseConnection::NotABroker { key });
     }
-    if let Some(answer) = broker_loggers::start(services, connection, request)? {
+    if let Some(answer) = configs::broker_loggers::start(services, connection, request)? {
         return Ok(answer);
     }
     // A broker's own request is never forwarded, even if this broker is not the controller.
@@ -231,10 +160,13 @@ pub(crate) fn start(
         !services.metadata.is_active_controller() || forward::may_outlast_controller(key);
     if !is_broker && forward::is_for_controller(key) && is_for_others {
         let ctx = context(services, connection, request);
-        let (asked, request) = (own_listeners::alterations(&ctx, request)?, request.clone());
+        let (asked, request) = (
+            configs::own_listeners::alterations(&ctx, request)?,
+            request.clone(),
+        );
         return Ok(Box::pin(async move {
             for alteration in &asked {
-                if alter_configs::check_listeners(&ctx, alteration)
+                if configs::alter_configs::check_listeners(&ctx, alteration)
                     .await
                     .is_err()
                 {
@@ -338,86 +270,96 @@ fn answer(ctx: RequestContext, reply: Reply, request: &Request) -> Result<Answer
         }
         ApiKey::ApiVersions => answer!(api_versions::handle),
         ApiKey::Produce => start_produce(ctx, reply, request.decode_body()?),
-        ApiKey::ListOffsets => answer!(list_offsets::handle),
-        ApiKey::OffsetForLeaderEpoch => answer!(offset_for_leader_epoch::handle),
-        ApiKey::InitProducerId => answer!(init_producer_id::handle),
+        ApiKey::ListOffsets => answer!(records::list_offsets::handle),
+        ApiKey::OffsetForLeaderEpoch => answer!(records::offset_for_leader_epoch::handle),
+        ApiKey::InitProducerId => answer!(transactions::init_producer_id::handle),
         ApiKey::Fetch => start_fetch(ctx, reply, request.decode_body()?),
         ApiKey::ShareFetch => start_share_fetch(ctx, reply, request.decode_body()?),
-        ApiKey::ShareAcknowledge => answer!(share_acknowledge::handle),
-        ApiKey::Metadata => answer!(metadata::handle),
-        ApiKey::OffsetCommit => answer!(offset_commit::handle),
-        ApiKey::OffsetDelete => answer!(offset_delete::handle),
-        ApiKey::OffsetFetch => answer!(offset_fetch::handle),
-        ApiKey::CreatePartitions => answer!(create_partitions::handle),
-        ApiKey::CreateTopics => answer!(|ctx, body| create_topics::handle(&ctx, body).await),
-        ApiKey::DeleteRecords => answer!(delete_records::handle),
-        ApiKey::DeleteTopics => answer!(delete_topics::handle),
-        ApiKey::DescribeCluster => answer!(describe_cluster::handle),
-        ApiKey::DescribeAcls => answer!(acls::describe),
-        ApiKey::CreateAcls => answer!(acls::create),
-        ApiKey::DeleteAcls => answer!(acls::delete),
-        ApiKey::DescribeClientQuotas => answer!(client_quotas::describe),
-        ApiKey::AlterClientQuotas => answer!(client_quotas::alter),
-        ApiKey::DescribeUserScramCredentials => answer!(user_scram_credentials::describe),
-        ApiKey::AlterUserScramCredentials => answer!(user_scram_credentials::alter),
+        ApiKey::ShareAcknowledge => answer!(share::share_acknowledge::handle),
+        ApiKey::Metadata => answer!(topics::metadata::handle),
+        ApiKey::OffsetCommit => answer!(groups::offset_commit::handle),
+        ApiKey::OffsetDelete => answer!(groups::offset_delete::handle),
+        ApiKey::OffsetFetch => answer!(groups::offset_fetch::handle),
+        ApiKey::CreatePartitions => answer!(topics::create_partitions::handle),
+        ApiKey::CreateTopics => {
+            answer!(|ctx, body| topics::create_topics::handle(&ctx, body).await)
+        }
+        ApiKey::DeleteRecords => answer!(records::delete_records::handle),
+        ApiKey::DeleteTopics => answer!(topics::delete_topics::handle),
+        ApiKey::DescribeCluster => answer!(cluster::describe_cluster::handle),
+        ApiKey::DescribeAcls => answer!(users::acls::describe),
+        ApiKey::CreateAcls => answer!(users::acls::create),
+        ApiKey::DeleteAcls => answer!(users::acls::delete),
+        ApiKey::DescribeClientQuotas => answer!(users::client_quotas::describe),
+        ApiKey::AlterClientQuotas => answer!(users::client_quotas::alter),
+        ApiKey::DescribeUserScramCredentials => answer!(users::user_scram_credentials::describe),
+        ApiKey::AlterUserScramCredentials => answer!(users::user_scram_credentials::alter),
         ApiKey::SaslHandshake => answer!(sasl::handshake),
         ApiKey::SaslAuthenticate => answer!(sasl::authenticate),
-        ApiKey::ListTransactions => answer!(list_transactions::handle),
-        ApiKey::DescribeTransactions => answer!(describe_transactions::handle),
-        ApiKey::AddPartitionsToTxn => answer!(add_partitions_to_txn::handle),
-        ApiKey::AddOffsetsToTxn => answer!(add_offsets_to_txn::handle),
-        ApiKey::EndTxn => answer!(end_txn::handle),
-        ApiKey::WriteTxnMarkers => answer!(write_txn_markers::handle),
-        ApiKey::TxnOffsetCommit => answer!(txn_offset_commit::handle),
-        ApiKey::InitializeShareGroupState => answer!(share_group_state::handle::<wire::Initialize>),
-        ApiKey::ReadShareGroupState => answer!(share_group_state::handle::<wire::Read>),
-        ApiKey::WriteShareGroupState => answer!(share_group_state::handle::<wire::Write>),
-        ApiKey::DeleteShareGroupState => answer!(share_group_state::handle::<wire::Delete>),
-        ApiKey::ReadShareGroupStateSummary => answer!(share_group_state::handle::<wire::Summarize>),
-        ApiKey::DescribeConfigs => answer!(describe_configs::handle),
-        ApiKey::AlterConfigs => answer!(alter_configs::handle),
-        ApiKey::IncrementalAlterConfigs => answer!(broker_loggers::alter),
-        ApiKey::DescribeLogDirs => answer!(describe_log_dirs::handle),
-        ApiKey::DescribeProducers => answer!(describe_producers::handle),
-        ApiKey::DescribeQuorum => answer!(describe_quorum::handle),
-        ApiKey::AddRaftVoter => answer!(|ctx, body| raft_voters::add(&ctx, body).await),
-        ApiKey::RemoveRaftVoter => answer!(|ctx, body| raft_voters::remove(&ctx, body).await),
-        ApiKey::ElectLeaders => answer!(elect_leaders::handle),
-        ApiKey::UpdateFeatures => answer!(update_features::handle),
-        ApiKey::UnregisterBroker => answer!(unregister_broker::handle),
-        ApiKey::AlterPartitionReassignments => answer!(alter_partition_reassignments::handle),
-        ApiKey::ListPartitionReassignments => answer!(list_partition_reassignments::handle),
-        ApiKey::ListConfigResources => answer!(list_config_resources::handle),
-        ApiKey::DescribeTopicPartitions => answer!(describe_topic_partitions::handle),
-        ApiKey::FindCoordinator => answer!(find_coordinator::handle),
-        ApiKey::JoinGroup => answer!(join_group::handle),
-        ApiKey::SyncGroup => answer!(sync_group::handle),
-        ApiKey::Heartbeat => answer!(heartbeat::handle),
-        ApiKey::LeaveGroup => answer!(leave_group::handle),
-        ApiKey::ConsumerGroupHeartbeat => answer!(group_heartbeat::of_consumer),
-        ApiKey::ConsumerGroupDescribe => answer!(group_describe::consumer_groups),
-        ApiKey::ShareGroupHeartbeat => answer!(group_heartbeat::of_share_consumer),
-        ApiKey::ShareGroupDescribe => answer!(group_describe::share_groups),
-        ApiKey::DescribeShareGroupOffsets => answer!(share_group_offsets::describe),
-        ApiKey::AlterShareGroupOffsets => answer!(share_group_offsets::alter),
-        ApiKey::DeleteShareGroupOffsets => answer!(share_group_offsets::delete),
-        ApiKey::DescribeGroups => answer!(describe_groups::handle),
-        ApiKey::ListGroups => answer!(list_groups::handle),
-        ApiKey::DeleteGroups => answer!(delete_groups::handle),
-        ApiKey::PeerHello => answer_broker!(peer_hello::handle),
-        ApiKey::QuorumMessage => answer_broker!(quorum_message::handle),
-        ApiKey::MetadataLog => answer_broker!(metadata_log::handle),
-        ApiKey::BrokerDocument => answer_broker!(broker_document::handle),
-        ApiKey::AlterPartition => answer_broker!(alter_partition::handle),
-        ApiKey::AlterTier => answer_broker!(alter_tier::handle),
-        ApiKey::BrokerHeartbeat => answer_broker!(broker_heartbeat::handle),
-        ApiKey::BrokerRegistration => answer_broker!(broker_registration::handle),
-        ApiKey::AllocateProducerIds => answer_broker!(allocate_producer_ids::handle),
-        ApiKey::Envelope => answer_broker!(envelope::handle),
+        ApiKey::ListTransactions => answer!(transactions::list_transactions::handle),
+        ApiKey::DescribeTransactions => answer!(transactions::describe_transactions::handle),
+        ApiKey::AddPartitionsToTxn => answer!(transactions::add_partitions_to_txn::handle),
+        ApiKey::AddOffsetsToTxn => answer!(transactions::add_offsets_to_txn::handle),
+        ApiKey::EndTxn => answer!(transactions::end_txn::handle),
+        ApiKey::WriteTxnMarkers => answer!(transactions::write_txn_markers::handle),
+        ApiKey::TxnOffsetCommit => answer!(transactions::txn_offset_commit::handle),
+        ApiKey::InitializeShareGroupState => {
+            answer!(share::share_group_state::handle::<wire::Initialize>)
+        }
+        ApiKey::ReadShareGroupState => answer!(share::share_group_state::handle::<wire::Read>),
+        ApiKey::WriteShareGroupState => answer!(share::share_group_state::handle::<wire::Write>),
+        ApiKey::DeleteShareGroupState => answer!(share::share_group_state::handle::<wire::Delete>),
+        ApiKey::ReadShareGroupStateSummary => {
+            answer!(share::share_group_state::handle::<wire::Summarize>)
+        }
+        ApiKey::DescribeConfigs => answer!(configs::describe_configs::handle),
+        ApiKey::AlterConfigs => answer!(configs::alter_configs::handle),
+        ApiKey::IncrementalAlterConfigs => answer!(configs::broker_loggers::alter),
+        ApiKey::DescribeLogDirs => answer!(cluster::describe_log_dirs::handle),
+        ApiKey::DescribeProducers => answer!(records::describe_producers::handle),
+        ApiKey::DescribeQuorum => answer!(cluster::describe_quorum::handle),
+        ApiKey::AddRaftVoter => answer!(|ctx, body| cluster::raft_voters::add(&ctx, body).await),
+        ApiKey::RemoveRaftVoter => {
+            answer!(|ctx, body| cluster::raft_voters::remove(&ctx, body).await)
+        }
+        ApiKey::ElectLeaders => answer!(topics::elect_leaders::handle),
+        ApiKey::UpdateFeatures => answer!(cluster::update_features::handle),
+        ApiKey::UnregisterBroker => answer!(cluster::unregister_broker::handle),
+        ApiKey::AlterPartitionReassignments => {
+            answer!(topics::alter_partition_reassignments::handle)
+        }
+        ApiKey::ListPartitionReassignments => answer!(topics::list_partition_reassignments::handle),
+        ApiKey::ListConfigResources => answer!(configs::list_config_resources::handle),
+        ApiKey::DescribeTopicPartitions => answer!(topics::describe_topic_partitions::handle),
+        ApiKey::FindCoordinator => answer!(groups::find_coordinator::handle),
+        ApiKey::JoinGroup => answer!(groups::join_group::handle),
+        ApiKey::SyncGroup => answer!(groups::sync_group::handle),
+        ApiKey::Heartbeat => answer!(groups::heartbeat::handle),
+        ApiKey::LeaveGroup => answer!(groups::leave_group::handle),
+        ApiKey::ConsumerGroupHeartbeat => answer!(groups::group_heartbeat::of_consumer),
+        ApiKey::ConsumerGroupDescribe => answer!(groups::group_describe::consumer_groups),
+        ApiKey::ShareGroupHeartbeat => answer!(groups::group_heartbeat::of_share_consumer),
+        ApiKey::ShareGroupDescribe => answer!(groups::group_describe::share_groups),
+        ApiKey::DescribeShareGroupOffsets => answer!(share::share_group_offsets::describe),
+        ApiKey::AlterShareGroupOffsets => answer!(share::share_group_offsets::alter),
+        ApiKey::DeleteShareGroupOffsets => answer!(share::share_group_offsets::delete),
+        ApiKey::DescribeGroups => answer!(groups::describe_groups::handle),
+        ApiKey::ListGroups => answer!(groups::list_groups::handle),
+        ApiKey::DeleteGroups => answer!(groups::delete_groups::handle),
+        ApiKey::PeerHello => answer_broker!(peers::peer_hello::handle),
+        ApiKey::QuorumMessage => answer_broker!(peers::quorum_message::handle),
+        ApiKey::MetadataLog => answer_broker!(peers::metadata_log::handle),
+        ApiKey::BrokerDocument => answer_broker!(peers::broker_document::handle),
+        ApiKey::AlterPartition => answer_broker!(peers::alter_partition::handle),
+        ApiKey::AlterTier => answer_broker!(peers::alter_tier::handle),
+        ApiKey::BrokerHeartbeat => answer_broker!(peers::broker_heartbeat::handle),
+        ApiKey::BrokerRegistration => answer_broker!(peers::broker_registration::handle),
+        ApiKey::AllocateProducerIds => answer_broker!(peers::allocate_producer_ids::handle),
+        ApiKey::Envelope => answer_broker!(peers::envelope::handle),
     })
 }
 
-/// Enqueues the authorized writes, see [`produce::start`]. With `acks=0` there is no response, so a
+/// Enqueues the authorized writes, see [`records::produce::start`]. With `acks=0` there is no response, so a
 /// denial closes the connection.
 fn start_produce(ctx: RequestContext, reply: Reply, mut body: ProduceRequest) -> Answer {
     let verdict = authorize::guard(&ctx, &mut body);
@@ -433,7 +375,7 @@ fn start_produce(ctx: RequestContext, reply: Reply, mut body: ProduceRequest) ->
         };
         return Box::pin(ready(answer));
     }
-    let answer = produce::start(ctx, body);
+    let answer = records::produce::start(ctx, body);
     Box::pin(async move {
         let response = answer.await?;
         match (response, verdict) {
@@ -456,7 +398,7 @@ fn start_fetch(ctx: RequestContext, reply: Reply, mut body: FetchRequest) -> Ans
             return reply.with(FetchResponse::default());
         }
         let may_read = authorize::readable_topics(&ctx, &body);
-        let (response, ranges) = fetch::handle(&ctx, body, &may_read).await;
+        let (response, ranges) = records::fetch::handle(&ctx, body, &may_read).await;
         throttle::after_fetch(&ctx, &ranges);
         reply.with_ranges(response, ranges)
     })
@@ -465,7 +407,7 @@ fn start_fetch(ctx: RequestContext, reply: Reply, mut body: FetchRequest) -> Ans
 /// Starts a share fetch. Its handler checks the ACLs and the quota.
 fn start_share_fetch(ctx: RequestContext, reply: Reply, body: ShareFetchRequest) -> Answer {
     Box::pin(async move {
-        let (response, ranges) = share_fetch::handle(&ctx, body).await;
+        let (response, ranges) = share::share_fetch::handle(&ctx, body).await;
         reply.with_ranges(response, ranges)
     })
 }

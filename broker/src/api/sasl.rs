@@ -34,8 +34,10 @@ use tokio::time::sleep;
 
 use super::{
     EncodedResponse, Outcome,
-    context::{Principal, RequestContext},
-    sasl_session::{SaslRules, SaslSession},
+    context::{
+        Principal, RequestContext,
+        sasl_session::{SaslRules, SaslSession},
+    },
 };
 
 /// The shortest session. A token within the clock skew has no time left, and 0 means "no end".

@@ -1,7 +1,8 @@
 //! Admits a client to a listener: the TLS handshake, and the principal of its certificate. A SASL
 //! login comes later, with requests: see `api/sasl.rs`.
 //!
-//! Certificates are read again when their files change, see [`certificates`](crate::authentication::certificates).
+//! Certificates are read again when their files change, see
+//! [`certificates`](crate::authentication::certificates).
 
 use std::{io, net::IpAddr, sync::Arc};
 
@@ -17,8 +18,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::transport::Transport;
 use crate::{
-    api::{
-        context::Principal,
+    api::context::{
+        Principal,
         sasl_session::{SaslRules, SaslSession},
     },
     authentication::{

@@ -37,7 +37,10 @@ use tokio::{
 };
 
 use crate::{
-    api::{self, authorizer::Authorizer, context::Services},
+    api::{
+        self,
+        context::{Services, authorizer::Authorizer},
+    },
     coordinator::{
         Coordinator, internal_topic, share_state::ShareStates, transaction::Transactions,
     },

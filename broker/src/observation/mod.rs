@@ -41,7 +41,7 @@ use tokio::{runtime::Handle, sync::watch};
 
 use self::{gauges::Gauges, traffic::TrafficMetrics};
 use crate::{
-    api::{context::Services, remote_ends},
+    api::{context::Services, records::remote_ends},
     coordinator::lag::PartitionLag,
     liveness::heartbeats::Heartbeats,
     metadata::voters::InitialVoters,

@@ -20,7 +20,7 @@ use tokio::{
 
 use super::ANSWER_TIME_MAX;
 use crate::{
-    api::{context::Services, describe_transactions::describe},
+    api::{context::Services, transactions::describe_transactions::describe},
     coordinator::transaction::markers::Lane,
     telemetry::status::HeldBackPartition,
 };

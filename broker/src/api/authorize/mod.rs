@@ -19,6 +19,7 @@
 //! **Invariant:** every request on a client listener is checked, even a request from a broker. Only
 //! brokers on the controller listener are exempt, after they have passed the ClusterAction check.
 
+pub(super) mod authorized_operations;
 mod cluster;
 mod configs;
 mod consumer_groups;
@@ -42,7 +43,7 @@ use odradek_protocol::{
 };
 use uuid::Uuid;
 
-use super::{authorized_operations, context::RequestContext};
+use super::context::RequestContext;
 pub(super) use consumer_groups::visible_topics;
 pub(super) use fetch::readable_topics;
 pub(super) use queues::ShareRights;

@@ -35,7 +35,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use uuid::Uuid;
 
 use crate::{
-    api::fetch::{FetchParts, answer},
+    api::records::fetch::{FetchParts, answer},
     disk::DiskPool,
     fetch::{SessionCache, nearest::Nearest, reading::Reader},
     machine::random::Random,

@@ -10,7 +10,7 @@ use tokio::time::timeout;
 
 use super::{SOON, cluster::Cluster};
 use crate::{
-    api::fetch::{FetchParts, answer},
+    api::records::fetch::{FetchParts, answer},
     disk::DiskPool,
     fetch::{SessionCache, nearest::Nearest, reading::Reader},
     machine::{random::Random, threads::Threads},

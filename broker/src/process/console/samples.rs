@@ -12,7 +12,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use crate::api::{context::Services, remote_ends};
+use crate::api::{context::Services, records::remote_ends};
 
 const INTERVAL_MS: i64 = 10_000;
 

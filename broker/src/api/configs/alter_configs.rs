@@ -1,0 +1,230 @@
+//! AlterConfigs: replaces the whole configuration of topics, groups or this broker.
+
+use std::{slice, sync::Arc, time::Duration};
+
+use odradek_config::{Config, dynamic::is_of_listeners, group, schema::Schema};
+use odradek_metadata::{
+    ConfigResource, ConfigsImage, MetadataImage, ResourceKind,
+    decide::{
+        Refusal,
+        alter_configs::{Alteration, Changes, alter_configs},
+    },
+};
+use odradek_protocol::{
+    ErrorCode,
+    messages::alter_configs::{
+        AlterConfigsRequest, AlterConfigsResource, AlterConfigsResourceResponse,
+        AlterConfigsResponse,
+    },
+};
+
+use super::config_resource;
+use crate::{
+    api::{context::RequestContext, error_code, topic_log},
+    diagnostics::error_chain::ErrorChain,
+};
+
+/// How long the response waits for the change to take effect on this broker. A timeout does not
+/// undo the change.
+const IN_FORCE_MAX: Duration = Duration::from_secs(10);
+
+/// Changes each resource independently, or only validates the changes.
+pub(in crate::api) async fn handle(
+    ctx: &RequestContext,
+    request: AlterConfigsRequest,
+) -> AlterConfigsResponse {
+    let (mut named, mut asked) = (Vec::new(), Vec::new());
+    for resource in request.resources {
+        named.push((resource.resource_type, resource.resource_name.clone()));
+        asked.push(read(ctx, resource));
+    }
+    let outcomes = alter(ctx, asked, request.validate_only).await;
+    let responses = named.into_iter().zip(outcomes).map(
+        |((resource_type, resource_name), (error_code, error_message))| {
+            AlterConfigsResourceResponse {
+                error_code,
+                error_message,
+                resource_type,
+                resource_name,
+            }
+        },
+    );
+    AlterConfigsResponse {
+        responses: responses.collect(),
+        ..Default::default()
+    }
+}
+
+/// One resource of a request, and its changes.
+pub(in crate::api) type Asked = (Result<ConfigResource, Refusal>, Changes);
+
+/// Reads one resource of a request.
+pub(in crate::api) fn read(ctx: &RequestContext, resource: AlterConfigsResource) -> Asked {
+    let configs = resource.configs.into_iter().map(|it| (it.name, it.value));
+    let target = resolve(ctx, resource.resource_type, &resource.resource_name);
+    (target, Changes::Replace(configs.collect()))
+}
+
+/// Refuses listeners that do not fit the configuration file of this broker, and certificates that
+/// it cannot read. Refuses the listeners of other brokers, unless a broker passed the request on.
+/// The controller checks everything else.
+pub(in crate::api) async fn check_listeners(
+    ctx: &RequestContext,
+    alteration: &Alteration,
+) -> Result<(), Refusal> {
+    let (config, before) = (&ctx.services.config, ctx.services.metadata.image());
+    if alteration.resource != ConfigResource::broker(config.node_id) {
+        let is_checked = ctx.connection.is_forwarded || ctx.connection.is_privileged(config);
+        if is_checked || !changes_listeners(alteration, &before.configs) {
+            return Ok(());
+        }
+        let id = &alteration.resource.name;
+        let message = format!("Only broker {id} can check its listeners. Send the request to it.");
+        return Err(Refusal::new(ErrorCode::InvalidRequest, message));
+    }
+    let after = altered(&before, alteration);
+    if config.listener_values(&after.configs) == config.listener_values(&before.configs) {
+        return Ok(());
+    }
+    let config = Arc::clone(config);
+    let check = move || check_files(&config, &before.configs, &after.configs);
+    let checked = ctx.services.disk.run(check).await;
+    let checked = checked.unwrap_or_else(|lost| Err(lost.to_string()));
+    checked.map_err(|problem| Refusal::new(ErrorCode::InvalidRequest, problem))
+}
+
+/// Refuses values of a group that are outside the bounds in this broker's configuration.
+fn check_group(ctx: &RequestContext, alteration: &Alteration) -> Result<(), Refusal> {
+    let image = ctx.services.metadata.image();
+    let before = image.configs.of(&alteration.resource);
+    let after = altered(&image, alteration).configs.of(&alteration.resource);
+    group::keys::check_change(&ctx.services.config.settings, &before, &after)
+        .map_err(|error| Refusal::new(ErrorCode::InvalidConfig, error.to_string()))
+}
+
+/// The metadata after a change. It is unchanged if the controller will refuse the change.
+fn altered(before: &MetadataImage, alteration: &Alteration) -> MetadataImage {
+    let mut after = before.clone();
+    let decided = alter_configs(before, slice::from_ref(alteration), &Schema);
+    for record in decided.into_iter().flatten().flatten() {
+        after
+            .apply(record, before.applied_index)
+            .expect("the record was decided for this image");
+    }
+    after
+}
+
+/// Whether a listener key of one broker is set or removed.
+fn changes_listeners(alteration: &Alteration, stored: &ConfigsImage) -> bool {
+    let resource = &alteration.resource;
+    if resource.kind != ResourceKind::Broker || resource.name.is_empty() {
+        return false;
+    }
+    match &alteration.changes {
+        Changes::Each(operations) => operations.iter().any(|(key, _)| is_of_listeners(key)),
+        Changes::Replace(configs) => {
+            configs.iter().any(|(key, _)| is_of_listeners(key))
+                || stored.of(resource).keys().any(|key| is_of_listeners(key))
+        }
+    }
+}
+
+/// Checks the new listeners, and reads the certificates of each listener whose config keys change.
+/// Blocks the thread.
+fn check_files(file: &Config, before: &ConfigsImage, after: &ConfigsImage) -> Result<(), String> {
+    let old = file.overlaid(before);
+    let new = file.with_listeners(after).map_err(|it| it.to_string())?;
+    file.check_own_login(&old, &new)
+        .map_err(|it| it.to_string())?;
+    for name in new.listeners.open.iter().map(|it| &it.name) {
+        if let Some(tls) = &new.security[name].tls
+            && !new.settings.is_same_for_listener(&old.settings, name)
+            && let Err(error) = tls.settings.server(tls.client_auth)
+        {
+            return Err(format!("for the listener {name}: {}", ErrorChain(&error)));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the resource with this type and name, if this broker can configure it.
+pub(in crate::api) fn resolve(
+    ctx: &RequestContext,
+    resource_type: i8,
+    name: &str,
+) -> Result<ConfigResource, Refusal> {
+    let image = ctx.services.metadata.image();
+    // Accept any known broker id: that broker may have forwarded the request to this controller.
+    let is_known = |id| image.brokers.contains_key(&id);
+    config_resource::resolve(ctx.services.config.node_id, is_known, resource_type, name)
+}
+
+/// Returns the topic's name and a description of the change. `None` if the resource is not a topic.
+fn topic_change(alteration: &Alteration) -> Option<(Arc<str>, String)> {
+    let resource = &alteration.resource;
+    let change = match &alteration.changes {
+        Changes::Replace(configs) if configs.is_empty() => "all keys removed".to_owned(),
+        Changes::Replace(configs) => join(configs.iter().map(|(key, _)| key)),
+        Changes::Each(operations) => join(operations.iter().map(|(key, _)| key)),
+    };
+    (resource.kind == ResourceKind::Topic).then(|| (Arc::clone(&resource.name), change))
+}
+
+fn join<'a>(keys: impl Iterator<Item = &'a String>) -> String {
+    keys.map(String::as_str).collect::<Vec<_>>().join(", ")
+}
+
+/// Applies the changes. Returns an error code for each resource, in order, with a message if it
+/// failed.
+pub(in crate::api) async fn alter(
+    ctx: &RequestContext,
+    asked: Vec<Asked>,
+    validate_only: bool,
+) -> Vec<(ErrorCode, Option<String>)> {
+    let (mut outcomes, mut alterations) = (Vec::new(), Vec::new());
+    for (resource, changes) in asked {
+        outcomes.push(match resource {
+            Ok(resource) => {
+                let alteration = Alteration { resource, changes };
+                let checked = match alteration.resource.kind {
+                    ResourceKind::Topic => Ok(()),
+                    ResourceKind::Broker => check_listeners(ctx, &alteration).await,
+                    ResourceKind::Group => check_group(ctx, &alteration),
+                };
+                checked.map(|()| alterations.push(alteration))
+            }
+            Err(refusal) => Err(refusal),
+        });
+    }
+    let topics: Vec<_> = alterations.iter().map(topic_change).collect();
+    let metadata = &ctx.services.metadata;
+    let before = metadata.image();
+    let decided = match metadata
+        .alter_configs(alterations, validate_only, IN_FORCE_MAX)
+        .await
+    {
+        Ok(decided) => decided,
+        Err(error) => vec![Err(error_code::of_change(&error)); topics.len()],
+    };
+    for (topic, outcome) in topics.iter().zip(&decided).filter(|_| !validate_only) {
+        if let (Some((topic, change)), Ok(())) = (topic, outcome) {
+            let what = format_args!("configuration changed: {change}");
+            topic_log::log_by_name(ctx, topic, what);
+            let old = before.configs.of_topic(topic);
+            let new = metadata.image().configs.of_topic(topic);
+            let set = new
+                .iter()
+                .filter(|&(key, value)| old.get(key) != Some(value));
+            topic_log::warn_of_ignored(topic, set.map(|(key, value)| (&**key, &**value)));
+        }
+    }
+    let mut decided = decided.into_iter();
+    outcomes
+        .into_iter()
+        .map(|outcome| outcome.and_then(|()| decided.next().unwrap_or(Ok(()))))
+        .map(|outcome| match outcome {
+            Ok(()) => (ErrorCode::None, None),
+            Err(refusal) => (refusal.code, Some(refusal.message)),
+        })
+        .collect()
+}

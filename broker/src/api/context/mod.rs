@@ -1,0 +1,265 @@
+//! The context of a request handler: the broker's services and the client's connection.
+//!
+//! **Invariant:** handlers reach the rest of the broker through [`Services`] and nothing else;
+//! there are no globals.
+//!
+//! - [`authorizer`]: the ACLs with this broker's defaults; [`sasl_session`]: the state of a login.
+//! - [`turns`], [`sequence_gaps`]: keep the produce requests of a connection in order.
+
+pub(crate) mod authorizer;
+pub(crate) mod sasl_session;
+pub(super) mod sequence_gaps;
+pub(super) mod turns;
+
+use std::{
+    fmt,
+    net::SocketAddr,
+    sync::{Arc, LazyLock, OnceLock, atomic::AtomicBool},
+};
+
+use odradek_config::Config;
+use odradek_protocol::messages::broker_document::{BrokerDocumentRequest, BrokerDocumentResponse};
+use parking_lot::Mutex;
+use tokio::{
+    sync::{Notify, mpsc, oneshot},
+    time::Instant,
+};
+use uuid::Uuid;
+
+use crate::{
+    coordinator::{
+        Coordinator, share_offsets::ShareOffsets, share_state::ShareStates,
+        transaction::Transactions,
+    },
+    disk::DiskPool,
+    fetch::SessionCache,
+    liveness::observer::{LifeLine, Observer},
+    machine::{clock::Clock, random::Random},
+    metadata::MetadataHandle,
+    peer::{
+        active_controller::ActiveController,
+        identity::PeerIdentity,
+        inbound::{Inbound, InboundConnections},
+    },
+    quota::{Meter, Mute, Quotas},
+    replica::Replicas,
+    share::{Queues, session::SessionOwner},
+    telemetry::{
+        log_limiter::{KeyedLogLimiter, LogLimiter},
+        metrics::Metrics,
+        traffic::{ClientKey, Traffic},
+    },
+    tier::Tier,
+};
+use authorizer::Authorizer;
+use sasl_session::SaslSession;
+use sequence_gaps::SequenceGaps;
+use turns::Turns;
+
+/// A request for a document, and the place for its answer.
+pub(crate) type DocumentOrder = (
+    BrokerDocumentRequest,
+    oneshot::Sender<BrokerDocumentResponse>,
+);
+
+/// The parts of the broker that handlers use. One per broker, shared by all connections.
+#[derive(Debug)]
+pub(crate) struct Services {
+    /// The configuration as it was at startup.
+    pub(crate) config: Arc<Config>,
+    /// The partition replicas on this broker.
+    pub(crate) replicas: Arc<Replicas>,
+    /// The identity that this broker sends to other brokers.
+    pub(crate) identity: PeerIdentity,
+    /// Tracks whether the other brokers are alive, while this broker is the active controller.
+    pub(crate) observer: Arc<Observer>,
+    /// The connections from other brokers.
+    pub(crate) inbound: InboundConnections,
+    /// Forwards client requests to the active controller.
+    pub(crate) forwarding: ActiveController,
+    /// The cluster's metadata, and ways to change it.
+    pub(crate) metadata: MetadataHandle,
+    /// The records in the bucket.
+    pub(crate) tier: Arc<Tier>,
+    /// Consumer groups.
+    pub(crate) coordinator: Arc<Coordinator>,
+    /// Transactions.
+    pub(crate) transactions: Arc<Transactions>,
+    /// The stored progress of share groups.
+    pub(crate) share_states: Arc<ShareStates>,
+    /// Delivers records to share groups.
+    pub(crate) queues: Queues,
+    /// Takes the requests of other brokers for documents. Unset until this broker is ready.
+    pub(crate) documents: OnceLock<mpsc::Sender<DocumentOrder>>,
+    /// Incremental fetch sessions.
+    pub(crate) fetch_sessions: SessionCache,
+    /// Checks ACLs. `None` if authorization is disabled.
+    pub(crate) authorizer: Option<Authorizer>,
+    /// The clients' quota usage.
+    pub(crate) quotas: Arc<Quotas>,
+    /// Limits the rate of log lines about failed logins.
+    pub(crate) failed_logins: LogLimiter,
+    /// Limits the rate of log lines about refused transactional ids.
+    pub(crate) refused_transactions: KeyedLogLimiter,
+    /// Limits the rate of log lines about brokers that do not belong to this cluster.
+    pub(crate) refused_peers: LogLimiter,
+    /// The thread pool for blocking disk access.
+    pub(crate) disk: Arc<DiskPool>,
+    /// The broker's metrics.
+    pub(crate) metrics: Arc<Metrics>,
+    /// The wall clock.
+    pub(crate) clock: Clock,
+    /// The random source for new ids.
+    pub(crate) random: Random,
+}
+
+impl Services {
+    /// The start offsets of share groups.
+    pub(crate) fn share_offsets(&self) -> ShareOffsets<'_> {
+        ShareOffsets {
+            groups: &self.coordinator,
+            states: &self.share_states,
+        }
+    }
+}
+
+/// The context of one request, passed to its handler.
+#[derive(Debug, Clone)]
+pub(crate) struct RequestContext {
+    pub(crate) services: Arc<Services>,
+    /// The connection that sent the request.
+    pub(crate) connection: Arc<ConnectionInfo>,
+    /// The request's version; inside the range that the broker advertises.
+    pub(crate) api_version: i16,
+    /// The client id from the request header, if any.
+    pub(crate) client_id: Option<String>,
+    /// Ids for new topics, chosen by the broker that may retry the request. See
+    /// [`odradek_protocol::messages::envelope::EnvelopeRequest::topic_ids`].
+    pub(crate) topic_ids: Vec<Uuid>,
+    /// The quotas of the client, if it has any.
+    pub(crate) meter: Option<Arc<Meter>>,
+}
+
+impl RequestContext {
+    /// The counters of the broker and of the client. A connection keeps the client id with which it
+    /// first produced or fetched.
+    pub(super) fn traffic(&self) -> [&Traffic; 2] {
+        let (metrics, connection) = (&self.services.metrics, &self.connection);
+        let client = connection.traffic.get_or_init(|| {
+            let client_id = self.client_id.as_deref().unwrap_or_default();
+            let key = ClientKey::new(connection.principal().name(), client_id);
+            metrics.clients.counters(key)
+        });
+        [&metrics.traffic, client]
+    }
+}
+
+/// The state that all requests of one connection share.
+#[derive(Debug)]
+pub(crate) struct ConnectionInfo {
+    /// Unique among the connections of this process, in the order of acceptance.
+    pub(crate) id: u64,
+    pub(crate) peer: SocketAddr,
+    /// The name of the listener that accepted the connection, as in `listeners`. It decides which
+    /// advertised address the client gets.
+    pub(crate) listener: Arc<str>,
+    /// The client's principal, once it is authenticated.
+    pub(super) principal: OnceLock<Principal>,
+    /// The client's login, if the listener demands one.
+    pub(crate) sasl: Option<SaslSession>,
+    /// The broker at the other end, once it has introduced itself (PeerHello).
+    pub(crate) broker: OnceLock<PeerIdentity>,
+    /// Whether another broker received the request and passed it on in an envelope.
+    pub(super) is_forwarded: bool,
+    /// Set if the peer is a broker that sends its heartbeats on this connection.
+    pub(crate) life_line: OnceLock<LifeLine>,
+    /// Set together with `broker`.
+    pub(super) inbound: OnceLock<Inbound>,
+    /// Keeps the connection's transactional Produce requests in order.
+    pub(crate) transactional_produces: Turns,
+    /// The connection's batches that are in flight, or that were refused and will be retried.
+    pub(super) sequence_gaps: SequenceGaps,
+    /// Whether a request is queued behind the requests in flight. Only the connection writes this
+    /// flag.
+    pub(crate) has_waiting_request: AtomicBool,
+    /// Ends the wait of the connection's fetch, because other requests need its memory.
+    pub(crate) end_poll: Notify,
+    /// How long the client has to wait because of a quota.
+    pub(crate) mute: Arc<Mute>,
+    /// When the throttle time of the last fetch under a quota ends.
+    pub(super) fetch_paid_at: Mutex<Option<Instant>>,
+    /// See [`RequestContext::traffic`].
+    traffic: OnceLock<Arc<Traffic>>,
+    /// Ends the share sessions that this connection has opened, when the connection ends.
+    pub(super) share_sessions: OnceLock<SessionOwner>,
+}
+
+impl ConnectionInfo {
+    /// Creates the state of a new connection. `principal` comes from the client's certificate.
+    pub(crate) fn new(
+        id: u64,
+        peer: SocketAddr,
+        listener: Arc<str>,
+        principal: Option<Principal>,
+        sasl: Option<SaslSession>,
+    ) -> Self {
+        Self {
+            id,
+            peer,
+            listener,
+            principal: principal.map_or_else(OnceLock::new, OnceLock::from),
+            sasl,
+            broker: OnceLock::new(),
+            is_forwarded: false,
+            life_line: OnceLock::new(),
+            inbound: OnceLock::new(),
+            transactional_produces: Turns::default(),
+            sequence_gaps: SequenceGaps::default(),
+            has_waiting_request: AtomicBool::new(false),
+            end_poll: Notify::new(),
+            mute: Arc::default(),
+            fetch_paid_at: Mutex::new(None),
+            traffic: OnceLock::new(),
+            share_sessions: OnceLock::new(),
+        }
+    }
+
+    /// The client's principal. It is `ANONYMOUS` until the client has authenticated.
+    pub(crate) fn principal(&self) -> &Principal {
+        static ANONYMOUS: LazyLock<Principal> = LazyLock::new(|| Principal::user("ANONYMOUS"));
+        self.principal.get().unwrap_or(&ANONYMOUS)
+    }
+
+    /// Whether the peer is a broker on the listener of the controllers. Such a peer may write the
+    /// metadata log, and act in the name of any user.
+    pub(super) fn is_privileged(&self, config: &Config) -> bool {
+        self.broker.get().is_some() && !config.listeners.is_for_clients(&self.listener)
+    }
+
+    /// Whether the client has authenticated.
+    pub(crate) fn is_known(&self) -> bool {
+        self.principal.get().is_some()
+    }
+}
+
+/// A client's identity in ACLs. Its principal type is always Kafka's `User`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Principal(Arc<str>);
+
+impl Principal {
+    /// The principal `User:<name>`.
+    pub(crate) fn user(name: impl Into<Arc<str>>) -> Self {
+        Self(name.into())
+    }
+
+    /// The name without the `User:` prefix.
+    pub(crate) fn name(&self) -> &str {
+        &self.0
+    }
+}
+
+impl fmt::Display for Principal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "User:{}", self.0)
+    }
+}

@@ -1,0 +1,17 @@
+//! AlterTier: a partition leader on another broker reports the records that are in the bucket.
+
+use odradek_protocol::messages::alter_tier::{AlterTierRequest, AlterTierResponse};
+
+use crate::api::{context::RequestContext, error_code};
+
+/// Changes the pointers, if this broker is the active controller.
+pub(in crate::api) async fn handle(
+    ctx: &RequestContext,
+    request: AlterTierRequest,
+) -> AlterTierResponse {
+    let altered = ctx.services.metadata.alter_tier(request).await;
+    altered.unwrap_or_else(|error| AlterTierResponse {
+        error_code: error_code::of_change(&error).code,
+        ..Default::default()
+    })
+}

@@ -1,0 +1,67 @@
+//! BrokerRegistration: a broker that has started wants to join the cluster.
+
+use odradek_metadata::{
+    decide::registration::{Predecessor, Registration},
+    records::{BrokerEndpoint, BrokerFeature, RegisterBrokerRecord},
+};
+use odradek_protocol::{
+    BrokerId, ErrorCode,
+    messages::broker_registration::{BrokerRegistrationRequest, BrokerRegistrationResponse},
+};
+
+use crate::api::{context::RequestContext, error_code};
+
+/// Records the registration, if this broker is the active controller.
+pub(in crate::api) async fn handle(
+    ctx: &RequestContext,
+    request: BrokerRegistrationRequest,
+) -> BrokerRegistrationResponse {
+    let endpoints = request
+        .listeners
+        .into_iter()
+        .map(|listener| BrokerEndpoint {
+            listener: listener.name,
+            host: listener.host,
+            port: listener.port,
+            security_protocol: listener.security_protocol,
+        });
+    let features = request.features.into_iter().map(|feature| BrokerFeature {
+        name: feature.name,
+        min_level: feature.min_supported_version,
+        max_level: feature.max_supported_version,
+    });
+    let id = BrokerId(request.broker_id);
+    let registration = Registration {
+        cluster_id: request.cluster_id,
+        broker: RegisterBrokerRecord {
+            broker_id: id.0,
+            incarnation_id: request.incarnation_id,
+            endpoints: endpoints.collect(),
+            directories: request.log_dirs,
+            rack: request.rack,
+            features: features.collect(),
+            ..Default::default()
+        },
+        previous_broker_epoch: u64::try_from(request.previous_broker_epoch).ok(),
+        predecessor: Predecessor::Disconnected,
+    };
+    if let Err(error) = ctx.services.observer.register(registration).await {
+        let refusal = error_code::of_change(&error);
+        if refusal.code != ErrorCode::NotController
+            && let Some(left_out) = ctx.services.refused_peers.permit()
+        {
+            let (peer, reason) = (&ctx.connection.peer, &refusal.message);
+            tracing::warn!(broker = %id, %peer, "refused to register a broker: {reason}{left_out}");
+        }
+        return BrokerRegistrationResponse {
+            error_code: refusal.code,
+            ..Default::default()
+        };
+    }
+    let image = ctx.services.metadata.image();
+    let epoch = image.brokers.get(&id).map(|broker| broker.broker_epoch);
+    BrokerRegistrationResponse {
+        broker_epoch: epoch.map_or(-1, u64::cast_signed),
+        ..Default::default()
+    }
+}

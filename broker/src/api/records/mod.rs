@@ -1,0 +1,16 @@
+//! The records of partitions: writing, reading, and their offsets.
+//!
+//! Beside the handlers:
+//! - [`transactional_produce`]: asks the coordinator before a batch begins a transaction.
+//! - [`leader_hint`]: names the current leader in an error response.
+//! - [`remote_ends`]: asks leaders for their high watermarks, for the lag of groups.
+
+pub(super) mod delete_records;
+pub(super) mod describe_producers;
+pub(super) mod fetch;
+pub(super) mod leader_hint;
+pub(super) mod list_offsets;
+pub(super) mod offset_for_leader_epoch;
+pub(super) mod produce;
+pub(crate) mod remote_ends;
+pub(super) mod transactional_produce;

@@ -1,0 +1,211 @@
+//! ShareFetch: updates the session, stores its acknowledgements, and then acquires records. The
+//! response has file ranges, like that of Fetch.
+//!
+//! Records are acquired last, so that no lock is held while the acknowledgements are stored.
+
+use std::{sync::Arc, time::Duration};
+
+use odradek_coordinator::share_partition::acquire::Room;
+use odradek_protocol::{
+    Records,
+    messages::share_fetch::{
+        PartitionData, ShareFetchRequest, ShareFetchResponse, ShareFetchableTopicResponse,
+    },
+};
+use odradek_storage::read::LogSlice;
+use tokio::time::{Instant, sleep_until};
+
+use super::share_request::{Acknowledgements, Caller, describe, leader};
+use crate::{
+    api::{context::RequestContext, records::leader_hint::LeaderHints, throttle},
+    coordinator::share_state::{SharePartitionId, wire::by_topic},
+    share::{
+        error::ShareError,
+        requests::{Results, Wanted},
+        seat::Delivery,
+        session::{CLOSE, Member, OPEN, Session},
+    },
+};
+
+/// The values of `share_acquire_mode` (KIP-1206).
+const WHOLE_BATCHES: i8 = 0;
+const EXACT: i8 = 1;
+
+/// The longest pause before a session is refused. Clients ask again at once.
+const REFUSAL_PAUSE_MAX: Duration = Duration::from_millis(500);
+
+/// The slices fill the gaps of the response, in order.
+type Answer = (ShareFetchResponse, Vec<LogSlice>);
+
+/// The response has the partitions of the request, and those with records or an error.
+pub(in crate::api) async fn handle(ctx: &RequestContext, request: ShareFetchRequest) -> Answer {
+    let wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
+    let began = Instant::now();
+    let error = match serve(ctx, request, began + wait).await {
+        Ok(answer) => return answer,
+        Err(error) => error,
+    };
+    if error == ShareError::SessionLimit {
+        sleep_until(began + wait.min(REFUSAL_PAUSE_MAX)).await;
+    }
+    let (error_code, error_message) = describe(Some(error));
+    (
+        ShareFetchResponse {
+            error_code,
+            error_message,
+            ..Default::default()
+        },
+        Vec::new(),
+    )
+}
+
+async fn serve(
+    ctx: &RequestContext,
+    mut request: ShareFetchRequest,
+    deadline: Instant,
+) -> Result<Answer, ShareError> {
+    let caller = Caller::admit(ctx, request.group_id.take(), request.member_id.take())?;
+    let mut asked = Acknowledgements::new();
+    for topic in std::mem::take(&mut request.topics) {
+        for it in topic.partitions {
+            let id = SharePartitionId {
+                topic_id: topic.topic_id,
+                partition: it.partition_index,
+            };
+            asked
+                .entry(id)
+                .or_default()
+                .extend(it.acknowledgement_batches);
+        }
+    }
+    check(&request, &asked).map_err(ShareError::Malformed)?;
+    let session = session(ctx, &caller.member, &request, &asked)?;
+    let (wanted, is_renewal) = (wanted(ctx, &request, deadline), request.is_renew_ack);
+    // Free the request now: it may be large, and the wait may be long.
+    drop(request);
+    let acknowledged = caller.acknowledge(&session, asked, is_renewal).await;
+    let Some(wanted) = wanted else {
+        return Ok(respond(ctx, &caller, acknowledged, Results::new()));
+    };
+    let (services, may_read) = (&ctx.services, |id| caller.rights.check(id));
+    let fetched = services.queues.fetch(&session, wanted, may_read).await;
+    let (response, slices) = respond(ctx, &caller, acknowledged, fetched);
+    throttle::after_fetch(ctx, &slices);
+    let bytes = slices.iter().map(|it| u64::from(it.len)).sum();
+    for traffic in ctx.traffic() {
+        traffic.count_fetched(bytes);
+    }
+    Ok((response, slices))
+}
+
+fn check(request: &ShareFetchRequest, asked: &Acknowledgements) -> Result<(), &'static str> {
+    let limits = [
+        request.max_wait_ms,
+        request.min_bytes,
+        request.max_bytes,
+        request.max_records,
+    ];
+    if request.is_renew_ack && limits != [0; 4] {
+        Err("a fetch that renews locks must not ask for records")
+    } else if ![WHOLE_BATCHES, EXACT].contains(&request.share_acquire_mode) {
+        Err("the acquire mode is unknown")
+    } else if request.share_session_epoch == OPEN && asked.values().any(|it| !it.is_empty()) {
+        Err("the first request of a session cannot acknowledge records")
+    } else {
+        Ok(())
+    }
+}
+
+fn session(
+    ctx: &RequestContext,
+    member: &Member,
+    request: &ShareFetchRequest,
+    asked: &Acknowledgements,
+) -> Result<Arc<Session>, ShareError> {
+    let (sessions, connection) = (&ctx.services.queues.sessions, &ctx.connection);
+    let owner = connection
+        .share_sessions
+        .get_or_init(|| sessions.owner(connection.id));
+    let session = match request.share_session_epoch {
+        OPEN => sessions.open(member, owner)?,
+        epoch => sessions.resume(member, epoch)?,
+    };
+    let forgotten = request.forgotten_topics_data.iter().flat_map(|topic| {
+        let id = |&partition| SharePartitionId {
+            topic_id: topic.topic_id,
+            partition,
+        };
+        topic.partitions.iter().map(id)
+    });
+    let updated = session.update(asked.keys().copied(), forgotten);
+    updated.inspect_err(|_| drop(sessions.resume(member, CLOSE)))?;
+    Ok(session)
+}
+
+/// `None` if the client wants no records, or its quota allows none.
+fn wanted(ctx: &RequestContext, request: &ShareFetchRequest, deadline: Instant) -> Option<Wanted> {
+    let mut bytes = request
+        .max_bytes
+        .min(ctx.services.config.fetch.response_bytes_max);
+    if request.max_records <= 0 || !throttle::may_fetch(ctx, &mut bytes) {
+        return None;
+    }
+    let room = Room {
+        records: request.max_records.into(),
+        bytes: u32::try_from(bytes).unwrap_or(0),
+        is_exact: request.share_acquire_mode == EXACT,
+        is_unused: true,
+    };
+    let bytes_min = u32::try_from(request.min_bytes)
+        .unwrap_or(0)
+        .min(room.bytes);
+    Some(Wanted {
+        room,
+        bytes_min,
+        deadline,
+    })
+}
+
+fn respond(
+    ctx: &RequestContext,
+    caller: &Caller<'_>,
+    mut acknowledged: Results<()>,
+    mut fetched: Results<Delivery>,
+) -> Answer {
+    for id in fetched.keys() {
+        acknowledged.entry(*id).or_insert(Ok(()));
+    }
+    let (mut hints, mut all_slices) = (LeaderHints::new(ctx), Vec::new());
+    let topics = by_topic(acknowledged, |id, acknowledged| {
+        let fetched = fetched.remove(&id).transpose();
+        let (error_code, error_message) = describe(fetched.as_ref().err().copied());
+        let (acknowledge_error_code, acknowledge_error_message) = describe(acknowledged.err());
+        let Delivery { acquired, slices } = fetched.ok().flatten().unwrap_or_default();
+        let records = match slices.iter().map(|it| it.len).sum() {
+            0 => Records::Empty,
+            bytes => Records::Gap(bytes),
+        };
+        all_slices.extend(slices);
+        PartitionData {
+            partition_index: id.partition,
+            error_code,
+            error_message,
+            acknowledge_error_code,
+            acknowledge_error_message,
+            current_leader: leader(&mut hints, id, &[error_code, acknowledge_error_code]),
+            records,
+            acquired_records: acquired,
+        }
+    });
+    let topics = topics.map(|(topic_id, partitions)| ShareFetchableTopicResponse {
+        topic_id,
+        partitions,
+    });
+    let response = ShareFetchResponse {
+        acquisition_lock_timeout_ms: caller.lock_ms(),
+        responses: topics.collect(),
+        node_endpoints: hints.into_endpoints(),
+        ..Default::default()
+    };
+    (response, all_slices)
+}

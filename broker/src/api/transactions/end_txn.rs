@@ -1,0 +1,50 @@
+//! EndTxn: commits or aborts a transaction. The response is sent when the decision is final. The
+//! partitions get their transaction markers a little later.
+
+use odradek_coordinator::transaction::{ProducerIdentity, TransactionVersion};
+use odradek_protocol::{
+    messages::end_txn::{EndTxnRequest, EndTxnResponse},
+    records::control::Outcome,
+};
+
+use crate::api::{
+    context::RequestContext,
+    error_code::{self, FencedFrom},
+};
+
+/// From this version on, each transaction has its own epoch, and the response has the next epoch
+/// (KIP-890).
+const EPOCHS_FROM: i16 = 5;
+
+/// Ends a transaction.
+pub(in crate::api) async fn handle(ctx: &RequestContext, request: EndTxnRequest) -> EndTxnResponse {
+    let producer = ProducerIdentity {
+        id: request.producer_id,
+        epoch: request.producer_epoch,
+    };
+    let outcome = if request.committed {
+        Outcome::Commit
+    } else {
+        Outcome::Abort
+    };
+    let version = if EPOCHS_FROM <= ctx.api_version {
+        TransactionVersion::Newer
+    } else {
+        TransactionVersion::Older
+    };
+    let transactions = &ctx.services.transactions;
+    let ended = transactions
+        .end(&request.transactional_id, producer, outcome, version)
+        .await;
+    match ended {
+        Ok(next) => EndTxnResponse {
+            producer_id: next.id,
+            producer_epoch: next.epoch,
+            ..Default::default()
+        },
+        Err(_) => EndTxnResponse {
+            error_code: error_code::of_transaction_in(ctx.api_version, FencedFrom(2), &ended),
+            ..Default::default()
+        },
+    }
+}

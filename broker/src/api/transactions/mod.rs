@@ -1,0 +1,14 @@
+//! Producer ids and transactions.
+//!
+//! Beside the handlers:
+//! - [`transaction_partitions`]: checks that partitions belong to a transaction.
+
+pub(super) mod add_offsets_to_txn;
+pub(super) mod add_partitions_to_txn;
+pub(crate) mod describe_transactions;
+pub(super) mod end_txn;
+pub(super) mod init_producer_id;
+pub(super) mod list_transactions;
+pub(super) mod transaction_partitions;
+pub(super) mod txn_offset_commit;
+pub(super) mod write_txn_markers;
