@@ -50,18 +50,21 @@ mod stray_tests;
 #[allow(clippy::unwrap_used)]
 pub(crate) mod test_support;
 
+pub(crate) use odradek_replication::{
+    follower::{FollowerIdentity, FollowerLog},
+    leader::{FollowerRefused, RequiredAcks},
+};
+
 pub(crate) use apply::inventory::Incarnation;
 pub(crate) use catalog::PartitionError;
 pub(crate) use gauges::gauges;
 pub(crate) use log_dirs::Logs;
 pub(crate) use manager::Manager;
-pub(crate) use partition::examination::Fate;
 pub(crate) use partition::{
     Partition,
     append_queue::{AppendError, AppendReply},
-    follower::{FollowerIdentity, FollowerLog},
+    examination::Fate,
     following::{FollowError, LeaderOffsets, Source},
-    leader::{FollowerRefused, RequiredAcks},
     record_deletion::{DeleteBelow, DeleteRecordsError},
     space::SpaceReport,
     tiering::has_backup,
@@ -72,5 +75,5 @@ pub(crate) use replicas::Replicas;
 pub(crate) use replication::endpoints::Endpoints;
 #[cfg(test)]
 pub(crate) use replication::endpoints::{
-    Asking, ControllerEndpoint, Lane, LeaderEndpoint, Route, Unreachable,
+    Asking, ControllerEndpoint, FetcherKind, LeaderEndpoint, Route, Unreachable,
 };

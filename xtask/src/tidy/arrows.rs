@@ -82,8 +82,13 @@ const CRATES: &[(&str, &[&str])] = &[
         &["odradek-config", "odradek-metadata", "odradek-protocol"],
     ),
     (
+        "odradek-replication",
+        &["odradek-metadata", "odradek-protocol"],
+    ),
+    (
         "odradek-broker",
         &[
+            "odradek-replication",
             "odradek-coordinator",
             "odradek-config",
             "odradek-connection",

@@ -40,8 +40,8 @@ use crate::{
     fetch::{SessionCache, nearest::Nearest, reading::Reader},
     machine::random::Random,
     replica::{
-        Asking, ControllerEndpoint, Endpoints, FollowerIdentity, Lane, LeaderEndpoint, Partition,
-        Replicas, Route, Unreachable,
+        Asking, ControllerEndpoint, Endpoints, FetcherKind, FollowerIdentity, LeaderEndpoint,
+        Partition, Replicas, Route, Unreachable,
         test_support::{ProbedDisk, TestBroker, until},
     },
 };
@@ -415,10 +415,10 @@ fn commit(image: &mut Arc<MetadataImage>, records: Vec<Record>) {
 impl LeaderEndpoint for Dialler {
     fn fetch(&self, route: Route, request: FetchRequest) -> Asking<'_, FetchResponse> {
         let connection = Arc::clone(self.connections.lock().entry(route).or_default());
-        let Route { leader, lane, .. } = route;
+        let Route { leader, kind, .. } = route;
         Box::pin(async move {
             let _one_after_the_other = connection.lock().await;
-            if lane == Lane::CatchUp {
+            if kind == FetcherKind::CatchUp {
                 if self.network.drops_catch_up.swap(false, Ordering::Relaxed) {
                     return Err(Unreachable("the connection was dropped".to_owned()));
                 }

@@ -37,6 +37,7 @@ use std::{
 
 use odradek_metadata::{ConfigMap, MetadataImage, TopicImage};
 use odradek_protocol::{BrokerId, TopicPartition};
+use odradek_replication::{follower::OtherReplica, trust::Trust};
 use odradek_storage::{
     config::LogConfig, log_dir::PreviousStop, recovery::Recovery, retention::PendingDeletion,
 };
@@ -51,9 +52,7 @@ use super::{
         append_queue::AppendError,
         assignment::{Assignment, in_bucket},
         copy_limit::{self, Limited},
-        follower::OtherReplica,
         stored::StoredOffsets,
-        trust::Trust,
     },
     replicas::Replicas,
 };

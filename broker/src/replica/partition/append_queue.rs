@@ -11,6 +11,7 @@
 use std::mem;
 
 use odradek_protocol::LeaderEpoch;
+use odradek_replication::leader::NotEnoughReplicas;
 use odradek_storage::{
     append::{AppendRequest, Appended},
     error::AppendError as LogAppendError,
@@ -18,7 +19,7 @@ use odradek_storage::{
 use parking_lot::Mutex;
 use tokio::{sync::oneshot, time::Instant};
 
-use super::{leader::NotEnoughReplicas, space::DiskNearlyFull};
+use super::space::DiskNearlyFull;
 
 /// A group takes no more appends when it has this many record bytes. Other partitions may run after
 /// each group.

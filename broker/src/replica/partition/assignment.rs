@@ -4,10 +4,9 @@ use std::sync::Arc;
 
 use odradek_metadata::{MetadataImage, tier_records::Pointer};
 use odradek_protocol::{BrokerId, LeaderEpoch, PartitionEpoch};
+use odradek_replication::{follower::OtherReplica, trust::Trust};
 use smallvec::SmallVec;
 use uuid::Uuid;
-
-use super::{follower::OtherReplica, trust::Trust};
 
 /// See the module's documentation.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -38,7 +37,7 @@ pub(crate) struct InBucket {
 }
 
 /// The state of a partition in `image`.
-pub(in crate::replica) fn in_bucket(image: &MetadataImage, topic_id: Uuid, index: i32) -> InBucket {
+pub(crate) fn in_bucket(image: &MetadataImage, topic_id: Uuid, index: i32) -> InBucket {
     let restore = image.tier.bucket().and_then(|it| it.restore.as_ref());
     InBucket {
         pointer: image.tier.pointer(topic_id, index).cloned(),

@@ -1,6 +1,6 @@
 //! The high watermark, and the requests that wait until it reaches their records.
 //!
-//! The lock of [`Standing`](super::role::Standing) protects this state. [`leader`](super::leader)
+//! The lock of [`Standing`](super::role::Standing) protects this state. [`leader`](odradek_replication::leader)
 //! computes the high watermark; this module stores it and releases the waiting requests.
 //!
 //! **Invariant:** a waiter is released only when the high watermark reaches its offset in the

@@ -6,13 +6,15 @@
 use std::{sync::Arc, time::Duration};
 
 use odradek_protocol::{BrokerId, LeaderEpoch};
+use odradek_replication::{
+    follower::{FollowerIdentity, FollowerLog},
+    leader::{FollowerRefused, IsrAnswer},
+};
 use tokio::time::Instant;
 
 use super::{
     Partition,
     copy_limit::Limited,
-    follower::{FollowerIdentity, FollowerLog},
-    leader::{FollowerRefused, IsrAnswer},
     role::{IsrProposal, ReplicaCounts},
 };
 

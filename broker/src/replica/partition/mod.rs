@@ -35,10 +35,8 @@ pub(super) mod cleaning;
 pub(super) mod copy_limit;
 mod damage;
 pub(super) mod examination;
-pub(super) mod follower;
 pub(super) mod following;
 mod high_watermark;
-pub(super) mod leader;
 mod leading;
 pub(super) mod record_deletion;
 mod rereads;
@@ -47,7 +45,6 @@ pub(super) mod space;
 pub(super) mod stored;
 pub(super) mod tiering;
 pub(super) mod truncation;
-pub(super) mod trust;
 pub(super) mod unflushed;
 mod upkeep;
 pub(super) mod watcher;
@@ -61,6 +58,7 @@ use std::sync::{
 
 use odradek_metadata::topic_name::is_internal;
 use odradek_protocol::{BrokerId, LeaderEpoch};
+use odradek_replication::leader::RequiredAcks;
 use odradek_storage::{
     append::{Admission, AppendRequest},
     config::LogConfig,
@@ -85,7 +83,6 @@ use cleaning::PartitionCleaning;
 use copy_limit::{CopyLimits, Limited};
 use damage::Damage;
 use following::Cut;
-use leader::RequiredAcks;
 use rereads::Rereads;
 use role::{Change, RoleInEpoch, Standing};
 use space::{AppendFor, DiskSpace};

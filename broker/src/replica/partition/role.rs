@@ -22,16 +22,14 @@ use std::{
 };
 
 use odradek_protocol::{BrokerId, LeaderEpoch, Offset, PartitionEpoch};
+use odradek_replication::{
+    follower::{FollowerIdentity, FollowerLog},
+    leader::{FollowerRefused, IsrAnswer, Leader, RequiredAcks},
+};
 use parking_lot::Mutex;
 use tokio::{sync::oneshot, time::Instant};
 
-use super::{
-    append_queue::AppendError,
-    assignment::Assignment,
-    follower::{FollowerIdentity, FollowerLog},
-    high_watermark::HighWatermark,
-    leader::{FollowerRefused, IsrAnswer, Leader, RequiredAcks},
-};
+use super::{append_queue::AppendError, assignment::Assignment, high_watermark::HighWatermark};
 
 /// The leader that a replica follows, and the leader epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -15,8 +15,9 @@ use odradek_protocol::{
     LeaderEpoch,
     messages::alter_partition::{EpochStart, LogSummary},
 };
+use odradek_replication::trust::Trust;
 
-use super::{Partition, role::RoleInEpoch, trust::Trust};
+use super::{Partition, role::RoleInEpoch};
 
 /// The most leader epochs in a report. Logs differ only in their last few epochs.
 const REPORTED_EPOCHS_MAX: usize = 16;

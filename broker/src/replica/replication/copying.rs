@@ -11,13 +11,11 @@ use odradek_protocol::{
     messages::fetch::{EpochEndOffset, FetchResponse, PartitionData},
     records::Batches,
 };
+use odradek_replication::confirmed::confirmed_batches;
 use odradek_storage::{error::LogError, history::HistoryState, purge_point::PurgePoint};
 use tokio::{sync::oneshot, time::Instant};
 
-use super::{
-    confirmed::confirmed_batches,
-    session::{FetchSession, Followed, Key},
-};
+use super::session::{FetchSession, Followed, Key};
 use crate::{
     diagnostics::error_chain::ErrorChain,
     disk::{FetcherThread, SERIAL_TIME_MAX},

@@ -21,17 +21,17 @@ pub(crate) type Asking<'a, T> = Pin<Box<dyn Future<Output = Result<T, Unreachabl
 
 /// One of the two connections of a fetcher. Each connection answers its requests in order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Lane {
+pub(crate) enum FetcherKind {
     /// For replicas that keep up. A commit may wait for them, so nothing may delay them.
     Steady,
     /// For replicas that are far behind. They fetch many records, and no commit waits for them.
     CatchUp,
 }
 
-impl Lane {
-    /// The lane for a follower. A replica that lacks committed records is not in sync, so no commit
+impl FetcherKind {
+    /// The route for a follower. A replica that lacks committed records is not in sync, so no commit
     /// waits for it. Before the first response the lag is unknown, and the replica may be in sync.
-    /// So it gets the steady lane.
+    /// So it gets the steady route.
     fn of(partition: &Partition) -> Self {
         if partition.replica_lag() == 0 {
             Self::Steady
@@ -47,7 +47,7 @@ pub(crate) struct Route {
     pub(crate) leader: BrokerId,
     /// Below `num.replica.fetchers`.
     pub(crate) fetcher: u32,
-    pub(crate) lane: Lane,
+    pub(crate) kind: FetcherKind,
 }
 
 impl Route {
@@ -60,7 +60,7 @@ impl Route {
         Self {
             leader,
             fetcher: ((u64::from(hash) * u64::from(fetchers)) >> 32) as u32,
-            lane: Lane::of(partition),
+            kind: FetcherKind::of(partition),
         }
     }
 }

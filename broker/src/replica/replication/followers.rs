@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     endpoints::{LeaderEndpoint, Route},
-    lane,
+    fetcher,
 };
 use crate::{
     disk::FetcherThread,
@@ -81,7 +81,7 @@ pub(super) async fn run(
                 let (replicas, leaders) = (Arc::clone(replicas), Arc::clone(leaders));
                 let its = Arc::clone(&inbox);
                 let task = async move {
-                    lane::run(&replicas, &*leaders, route, &its, thread.as_ref()).await;
+                    fetcher::run(&replicas, &*leaders, route, &its, thread.as_ref()).await;
                     route
                 };
                 tasks.spawn_on(task, &runtime);

@@ -18,13 +18,14 @@ use odradek_protocol::{
         TopicRequest,
     },
 };
+use odradek_replication::leader::IsrAnswer;
 use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use super::endpoints::ControllerEndpoint;
 use crate::replica::{
-    partition::{Partition, leader::IsrAnswer, role::IsrProposal},
+    partition::{Partition, role::IsrProposal},
     replicas::Replicas,
 };
 

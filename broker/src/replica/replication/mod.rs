@@ -4,7 +4,7 @@
 //! Followers fetch records; a leader never sends them by itself. A record passes these modules in
 //! this order:
 //! - [`followers`]: assigns each partition to a task that copies from its leader.
-//! - [`lane`]: the task, which fetches from one leader. [`session`]: the content of its requests.
+//! - [`fetcher`]: the task, which fetches from one leader. [`session`]: the content of its requests.
 //! - [`copying`]: changes the logs here as the leader's response demands.
 //!
 //! The other modules:
@@ -21,12 +21,11 @@
 //! - Fetched records in memory have one limit for all leaders. A response that holds memory waits
 //!   only for its own bytes and for the disk.
 
-mod confirmed;
 mod copying;
 pub(super) mod endpoints;
+mod fetcher;
 mod followers;
 mod isr;
-mod lane;
 mod log_reports;
 mod remote;
 mod resignation;

@@ -1,4 +1,4 @@
-//! The fetch session of one lane: each request names only the changes since the last one (KIP-227).
+//! The fetch session of one route: each request names only the changes since the last one (KIP-227).
 //!
 //! No I/O. The leader remembers the partitions of the session. A request names partitions that are
 //! new, that have another offset, or that leave the session.

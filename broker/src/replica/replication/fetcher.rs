@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{
     copying::{self, Copied},
-    endpoints::{Lane, LeaderEndpoint, Route, Unreachable},
+    endpoints::{FetcherKind, LeaderEndpoint, Route, Unreachable},
     session::{FetchSession, Key, pause},
 };
 use crate::{
@@ -37,7 +37,7 @@ const TRUNCATION_REPEATS_TO_REPORT: u32 = 8;
 const IDLE_PER_REQUEST: usize = 128;
 
 /// The state of the task for one route.
-struct LaneTask<'a> {
+struct ReplicaFetcher<'a> {
     replicas: &'a Arc<Replicas>,
     leaders: &'a dyn LeaderEndpoint,
     route: Route,
@@ -53,7 +53,7 @@ struct LaneTask<'a> {
 }
 
 /// Copies the partitions that come into `inbox`. Ends when no partition follows this leader on this
-/// lane any more.
+/// route any more.
 pub(super) async fn run(
     replicas: &Arc<Replicas>,
     leaders: &dyn LeaderEndpoint,
@@ -61,12 +61,12 @@ pub(super) async fn run(
     inbox: &Worklist<Partition>,
     thread: Option<&FetcherThread>,
 ) {
-    let mut task = LaneTask {
+    let mut task = ReplicaFetcher {
         replicas,
         leaders,
         route,
-        // Commits wait for the steady lane, so the other lane's large writes must not block it.
-        thread: thread.filter(|_| route.lane == Lane::Steady),
+        // Commits wait for the steady route, so the other route's large writes must not block it.
+        thread: thread.filter(|_| route.kind == FetcherKind::Steady),
         inbox,
         idle: VecDeque::new(),
         session: FetchSession::default(),
@@ -89,7 +89,7 @@ pub(super) async fn run(
     }
 }
 
-impl LaneTask<'_> {
+impl ReplicaFetcher<'_> {
     fn config(&self) -> &Replication {
         &self.replicas.config.replication
     }
@@ -123,11 +123,11 @@ impl LaneTask<'_> {
     fn request(&mut self) -> FetchRequest {
         let now = Instant::now();
         let config = &self.replicas.config.replication;
-        let wait_max = match self.route.lane {
+        let wait_max = match self.route.kind {
             // A replica that is far behind always has records to fetch.
-            Lane::CatchUp => 0,
-            Lane::Steady if !self.idle.is_empty() => 0,
-            Lane::Steady => {
+            FetcherKind::CatchUp => 0,
+            FetcherKind::Steady if !self.idle.is_empty() => 0,
+            FetcherKind::Steady => {
                 let until = |at: Instant| at.saturating_duration_since(now);
                 let until_retry = self.session.next_retry().map(until);
                 let wait = until_retry.map_or(config.fetch_wait_max, |wait| {
@@ -162,7 +162,7 @@ impl LaneTask<'_> {
         let hurry = async {
             self.inbox.has_work().await;
             let other = Route {
-                lane: Lane::CatchUp,
+                kind: FetcherKind::CatchUp,
                 ..self.route
             };
             let end_wait = || self.signed(FetchRequest::default());
@@ -175,7 +175,7 @@ impl LaneTask<'_> {
         tokio::select! {
             biased; // The answer first.
             answer = &mut answer => return answer,
-            () = hurry, if self.route.lane == Lane::Steady => {}
+            () = hurry, if self.route.kind == FetcherKind::Steady => {}
         }
         answer.await
     }
@@ -269,7 +269,7 @@ impl LaneTask<'_> {
         }
     }
 
-    /// Moves a partition to the other lane or to another fetcher if necessary.
+    /// Moves a partition to the other route or to another fetcher if necessary.
     fn check_route(&mut self, key: Key, fetchers: u32) {
         let Some(followed) = self.session.get(key) else {
             return;

@@ -20,11 +20,11 @@ use std::{ops::Range, time::Duration};
 use odradek_protocol::BrokerId;
 use tokio::time::Instant;
 
-use super::follower::{Follower, FollowerIdentity, FollowerLog, OtherReplica};
+use crate::follower::{Follower, FollowerIdentity, FollowerLog, OtherReplica};
 
 /// When an append is acknowledged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum RequiredAcks {
+pub enum RequiredAcks {
     /// `acks=0`: never. The client expects no answer.
     None,
     /// `acks=1`: when the leader has the records.
@@ -35,7 +35,7 @@ pub(crate) enum RequiredAcks {
 
 /// The leader's knowledge about the other replicas, in one leader epoch.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Leader {
+pub struct Leader {
     followers: Vec<Follower>,
     /// `min.insync.replicas`, but at most the number of replicas that should be in sync.
     min_in_sync: usize,
@@ -63,7 +63,7 @@ enum Proposal {
 
 /// The controller's answer to a proposal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum IsrAnswer {
+pub enum IsrAnswer {
     /// The set is accepted and will come with the metadata.
     Accepted,
     /// The set is refused.
@@ -75,16 +75,16 @@ pub(crate) enum IsrAnswer {
 /// Fewer replicas are in sync than `min.insync.replicas` demands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("{in_sync} replicas in sync, {required} required")]
-pub(crate) struct NotEnoughReplicas {
+pub struct NotEnoughReplicas {
     /// Replicas in sync, the leader included.
-    pub(crate) in_sync: usize,
+    pub in_sync: usize,
     /// `min.insync.replicas`.
-    pub(crate) required: usize,
+    pub required: usize,
 }
 
 /// Why the leader ignores the offset in a follower's fetch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum FollowerRefused {
+pub enum FollowerRefused {
     /// The broker has no replica of the partition, as far as this leader knows.
     #[error("the broker has no replica of the partition")]
     NoReplica,
@@ -99,7 +99,7 @@ pub(crate) enum FollowerRefused {
 impl Leader {
     /// A leader at the beginning of its epoch. No log end of a follower is known yet. `min_in_sync`
     /// is `min.insync.replicas`.
-    pub(super) fn new(others: &[OtherReplica], min_in_sync: usize, now: Instant) -> Self {
+    pub fn new(others: &[OtherReplica], min_in_sync: usize, now: Instant) -> Self {
         let mut leader = Self {
             followers: Vec::new(),
             min_in_sync: 0,
@@ -112,7 +112,7 @@ impl Leader {
 
     /// Applies changes within the same epoch: other replicas, another in-sync set or another
     /// `min.insync.replicas`. Keeps the known offsets of the followers' logs.
-    pub(super) fn update(&mut self, others: &[OtherReplica], min_in_sync: usize, now: Instant) {
+    pub fn update(&mut self, others: &[OtherReplica], min_in_sync: usize, now: Instant) {
         let known = std::mem::take(&mut self.followers);
         let each = others.iter().map(|replica| {
             let is_same = |follower: &&Follower| follower.replica.broker == replica.broker;
@@ -131,36 +131,36 @@ impl Leader {
 
     /// Forgets the last proposal: the metadata has a newer state of the partition, which shows the
     /// result.
-    pub(super) fn forget_proposal(&mut self) {
+    pub fn forget_proposal(&mut self) {
         self.proposal = Proposal::None;
     }
 
     /// The leader epoch begins at `offset`, and the log has noted it.
-    pub(super) fn epoch_begins_at(&mut self, offset: i64) {
+    pub fn epoch_begins_at(&mut self, offset: i64) {
         self.epoch_start.get_or_insert(offset);
     }
 
     /// Whether the log has noted where the epoch begins.
-    pub(super) const fn has_begun(&self) -> bool {
+    pub const fn has_begun(&self) -> bool {
         self.epoch_start.is_some()
     }
 
     /// Whether the high watermark covers everything that earlier leaders may have committed. Until
     /// then, this high watermark may be lower than one that consumers have seen (KIP-207).
-    pub(super) fn has_caught_up(&self, uncommitted: Range<i64>) -> bool {
+    pub fn has_caught_up(&self, uncommitted: Range<i64>) -> bool {
         self.epoch_start.unwrap_or(uncommitted.end) <= uncommitted.start
     }
 
     /// Whether the log may be from an old snapshot: another replica may have more committed
     /// records, and too few replicas have agreed with this log to commit records (ADR 22).
-    pub(super) fn is_unconfirmed(&self) -> bool {
+    pub fn is_unconfirmed(&self) -> bool {
         let mut followers = self.followers.iter();
         self.in_sync() < self.min_in_sync && followers.any(|it| it.replica.is_unverified)
     }
 
     /// A follower has fetched from the end of its log. Returns whether the follower should now be
     /// proposed for the in-sync set.
-    pub(super) fn follower_fetched(
+    pub fn follower_fetched(
         &mut self,
         follower: FollowerIdentity,
         log: FollowerLog,
@@ -188,7 +188,7 @@ impl Leader {
     /// Forgets the log of the follower on `broker`, which will start again at a lower offset.
     /// Returns `false` and changes nothing if the controller may elect this follower, now or after
     /// the open proposal.
-    pub(super) fn send_back(&mut self, broker: BrokerId) -> bool {
+    pub fn send_back(&mut self, broker: BrokerId) -> bool {
         let is_proposed = self.is_proposed(broker);
         let mut followers = self.followers.iter_mut();
         let follower = followers.find(|it| it.replica.broker == broker);
@@ -199,13 +199,13 @@ impl Leader {
 
     /// Whether a follower has fetched the same records so often that these records may be damaged
     /// in the leader's log. Call this after each fetch. The result is true at growing intervals.
-    pub(super) fn is_stuck(&self, broker: BrokerId) -> bool {
+    pub fn is_stuck(&self, broker: BrokerId) -> bool {
         let mut followers = self.followers.iter();
         followers.any(|follower| follower.replica.broker == broker && follower.is_stuck())
     }
 
     /// Notes that the last fetch of `broker` got no records because of a throttle.
-    pub(super) fn held_back(&mut self, broker: BrokerId) {
+    pub fn held_back(&mut self, broker: BrokerId) {
         let mut followers = self.followers.iter_mut();
         if let Some(follower) = followers.find(|it| it.replica.broker == broker) {
             follower.held_back();
@@ -213,26 +213,26 @@ impl Leader {
     }
 
     /// Whether the follower on `broker` has shown a longer log than `log_end`.
-    pub(super) fn knows_more_of(&self, broker: BrokerId, log_end: i64) -> bool {
+    pub fn knows_more_of(&self, broker: BrokerId, log_end: i64) -> bool {
         let mut followers = self.followers.iter();
         followers.any(|it| it.replica.broker == broker && Some(log_end) < it.log_end())
     }
 
     /// Whether every follower has shown in this epoch that its log ends at or below `offset`.
-    pub(super) fn no_follower_has(&self, offset: i64) -> bool {
+    pub fn no_follower_has(&self, offset: i64) -> bool {
         let mut ends = self.followers.iter().map(Follower::log_end);
         ends.all(|end| end.is_some_and(|end| end <= offset))
     }
 
     /// Whether every in-sync follower has shown in this epoch that its log reaches `end`.
-    pub(super) fn in_sync_have(&self, end: i64) -> bool {
+    pub fn in_sync_have(&self, end: i64) -> bool {
         let mut in_sync = self.followers.iter().filter(|it| it.replica.in_sync);
         in_sync.all(|follower| Some(end) <= follower.log_end())
     }
 
     /// Chooses among the in-sync followers on `brokers` that have `offset`. Returns the follower
     /// with the longest log.
-    pub(super) fn nearest(&self, brokers: &[BrokerId], offset: i64) -> Option<BrokerId> {
+    pub fn nearest(&self, brokers: &[BrokerId], offset: i64) -> Option<BrokerId> {
         let followers = self.followers.iter();
         let near = followers
             .filter(|it| it.replica.in_sync && brokers.contains(&it.replica.broker))
@@ -243,14 +243,14 @@ impl Leader {
     }
 
     /// Notes that the leader's log grows. `log_end` is the end before the append.
-    pub(super) fn outgrows(&mut self, log_end: i64, now: Instant) {
+    pub fn outgrows(&mut self, log_end: i64, now: Instant) {
         for follower in &mut self.followers {
             follower.outgrown(log_end, now);
         }
     }
 
     /// Whether records with `acks` may be appended. Checked before the append.
-    pub(super) fn check(&self, acks: RequiredAcks) -> Result<(), NotEnoughReplicas> {
+    pub fn check(&self, acks: RequiredAcks) -> Result<(), NotEnoughReplicas> {
         if acks == RequiredAcks::All && self.in_sync() < self.min_in_sync {
             return Err(NotEnoughReplicas {
                 in_sync: self.in_sync(),
@@ -263,7 +263,7 @@ impl Leader {
     /// Computes the high watermark from the leader's log end and the log ends of its followers.
     ///
     /// Returns the current high watermark if it may not move.
-    pub(super) fn high_watermark(&self, uncommitted: Range<i64>) -> i64 {
+    pub fn high_watermark(&self, uncommitted: Range<i64>) -> i64 {
         let (current, log_end) = (uncommitted.start, uncommitted.end);
         if self.in_sync() < self.min_in_sync {
             return current;
@@ -276,7 +276,7 @@ impl Leader {
     }
 
     /// Whether commits wait for the follower on `broker`.
-    pub(super) fn waits_for(&self, broker: BrokerId) -> bool {
+    pub fn waits_for(&self, broker: BrokerId) -> bool {
         let mut followers = self.followers.iter();
         followers.any(|it| it.replica.broker == broker && self.counts(it))
     }
@@ -295,7 +295,7 @@ impl Leader {
 
     /// Checks which followers keep up, and returns the followers of the proposed in-sync set. An
     /// unanswered proposal is returned again. `None` if there is nothing to send.
-    pub(super) fn propose(
+    pub fn propose(
         &mut self,
         uncommitted: Range<i64>,
         now: Instant,
@@ -335,7 +335,7 @@ impl Leader {
     /// The leader uses an accepted set only when the set arrives with the metadata. The reason:
     /// `min.insync.replicas` may have been raised just before the set was accepted, and only the
     /// metadata has both changes in their order.
-    pub(super) fn answered(&mut self, answer: IsrAnswer) {
+    pub fn answered(&mut self, answer: IsrAnswer) {
         let Proposal::Open(wanted) = std::mem::replace(&mut self.proposal, Proposal::None) else {
             return;
         };
@@ -346,7 +346,7 @@ impl Leader {
     }
 
     /// The lowest log start of all replicas on live brokers. `log_start` is the leader's.
-    pub(super) fn low_watermark(&self, log_start: i64) -> i64 {
+    pub fn low_watermark(&self, log_start: i64) -> i64 {
         let live = self
             .followers
             .iter()
@@ -356,26 +356,26 @@ impl Leader {
     }
 
     /// The lowest [`Follower::purgeable_below`] of all followers.
-    pub(super) fn purgeable_below(&self, purged_to: i64, now: Instant) -> i64 {
+    pub fn purgeable_below(&self, purged_to: i64, now: Instant) -> i64 {
         let followers = self.followers.iter();
         let each = followers.map(|follower| follower.purgeable_below(purged_to, now));
         each.fold(i64::MAX, i64::min)
     }
 
     /// Replicas in sync, the leader included.
-    pub(super) fn in_sync(&self) -> usize {
+    pub fn in_sync(&self) -> usize {
         let in_sync = self.followers.iter().filter(|f| f.replica.in_sync);
         1 + in_sync.count()
     }
 
     /// Replicas that should be in sync, the leader included.
-    pub(super) fn replicas_due(&self) -> usize {
+    pub fn replicas_due(&self) -> usize {
         let settled = self.followers.iter().filter(|it| !it.replica.is_arriving);
         1 + settled.count()
     }
 
     /// Replicas that the partition has, the leader included.
-    pub(super) fn replicas(&self) -> usize {
+    pub fn replicas(&self) -> usize {
         1 + self.followers.len()
     }
 

@@ -19,33 +19,33 @@ use tokio::time::Instant;
     clippy::struct_excessive_bools,
     reason = "each flag is one list of the metadata"
 )]
-pub(crate) struct OtherReplica {
-    pub(crate) broker: BrokerId,
-    pub(crate) in_sync: bool,
+pub struct OtherReplica {
+    pub broker: BrokerId,
+    pub in_sync: bool,
     /// Whether the replica is not in sync, but may be elected (ELR).
-    pub(crate) is_electable: bool,
+    pub is_electable: bool,
     /// Whether nobody has compared the replica's log with the leader's log.
-    pub(crate) is_unverified: bool,
+    pub is_unverified: bool,
     /// Whether the partition is moving to this replica. Then it need not be in sync yet.
-    pub(crate) is_arriving: bool,
+    pub is_arriving: bool,
     /// The epoch of the broker's registration; `None` while the broker is fenced or shuts down.
     /// Such a broker may not join the in-sync set.
-    pub(crate) live_epoch: Option<u64>,
+    pub live_epoch: Option<u64>,
 }
 
 /// The broker that sends a follower's fetch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct FollowerIdentity {
-    pub(crate) broker: BrokerId,
+pub struct FollowerIdentity {
+    pub broker: BrokerId,
     /// The epoch of the broker's registration (KIP-903); `None` if the fetch does not contain it.
-    pub(crate) broker_epoch: Option<u64>,
+    pub broker_epoch: Option<u64>,
 }
 
 /// The range of a follower's log: its first offset, and the offset of its next record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct FollowerLog {
-    pub(crate) start: i64,
-    pub(crate) end: i64,
+pub struct FollowerLog {
+    pub start: i64,
+    pub end: i64,
 }
 
 /// After this many repeated fetches of the same records, the leader assumes that the follower
@@ -58,8 +58,8 @@ const PURGE_DELAY_MAX: Duration = Duration::from_mins(10);
 
 /// See the module's documentation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Follower {
-    pub(super) replica: OtherReplica,
+pub struct Follower {
+    pub replica: OtherReplica,
     /// `None` until the follower's first fetch in this leader epoch.
     log: Option<FollowerLog>,
     broker_epoch: Option<u64>,
@@ -69,9 +69,9 @@ pub(super) struct Follower {
     /// When the follower last had all records; `None` if it never had them in this leader epoch.
     complete_at: Option<Instant>,
     /// Whether the follower keeps up.
-    pub(super) keeps_up: bool,
+    pub keeps_up: bool,
     /// Whether the follower has left the in-sync set and has not had all records since.
-    pub(super) has_left: bool,
+    pub has_left: bool,
     /// How many times in a row the follower has fetched the same records again.
     repeats: u32,
 }
@@ -86,7 +86,7 @@ struct LastFetch {
 impl Follower {
     /// A follower at the beginning of a leader epoch, or a new one. If it is in sync, it gets the
     /// full `replica.lag.time.max.ms` to show that it keeps up.
-    pub(super) fn new(replica: OtherReplica, now: Instant) -> Self {
+    pub fn new(replica: OtherReplica, now: Instant) -> Self {
         Self {
             replica,
             log: None,
@@ -101,7 +101,7 @@ impl Follower {
     }
 
     /// Notes a fetch. The fetch offset is the end of the follower's log.
-    pub(super) fn fetched(
+    pub fn fetched(
         &mut self,
         log: FollowerLog,
         broker_epoch: Option<u64>,
@@ -136,7 +136,7 @@ impl Follower {
     }
 
     /// Forgets the last fetch, because the follower's log will change.
-    pub(super) const fn forget_log(&mut self) {
+    pub const fn forget_log(&mut self) {
         self.log = None;
         self.last_fetch = None;
         self.complete_at = None;
@@ -145,30 +145,30 @@ impl Follower {
 
     /// Notes that the last fetch got no records because of a throttle. The next fetch then does not
     /// count as a repetition.
-    pub(super) const fn held_back(&mut self) {
+    pub const fn held_back(&mut self) {
         self.repeats = self.repeats.saturating_sub(1);
     }
 
     /// Whether the follower keeps fetching the same records. The result is true at
     /// [`REPEATS_OF_STUCK`] repetitions, and again each time the number doubles.
-    pub(super) const fn is_stuck(&self) -> bool {
+    pub const fn is_stuck(&self) -> bool {
         REPEATS_OF_STUCK <= self.repeats && self.repeats.is_power_of_two()
     }
 
     /// The end of the follower's log, if known in this leader epoch.
-    pub(super) fn log_end(&self) -> Option<i64> {
+    pub fn log_end(&self) -> Option<i64> {
         self.log.map(|log| log.end)
     }
 
     /// The start of the follower's log, if known in this leader epoch.
-    pub(super) fn log_start(&self) -> Option<i64> {
+    pub fn log_start(&self) -> Option<i64> {
         self.log.map(|log| log.start)
     }
 
     /// The offset below which the leader can purge tombstones and markers, so that this follower
     /// need not start its copy again. `purged_to` is the leader's purge point: any purge ends a
     /// copy that is below it. The leader does not wait for a follower that is down or stuck.
-    pub(super) fn purgeable_below(&self, purged_to: i64, now: Instant) -> i64 {
+    pub fn purgeable_below(&self, purged_to: i64, now: Instant) -> i64 {
         let is_moving = now.saturating_duration_since(self.moved_at) <= PURGE_DELAY_MAX;
         if self.replica.live_epoch.is_none() || !is_moving {
             return i64::MAX;
@@ -179,7 +179,7 @@ impl Follower {
     /// Notes that the leader's log grows. `log_end` is the end before the append. A follower that
     /// had all records was complete until this moment, even if its last fetch was long ago: there
     /// was nothing to fetch.
-    pub(super) fn outgrown(&mut self, log_end: i64, now: Instant) {
+    pub fn outgrown(&mut self, log_end: i64, now: Instant) {
         if self.reaches(log_end) {
             self.complete_at = Some(now);
         }
@@ -187,7 +187,7 @@ impl Follower {
 
     /// Updates `keeps_up`: a follower that has lacked records for longer than `lag_max` does not
     /// keep up.
-    pub(super) fn check_lag(&mut self, log_end: i64, now: Instant, lag_max: Duration) {
+    pub fn check_lag(&mut self, log_end: i64, now: Instant, lag_max: Duration) {
         let is_recent = |at: Instant| now.saturating_duration_since(at) <= lag_max;
         self.keeps_up = self.reaches(log_end) || self.complete_at.is_some_and(is_recent);
     }
@@ -199,14 +199,14 @@ impl Follower {
 
     /// Whether the follower may join the in-sync set: its broker is alive, and the fetches come
     /// from the broker's newest start (KIP-903).
-    pub(super) fn is_eligible(&self) -> bool {
+    pub fn is_eligible(&self) -> bool {
         let fetching = self.broker_epoch;
         let is_same = |live| fetching.is_none_or(|fetching| fetching == live);
         self.replica.live_epoch.is_some_and(is_same)
     }
 
     /// Whether a fetch comes from an earlier start of the broker.
-    pub(super) fn is_outdated(&self, broker_epoch: Option<u64>) -> bool {
+    pub fn is_outdated(&self, broker_epoch: Option<u64>) -> bool {
         broker_epoch.is_some() && broker_epoch < self.replica.live_epoch.max(self.broker_epoch)
     }
 
@@ -214,7 +214,7 @@ impl Follower {
     /// follower may have lost records, so the leader forgets its log end. A follower that has left
     /// the in-sync set may be unable to take records. So no commit waits for this follower until it
     /// has all records again.
-    pub(super) fn described_as(&self, replica: OtherReplica, now: Instant) -> Self {
+    pub fn described_as(&self, replica: OtherReplica, now: Instant) -> Self {
         if self.broker_epoch.is_some() && self.broker_epoch < replica.live_epoch {
             return Self::new(replica, now);
         }
@@ -232,7 +232,7 @@ impl Follower {
     }
 
     /// The follower's broker, with the broker epoch of its last fetch.
-    pub(super) fn identity(&self) -> FollowerIdentity {
+    pub fn identity(&self) -> FollowerIdentity {
         FollowerIdentity {
             broker: self.replica.broker,
             broker_epoch: self.broker_epoch,

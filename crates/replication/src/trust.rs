@@ -5,7 +5,7 @@ use odradek_protocol::BrokerId;
 
 /// The metadata's verdict on the leader's log, compared with the log of this replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Trust {
+pub enum Trust {
     /// The leader has every committed record of this replica.
     Verified,
     /// Nobody has compared the two logs.
@@ -16,7 +16,7 @@ pub(crate) enum Trust {
 
 impl Trust {
     /// The trust of the replica on broker `me`.
-    pub(crate) fn of(partition: &PartitionImage, me: BrokerId) -> Self {
+    pub fn of(partition: &PartitionImage, me: BrokerId) -> Self {
         let recovery = partition.recovery();
         if recovery.overruled.contains(&me) {
             Self::Overruled
