@@ -116,6 +116,9 @@ pub(crate) enum CloseConnection {
     /// The request has to go to another controller, and may be repeated there. No client sees this.
     #[error("this broker is no longer the controller")]
     Deposed,
+    /// No error code makes a client ask another broker for metadata.
+    #[error("this broker is fenced, and its metadata is stale")]
+    StaleMetadata,
     /// A Produce request with acks=0 failed. It has no response that could carry the error.
     #[error("a produce with acks=0 failed: {reason}")]
     UnacknowledgedProduce { reason: String },
@@ -151,6 +154,13 @@ pub(crate) fn start(
         key.is_between_brokers() && !matches!(key, ApiKey::PeerHello | ApiKey::BrokerDocument);
     if is_for_controllers && !connection.is_privileged(&services.config) {
         return Err(CloseConnection::NotABroker { key });
+    }
+    let is_greeting = matches!(
+        key,
+        ApiKey::ApiVersions | ApiKey::SaslHandshake | ApiKey::SaslAuthenticate | ApiKey::PeerHello
+    );
+    if !is_broker && !is_greeting && services.staleness.is_stale() {
+        return Err(CloseConnection::StaleMetadata);
     }
     if let Some(answer) = configs::broker_loggers::start(services, connection, request)? {
         return Ok(answer);
@@ -359,8 +369,8 @@ fn answer(ctx: RequestContext, reply: Reply, request: &Request) -> Result<Answer
     })
 }
 
-/// Enqueues the authorized writes, see [`records::produce::start`]. With `acks=0` there is no response, so a
-/// denial closes the connection.
+/// Enqueues the authorized writes, see [`records::produce::start`]. With `acks=0` there is no
+/// response, so a denial closes the connection.
 fn start_produce(ctx: RequestContext, reply: Reply, mut body: ProduceRequest) -> Answer {
     let verdict = authorize::guard(&ctx, &mut body);
     let wants_answer = body.acks != 0;

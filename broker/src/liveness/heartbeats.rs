@@ -15,6 +15,7 @@ use odradek_protocol::{
     },
 };
 use odradek_storage::log_dir::DirHealth;
+use parking_lot::Mutex;
 use tokio::{
     sync::watch,
     time::{Instant, MissedTickBehavior, interval},
@@ -82,6 +83,8 @@ pub(crate) struct Heartbeats {
     observer: Arc<Observer>,
     replicas: Arc<Replicas>,
     pub(crate) reachability: Arc<Reachability>,
+    /// The last response in which this broker was not fenced.
+    accepted_at: Mutex<Option<Instant>>,
     /// Whether this broker's logs can still be written.
     health: Arc<DirHealth>,
     interval: Duration,
@@ -106,6 +109,7 @@ impl Heartbeats {
         let quorum = metadata.quorum().clone();
         Self {
             me: dialler.me.clone(),
+            accepted_at: Mutex::default(),
             reachability: Arc::new(Reachability::new(metadata.clone(), Arc::clone(&replicas))),
             controller: ActiveController::new(
                 dialler,
@@ -197,6 +201,13 @@ impl Heartbeats {
         }
     }
 
+    /// Whether the controller may have fenced this broker since it began to serve.
+    pub(super) fn has_session_expired(&self) -> bool {
+        self.accepted_at
+            .lock()
+            .is_some_and(|at| self.session_timeout < at.elapsed())
+    }
+
     /// Sends heartbeats until `stop`: at every interval, and at once when the applied index or the
     /// requested state changes.
     pub(crate) async fn run(self: Arc<Self>, stop: CancellationToken) {
@@ -234,6 +245,9 @@ impl Heartbeats {
                 .send_if_modified(|known| std::mem::replace(known, lasting) != lasting);
             match beat {
                 Ok(standing) => {
+                    if !standing.is_fenced {
+                        *self.accepted_at.lock() = Some(Instant::now());
+                    }
                     self.standing.send_replace(standing);
                 }
                 Err(error) => tracing::debug!(%error, "a heartbeat failed"),

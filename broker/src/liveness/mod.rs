@@ -6,6 +6,7 @@
 //! - [`probe`]: checks whether a broker is still alive after its connection broke.
 //! - [`isolation`]: finds out whether brokers are silent because they cannot reach the controller.
 //! - [`reachability`]: on every broker: finds the leaders that this broker cannot reach.
+//! - [`staleness`]: on every broker: notices that it was fenced while it got no metadata.
 //! - [`leaders`]: on the active controller: replaces such leaders, and restores preferred ones.
 //! - [`probation`]: how long a broker must serve before its leaders return.
 //! - [`predecessor`]: keeps the copy of a data folder from replacing a living broker.
@@ -28,4 +29,5 @@ mod probe;
 mod reachability;
 pub(crate) mod removals;
 mod sessions;
+pub(crate) mod staleness;
 pub(crate) mod times;

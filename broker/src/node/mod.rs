@@ -46,7 +46,7 @@ use crate::{
     },
     disk::DiskPool,
     fetch::SessionCache,
-    liveness::{heartbeats::Heartbeats, observer::Observer, removals, times},
+    liveness::{heartbeats::Heartbeats, observer::Observer, removals, staleness::Staleness, times},
     machine::{Machine, tasks::Tasks},
     metadata::{
         Founders, Metadata, MetadataHandle, VoterAddresses, epoch_file, initial_users,
@@ -275,6 +275,13 @@ impl Node {
         let probing =
             Arc::clone(&self.heartbeats.reachability).run(dialler.clone(), listener.clone());
         tracker.spawn(stop.clone().run_until_cancelled_owned(probing));
+        let staleness = Arc::clone(&self.services.staleness);
+        let asking = staleness.watch(
+            Arc::clone(&self.heartbeats),
+            dialler.clone(),
+            listener.clone(),
+        );
+        tracker.spawn(stop.clone().run_until_cancelled_owned(asking));
     }
 
     /// Starts the work of an active controller. This broker may become the controller before it has
@@ -415,12 +422,17 @@ fn log_context(config: &Config, dir: &LogDir, files_max: usize) -> LogContext {
     }
 }
 
-fn start_disk_pool(config: &Config, machine: &Machine) -> Result<Arc<DiskPool>, StartError> {
+fn start_disk_pool(
+    config: &Config,
+    machine: &Machine,
+    files_max: usize,
+) -> Result<Arc<DiskPool>, StartError> {
     let threads = NonZeroUsize::new(config.network.disk_threads).unwrap_or(NonZeroUsize::MIN);
     let disk = DiskPool::start(threads, machine.threads.clone())
         .map_err(StartError::system("start the disk threads"))?;
     disk.start_cleaning(config.storage.cleaner.threads)
         .map_err(StartError::system("start the threads for compaction"))?;
+    disk.allow_flushes(crate::machine::descriptors::flushes_max(files_max));
     Ok(disk)
 }
 
@@ -433,8 +445,7 @@ fn start_services(
     files_max: usize,
     registry: &mut Registry,
 ) -> Result<(Arc<Services>, Arc<replica::Manager>), StartError> {
-    let disk = start_disk_pool(config, machine)?;
-    disk.allow_flushes(crate::machine::descriptors::flushes_max(files_max));
+    let disk = start_disk_pool(config, machine, files_max)?;
     let metadata = metadata.handle().clone();
     let metrics = Arc::new(Metrics::new(registry, api::SERVED.iter().copied()));
     let manager = Arc::new(replica::Manager::new(
@@ -466,6 +477,7 @@ fn start_services(
     );
     let tier = Tier::new(config, machine, &metadata, &replicas, &disk, registry);
     let services = Arc::new(Services {
+        staleness: Staleness::new(metadata.clone()),
         observer: observer(config, &metadata, dialler.clone()),
         forwarding: forwarding(&metadata, dialler.clone()),
         queues: Queues::new(

@@ -33,6 +33,12 @@ const DISK_THREADS: StallCause = StallCause {
               kernel log",
 };
 
+const STALE_METADATA: StallCause = StallCause {
+    reason: "MetadataStale",
+    message: "this broker is fenced and gets no metadata, so it refuses clients. Check the network \
+              between it and the controllers, in both directions",
+};
+
 const PRODUCE: StallCause = StallCause {
     reason: "ProduceStalled",
     message: "produce requests wait, and none succeeds. Check the disk of this broker, its \
@@ -63,6 +69,11 @@ pub(crate) fn watchdog(
         },
         // The recovery of one log may take minutes, and no request waits for it.
         Stage::Starting(_) | Stage::Stopping => QueueSample::default(),
+    });
+    let staleness = Arc::clone(&services.staleness);
+    watchdog.watch(STALE_METADATA, move || QueueSample {
+        waiting: staleness.is_stale().into(),
+        served: 0,
     });
     watchdog.watch(PRODUCE, produces(Arc::clone(services)));
     let network = Arc::clone(network);

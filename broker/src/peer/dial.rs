@@ -55,6 +55,8 @@ pub(crate) struct PeerConnection {
     pub(crate) node_id: BrokerId,
     /// The incarnation id: which start of that broker this is.
     pub(crate) incarnation_id: Uuid,
+    /// The index of that broker's metadata, if this broker is fenced in it.
+    pub(crate) fenced_at_index: Option<u64>,
 }
 
 /// Why there is no connection to another broker.
@@ -97,6 +99,7 @@ impl Dialler {
             connection,
             node_id: BrokerId(greeting.node_id),
             incarnation_id: greeting.incarnation_id,
+            fenced_at_index: u64::try_from(greeting.fenced_at_index).ok(),
         };
         let watchdog = Watchdog {
             interval: match purpose {

@@ -33,7 +33,10 @@ use crate::{
     },
     disk::DiskPool,
     fetch::SessionCache,
-    liveness::observer::{LifeLine, Observer},
+    liveness::{
+        observer::{LifeLine, Observer},
+        staleness::Staleness,
+    },
     machine::{clock::Clock, random::Random},
     metadata::MetadataHandle,
     peer::{
@@ -73,6 +76,8 @@ pub(crate) struct Services {
     pub(crate) identity: PeerIdentity,
     /// Tracks whether the other brokers are alive, while this broker is the active controller.
     pub(crate) observer: Arc<Observer>,
+    /// Whether this broker has missed its own fencing.
+    pub(crate) staleness: Arc<Staleness>,
     /// The connections from other brokers.
     pub(crate) inbound: InboundConnections,
     /// Forwards client requests to the active controller.

@@ -2,7 +2,7 @@
 //! between brokers.
 
 use odradek_protocol::{
-    ErrorCode,
+    BrokerId, ErrorCode,
     messages::peer_hello::{LIFECYCLE, PROBE, PeerHelloRequest, PeerHelloResponse},
 };
 
@@ -55,11 +55,19 @@ pub(in crate::api) async fn handle(
         }
         ErrorCode::None
     };
+    let image = ctx.services.metadata.image();
+    let sender = image.brokers.get(&BrokerId(hello.node_id));
+    let is_fenced = error_code == ErrorCode::None && sender.is_some_and(|it| it.fenced);
     PeerHelloResponse {
         error_code,
         node_id: me.node_id.0,
         incarnation_id: me.incarnation_id,
         connection_id,
         is_working,
+        fenced_at_index: if is_fenced {
+            image.applied_index.cast_signed()
+        } else {
+            -1
+        },
     }
 }

@@ -54,5 +54,7 @@ message! {
         pub connection_id: i64 = -1, tag 0 in 0..;
         /// Whether the broker works on a request of the silent connection.
         pub is_working: bool, tag 1 in 0..;
+        /// The index of this broker's metadata, if the sender is fenced in it; otherwise -1.
+        pub fenced_at_index: i64 = -1, tag 2 in 0..;
     }
 }
