@@ -1,6 +1,7 @@
 //! Listening sockets. They are bound first at startup, and accept once everything else is open.
 //!
-//! Meanwhile clients wait in the kernel's backlog, so early clients are not refused.
+//! Meanwhile clients wait in the kernel's backlog, so early clients are not refused. In a cluster
+//! that wait is short, because other brokers can serve them.
 //!
 //! **Invariant:** the accept loop never spins or ends, however many clients connect. It pauses when
 //! it runs out of descriptors, and closes new connections above the connection limits.
@@ -29,6 +30,9 @@ use crate::{
 
 /// How long accepting pauses when the process or the machine is out of descriptors or memory.
 const PAUSE: Duration = Duration::from_millis(200);
+
+/// The longest wait of a client for a broker of a cluster that is starting.
+const START_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// A bound socket that does not accept connections yet.
 #[derive(Debug)]
@@ -77,6 +81,17 @@ impl Listener {
     /// The bound address. It has the real port if port 0 was requested.
     pub(crate) fn local_address(&self) -> io::Result<SocketAddr> {
         self.socket.local_addr()
+    }
+
+    /// Closes the connections of a long start, until it is dropped. A client that waits in the
+    /// backlog would not look for the new leaders of this broker's partitions.
+    pub(crate) async fn turn_away(&self) {
+        tokio::time::sleep(START_WAIT_MAX).await;
+        loop {
+            if self.socket.accept().await.is_err() {
+                tokio::time::sleep(PAUSE).await;
+            }
+        }
     }
 
     /// Accepts connections until `closing` is cancelled, which also ends them. Each is served by a

@@ -17,6 +17,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use futures_util::future::join_all;
 use odradek_config::{Config, quorum::QuorumRole};
 use odradek_security::tls::server::ClientAuth;
 use odradek_storage::log_dir::LogDir;
@@ -129,7 +130,14 @@ impl Broker {
             .map_err(StartError::system("open the port for controllers"))?;
         let of_control = control.as_ref().map_or(&runtime, |it| &it.runtime);
         let apart = [of_control, &replication];
-        let joining = join(&node, &addresses, &controller_address, &readiness, apart);
+        let joining = join(
+            &node,
+            &listeners,
+            &addresses,
+            &controller_address,
+            &readiness,
+            apart,
+        );
         let joined = node.unless_disk_fails(joining);
         runtime.block_on(unless_stopped(joined, &mut signals))?;
         let (open, entrances) = (ports.addresses.subscribe(), ports.entrances.subscribe());
@@ -380,6 +388,7 @@ fn warn_of_unnamed_voters(node: &Node, tasks: &Tasks, runtime: &Runtime) {
 
 async fn join(
     node: &Node,
+    listeners: &[Listener],
     addresses: &[ListenerAddress],
     controller_address: &str,
     readiness: &Readiness,
@@ -403,7 +412,12 @@ async fn join(
         }
     }
     readiness.starting("opening the logs");
-    node.join(addresses, replication.handle()).await?;
+    let is_alone = node.services.config.quorum == QuorumRole::Alone;
+    let turning_away = join_all(listeners.iter().map(Listener::turn_away));
+    tokio::select! {
+        joined = node.join(addresses, replication.handle()) => joined?,
+        _ = turning_away, if !is_alone && !listeners.is_empty() => {}
+    }
     // The operator takes the word "unfences" as the sign that this process has registered.
     readiness.starting("waiting until the controller unfences this broker");
     node.live(apart.handle());
