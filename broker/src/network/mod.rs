@@ -272,6 +272,29 @@ impl Network {
         }
     }
 
+    /// The same for each other budget that has waiters. `served` changes only if all of them move.
+    pub(crate) fn other_queues(self: Arc<Self>) -> impl FnMut() -> QueueSample + Send {
+        let (mut previous, mut served) = ([0; 5], 0);
+        move || {
+            let (clients, brokers) = (&self.clients.budgets, &self.brokers.budgets);
+            let budgets = [
+                &clients.requests,
+                &clients.responses,
+                &brokers.produce,
+                &brokers.requests,
+                &brokers.responses,
+            ];
+            let before = std::mem::replace(&mut previous, budgets.map(|it| it.served()));
+            let stuck = budgets
+                .iter()
+                .zip(before)
+                .filter(|(it, before)| it.served() == *before);
+            let waiting = stuck.map(|(it, _)| it.waiting() as u64).sum();
+            served += u64::from(waiting == 0);
+            QueueSample { waiting, served }
+        }
+    }
+
     /// Frees unused buffers, until the broker stops.
     pub(crate) async fn trim_memory(&self) {
         tokio::select! {

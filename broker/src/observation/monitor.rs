@@ -51,6 +51,12 @@ const REQUEST_MEMORY: StallCause = StallCause {
               large requests, or raise queued.max.request.bytes",
 };
 
+const OTHER_MEMORY: StallCause = StallCause {
+    reason: "MemoryBudgetExhausted",
+    message: "fetches, responses or other brokers wait for memory, and none gets any. Look for \
+              clients that do not read, or raise the memory limit",
+};
+
 /// The watchdog of a broker. A queue comes before the queues that its stall would hold up, so that
 /// the first stall of a report is the most likely cause.
 pub(crate) fn watchdog(
@@ -76,8 +82,9 @@ pub(crate) fn watchdog(
         served: 0,
     });
     watchdog.watch(PRODUCE, produces(Arc::clone(services)));
-    let network = Arc::clone(network);
-    watchdog.watch(REQUEST_MEMORY, move || network.produce_queue());
+    let of_produces = Arc::clone(network);
+    watchdog.watch(REQUEST_MEMORY, move || of_produces.produce_queue());
+    watchdog.watch(OTHER_MEMORY, Arc::clone(network).other_queues());
     Arc::new(watchdog)
 }
 
