@@ -86,7 +86,7 @@ impl Coordinator {
 
     pub(super) fn look_up_end(&self, lag: &mut PartitionLag) {
         let partition = self.replicas.partition(&lag.topic, lag.partition);
-        lag.end = partition.ok().map(|partition| partition.high_watermark());
+        lag.end = partition.ok().and_then(|it| it.latest_offset());
     }
 }
 

@@ -22,6 +22,7 @@ use odradek_protocol::{
     EncodeError, LeaderEpoch,
     records::{BatchBuilder, Compression},
 };
+use odradek_replication::{Purpose, Unserved};
 use odradek_storage::{
     append::{Admission, AppendRequest},
     error::AppendError as LogAppendError,
@@ -198,13 +199,20 @@ impl StateLog {
     pub(super) fn is_unconfirmed(&self) -> bool {
         let shared = &self.shared;
         let replica = shared.replicas.replica(shared.topic.name, shared.partition);
-        replica.is_ok_and(|it| it.held_in().is_some() || it.is_unconfirmed())
+        let refusal = replica
+            .ok()
+            .and_then(|it| it.serves(Purpose::Coordinator).err());
+        // The replay reports that another broker leads.
+        refusal.is_some_and(|it| it != Unserved::NotLeader)
     }
 
     /// Whether records of earlier leader epochs may still be added to the log, or lost from it.
     pub(super) fn has_uncommitted_past(&self) -> bool {
         match self.shared.partition() {
-            Ok(partition) => !(partition.may_be_followed() && partition.has_caught_up()),
+            Ok(partition) => {
+                partition.serves(Purpose::Coordinator).is_err()
+                    || partition.latest_offset().is_none()
+            }
             // The replay reports the error.
             Err(_) => false,
         }

@@ -8,6 +8,10 @@ use std::{cmp::Ordering, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use odradek_protocol::{BrokerId, ErrorCode, LeaderEpoch};
+use odradek_replication::{
+    Purpose,
+    log::{Comparison, compare},
+};
 use odradek_storage::{
     error::ReadError,
     index::transaction::AbortedTransaction,
@@ -15,6 +19,7 @@ use odradek_storage::{
     purge_point::PurgePoint,
     read::{Located, LogSlice, ReadRequest},
 };
+use tokio::time::Instant;
 
 use super::{
     moved,
@@ -238,7 +243,8 @@ pub(crate) async fn read(
 ) -> Reading {
     let mut reading = look(candidate, reader, nearest, room, pool).await;
     if let (Reader::Follower(_), Ok(partition)) = (reader, &candidate.partition) {
-        let is_served = reading.diverging.is_none() && partition.is_leader();
+        let is_served =
+            reading.diverging.is_none() && partition.serves(Purpose::Replication).is_ok();
         if is_served
             && let Some(offset) = moved::new_start(partition, &candidate.wanted, reading.error)
         {
@@ -325,7 +331,7 @@ async fn look(
     if is_far_behind && let Reader::Follower(follower) = reader {
         reading.held_back = partition.pause_of_sending();
         if !reading.held_back.is_zero() {
-            partition.held_back(follower);
+            partition.update(|it| it.held_back(follower.broker));
             return reading;
         }
     }
@@ -336,7 +342,7 @@ async fn look(
     if reading.starved
         && let Reader::Follower(follower) = reader
     {
-        partition.held_back(follower);
+        partition.update(|it| it.held_back(follower.broker));
     }
     if is_far_behind {
         partition.sends(reading.len());
@@ -347,15 +353,14 @@ async fn look(
 /// Whether this replica answers a fetch from `offset`. This broker led the partition at the lookup,
 /// but may have lost it during a long poll.
 fn serves(partition: &Partition, reader: Reader, nearest: &Nearest, offset: i64) -> bool {
-    if matches!(reader, Reader::Follower(_)) {
-        return partition.is_leader() && partition.may_be_followed();
-    }
-    // Another replica may have the records that the consumer has read. So it keeps its position.
-    let is_ahead = partition.view().log_end_offset() < offset;
-    let is_local = || !is_evicted(partition, offset);
-    let may_read = partition.is_leader()
-        || (nearest.reads_followers && is_local() && partition.held_in().is_none());
-    may_read && !(is_ahead && partition.is_unconfirmed())
+    let purpose = match reader {
+        Reader::Follower(_) => Purpose::Replication,
+        _ if nearest.reads_followers && !is_evicted(partition, offset) => {
+            Purpose::NearestFetch(offset)
+        }
+        _ => Purpose::Fetch(offset),
+    };
+    partition.serves(purpose).is_ok()
 }
 
 /// Whether `offset` may be in the history. Only the leader knows where that begins and ends.
@@ -374,11 +379,14 @@ fn count(
     let (view, log) = (partition.view(), wanted.follower_log());
     let is_outside = log.end < view.local_start().0 || view.log_end_offset() < log.end;
     // An empty log after a history has an epoch, which was compared.
-    if is_outside || (wanted.last_fetched_epoch.is_none() && partition.send_back(follower, log)) {
+    if is_outside
+        || (wanted.last_fetched_epoch.is_none()
+            && partition.update(|it| it.send_back(follower.broker, log, view)))
+    {
         return Err(ErrorCode::OffsetOutOfRange);
     }
     partition
-        .follower_fetched(epoch, follower, log)
+        .update(|it| it.follower_fetched(epoch, follower, log, Instant::now()))
         .map_err(|refused| match refused {
             // The metadata that assigns its replica has not arrived here yet. It will retry.
             FollowerRefused::NoReplica => ErrorCode::UnknownLeaderEpoch,
@@ -409,23 +417,20 @@ fn divergence(
     let Some(last_fetched_epoch) = wanted.last_fetched_epoch else {
         return Ok(None);
     };
-    let Some(end) = partition.view().end_offset_for_epoch(last_fetched_epoch) else {
-        return Err(ErrorCode::OffsetOutOfRange);
-    };
     if wanted.fetch_offset < first_offset(partition, reader) {
         return Err(ErrorCode::OffsetOutOfRange);
     }
-    // The reader's last record has a later epoch than the same offset here.
-    let view = partition.view();
-    if let Some(epoch) = view.epoch_at(wanted.fetch_offset - 1)
-        && epoch < end.epoch
-        && wanted.fetch_offset <= end.end_offset
-        && matches!(reader, Reader::Follower(_))
-    {
-        return Ok(view.end_offset_for_epoch(epoch));
+    let is_follower = matches!(reader, Reader::Follower(_));
+    match compare(
+        partition.view(),
+        wanted.fetch_offset,
+        last_fetched_epoch,
+        is_follower,
+    ) {
+        Comparison::Agrees => Ok(None),
+        Comparison::Diverges(end) => Ok(Some(end)),
+        Comparison::UnknownEpoch => Err(ErrorCode::OffsetOutOfRange),
     }
-    let parted = end.epoch < last_fetched_epoch || end.end_offset < wanted.fetch_offset;
-    Ok(parted.then_some(end))
 }
 
 fn request(wanted: &Wanted, reader: Reader, room: Room, reading: &Reading) -> ReadRequest {

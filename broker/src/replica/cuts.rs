@@ -8,21 +8,21 @@
 
 use std::sync::Arc;
 
-use odradek_protocol::LeaderEpoch;
+use odradek_replication::state::permits::{Cut, TruncationPermit};
 use odradek_storage::checkpoint::Checkpoint;
 
 use super::{partition::Partition, replicas::Replicas};
 
-/// A log that will end at an offset, in the leader epoch of the change.
-pub(crate) type PlannedCut<'a> = (&'a Partition, LeaderEpoch, i64);
+/// A log that will end at an offset.
+pub(crate) type PlannedCut<'a> = (&'a Partition, &'a TruncationPermit, i64);
 
 /// Announces the cuts, and writes each file at most once. After a failure the cuts are cancelled,
 /// and the result is `false`.
 pub(crate) async fn prepare_cuts(replicas: &Arc<Replicas>, cuts: &[PlannedCut<'_>]) -> bool {
     let (mut lowers_start, mut lowers_high_watermark) = (false, false);
     let mut lowers_cleaned = false;
-    for &(partition, epoch, end) in cuts {
-        partition.prepare_truncation(epoch, end);
+    for &(partition, permit, end) in cuts {
+        partition.update(|it| it.announce_truncation(permit, end));
         lowers_start |= end < partition.local_start().0;
         lowers_high_watermark |= end < partition.high_watermark();
         lowers_cleaned |= end < partition.cleaning().cleaned_to();
@@ -32,20 +32,23 @@ pub(crate) async fn prepare_cuts(replicas: &Arc<Replicas>, cuts: &[PlannedCut<'_
         && (!lowers_high_watermark || replicas.checkpoint(Checkpoint::HighWatermark).await)
         && (!lowers_cleaned || replicas.checkpoint(Checkpoint::Cleaned).await);
     if !is_written {
-        for (partition, epoch, _) in cuts {
-            partition.cancel_truncation(*epoch);
+        for (partition, permit, _) in cuts {
+            partition.update(|it| it.cancel_truncation(permit));
         }
     }
     is_written
 }
 
-/// Where the log ends after a truncation at `offset`. If the log cannot be read, the truncation
+/// Where the log ends after `cut`. If the log cannot be read, the truncation
 /// itself reports that.
 pub(crate) async fn end_after_truncation(
     replicas: &Replicas,
     partition: &Partition,
-    offset: i64,
+    cut: Cut,
 ) -> i64 {
+    let Cut::From(offset) = cut else {
+        return cut.offset();
+    };
     let (view, pool) = (partition.view().clone(), &replicas.services.pool);
     match pool.submit(move || view.end_after_truncation(offset)).await {
         Ok(Ok(end)) => end,

@@ -1,6 +1,8 @@
 //! The gauges of this broker's partitions and of their disk.
 
-use super::{partition::role::ReplicaCounts, replicas::Replicas};
+use odradek_replication::leader::ReplicaCounts;
+
+use super::replicas::Replicas;
 use crate::diagnostics::gauge::Gauge;
 
 /// Reads all gauges now.

@@ -13,6 +13,10 @@ use bytes::Bytes;
 use odradek_logged_errors as logged_errors;
 use odradek_metadata::records::{RegisterBrokerRecord, RemoveTopicRecord};
 use odradek_protocol::{LeaderEpoch, records::BatchBuilder};
+use odradek_replication::{
+    Purpose,
+    state::{follow::LeaderOffsets, permits::Cut},
+};
 use odradek_storage::{
     append::AppendRequest,
     read::{Located, ReadRequest},
@@ -23,11 +27,8 @@ use uuid::Uuid;
 
 use super::{
     AppendError, DeleteBelow, DeleteRecordsError, Partition, PartitionError, RequiredAcks,
-    partition::{
-        following::{FollowError, LeaderOffsets},
-        worklist::Worklist,
-    },
-    test_support::{DISK_THREADS, ProbedDisk, TestBroker, append, enqueue, records, until},
+    partition::{following::FollowError, worklist::Worklist},
+    test_support::{DISK_THREADS, ProbedDisk, TestBroker, append, enqueue, permit, records, until},
 };
 use crate::disk::Work;
 
@@ -211,8 +212,12 @@ async fn a_follower_commits_no_more_than_its_leader_and_falls_back_when_it_is_cu
         "its own log end proves nothing"
     );
 
-    partition.prepare_truncation(epoch, 1);
-    assert_eq!(partition.truncate(epoch, 1).unwrap(), 1);
+    assert_eq!(
+        partition
+            .truncate(permit(&partition, Cut::From(1)), None)
+            .unwrap(),
+        1
+    );
     assert_eq!(partition.high_watermark(), 1);
     let told = |high_watermark| LeaderOffsets {
         high_watermark,
@@ -232,7 +237,7 @@ async fn copied_records_do_not_get_an_epoch_that_this_replica_led_without_record
     let (mut broker, partition) = broker(&[]).await;
     enqueue(&partition, records(&["a"])).await.unwrap().unwrap();
     broker.elect("t", 0, ME, &[ME, OTHER]);
-    until(|| partition.may_be_followed()).await;
+    until(|| partition.serves(Purpose::Replication).is_ok()).await;
     assert_eq!(partition.view().latest_epoch(), Some(LeaderEpoch(1)));
 
     // The other broker has a second record of epoch 0.
@@ -257,9 +262,9 @@ async fn nobody_follows_a_leader_whose_log_still_changes_for_an_earlier_epoch() 
     until(|| broker.disk.waiting_syncs() == 1).await;
     broker.elect("t", 0, OTHER, &[ME, OTHER]);
     broker.elect("t", 0, ME, &[ME, OTHER]);
-    assert!(partition.is_leader() && !partition.may_be_followed());
+    assert!(partition.is_leader() && partition.serves(Purpose::Replication).is_err());
     broker.disk.hold_syncs(false);
-    until(|| partition.may_be_followed()).await;
+    until(|| partition.serves(Purpose::Replication).is_ok()).await;
     assert!(being_written.await.unwrap().is_err());
 }
 
@@ -287,7 +292,7 @@ async fn records_fetched_in_an_ended_epoch_change_nothing() {
     let (mut broker, partition) = broker(&[]).await;
     enqueue(&partition, records(&["a"])).await.unwrap().unwrap();
     broker.elect("t", 0, OTHER, &[OTHER]);
-    let old = partition.leader_epoch();
+    let (old, expired) = (partition.leader_epoch(), permit(&partition, Cut::From(0)));
     broker.elect("t", 0, ME, &[ME]);
     let told = LeaderOffsets {
         high_watermark: 0,
@@ -295,9 +300,8 @@ async fn records_fetched_in_an_ended_epoch_change_nothing() {
     };
     let late = partition.append_fetched(old, fetched(1, old.0, "x"), told);
     assert!(matches!(late, Err(FollowError::EpochOver)), "{late:?}");
-    partition.prepare_truncation(old, 0);
     assert!(matches!(
-        partition.truncate(old, 0),
+        partition.truncate(expired, None),
         Err(FollowError::EpochOver)
     ));
     assert_eq!(partition.high_watermark(), 1);
@@ -383,10 +387,10 @@ async fn a_replica_whose_truncation_fails_gets_a_new_log_without_a_restart() {
     let (mut broker, partition) = broker(&[]).await;
     enqueue(&partition, records(&["a"])).await.unwrap().unwrap();
     broker.elect("t", 0, OTHER, &[OTHER]);
-    let epoch = partition.leader_epoch();
-    partition.prepare_truncation(epoch, 5);
     broker.disk.memory.fail(0, ErrorKind::StorageFull);
-    partition.start_over(epoch, 5).unwrap_err();
+    partition
+        .truncate(permit(&partition, Cut::RestartAt(5)), None)
+        .unwrap_err();
     broker.look_for_unusable().await;
     broker.settle_logs().await;
     // The leader of this epoch may still count the old log.
@@ -395,7 +399,12 @@ async fn a_replica_whose_truncation_fails_gets_a_new_log_without_a_restart() {
     broker.elect("t", 0, OTHER, &[OTHER]);
     broker.settle_logs().await;
     let partition = broker.replicas().replica("t", 0).unwrap();
-    assert_eq!(partition.start_over(epoch.next(), 5).unwrap(), 5);
+    assert_eq!(
+        partition
+            .truncate(permit(&partition, Cut::RestartAt(5)), None)
+            .unwrap(),
+        5
+    );
 }
 
 #[tokio::test]
@@ -404,17 +413,17 @@ async fn a_replica_whose_truncation_changed_nothing_commits_its_whole_log_as_the
     for value in ["a", "b", "c"] {
         append(&broker, "t", 0, value).await;
     }
-    broker.elect("t", 0, OTHER, &[ME, OTHER]);
-    let epoch = partition.leader_epoch();
-    partition.prepare_truncation(epoch, 1);
+    broker.elect("t", 0, OTHER, &[OTHER]);
     broker.disk.memory.fail(0, ErrorKind::StorageFull);
-    partition.truncate(epoch, 1).unwrap_err();
-    assert!(!partition.is_broken());
+    partition
+        .truncate(permit(&partition, Cut::From(1)), None)
+        .unwrap_err();
+    assert!(partition.failure().is_none());
 
     broker.elect("t", 0, ME, &[ME]);
-    until(|| partition.may_be_followed()).await;
+    until(|| partition.serves(Purpose::Replication).is_ok()).await;
     assert_eq!(partition.high_watermark(), 3);
-    assert!(partition.has_caught_up());
+    assert!(partition.serves(Purpose::LatestOffset).is_ok());
 }
 
 #[tokio::test]
@@ -436,7 +445,7 @@ async fn a_follower_syncs_the_batches_that_a_failed_append_has_left_in_its_log()
         broker.disk.memory.fail(operations, ErrorKind::StorageFull);
         let _ = partition.append_fetched(partition.leader_epoch(), batches.into(), told);
         let is_online = broker.replicas().log_dir().health().offline().is_none();
-        if is_online && !partition.is_frozen() && partition.sound_end() == 1 {
+        if is_online && partition.failure().is_none() && partition.sound_end() == 1 {
             partial_appends += 1;
             assert_eq!(partition.view().recovery_point(), 1, "{operations}");
         }

@@ -51,8 +51,10 @@ mod stray_tests;
 pub(crate) mod test_support;
 
 pub(crate) use odradek_replication::{
+    bucket::has_backup,
     follower::{FollowerIdentity, FollowerLog},
     leader::{FollowerRefused, RequiredAcks},
+    state::follow::{LeaderOffsets, Source},
 };
 
 pub(crate) use apply::inventory::Incarnation;
@@ -64,10 +66,9 @@ pub(crate) use partition::{
     Partition,
     append_queue::{AppendError, AppendReply},
     examination::Fate,
-    following::{FollowError, LeaderOffsets, Source},
+    following::FollowError,
     record_deletion::{DeleteBelow, DeleteRecordsError},
     space::SpaceReport,
-    tiering::has_backup,
     watcher::{Watcher, WatcherKey},
     writer::Drains,
 };

@@ -7,11 +7,12 @@ use std::{io::ErrorKind, path::Path, sync::Arc};
 use odradek_logged_errors as logged_errors;
 use odradek_metadata::records::PartitionRecord;
 use odradek_protocol::TopicPartition;
+use odradek_replication::{resignation::ResigningLog, state::permits::Cut};
 use odradek_storage::{checkpoint::Checkpoint, log_dir::PreviousStop};
 
 use super::{
     PartitionError, checkpoints,
-    test_support::{TestBroker, append},
+    test_support::{TestBroker, append, permit},
 };
 
 #[tokio::test]
@@ -146,7 +147,10 @@ async fn a_folder_that_is_deleted_under_a_running_broker_is_replaced_once_anothe
     odradek_disk::remove_dir_all(&broker.disk.memory, Path::new("/data/t-0")).unwrap();
     broker.look_for_unusable().await;
     broker.settle_logs().await;
-    assert!(broker.replicas().has_lost("t", 0));
+    assert!(matches!(
+        broker.replicas().resigning_log("t", 0),
+        ResigningLog::Lost(_)
+    ));
     assert_eq!(broker.replicas().services.resigning.take().len(), 1);
 
     broker.elect("t", 0, 2, &[2]);
@@ -291,9 +295,11 @@ async fn after_a_failed_sync_a_follower_trusts_only_the_records_that_were_synced
     let broker = broker.crash().await;
     let replica = broker.replicas().online().remove(0);
     assert_eq!(replica.sound_end(), 1);
-    let epoch = replica.following().unwrap().epoch;
-    replica.prepare_truncation(epoch, 1);
-    let cut = move || replica.truncate(epoch, 1).map(|_| replica);
+    let cut = move || {
+        replica
+            .truncate(permit(&replica, Cut::From(1)), None)
+            .map(|_| replica)
+    };
     let replica = broker.pool.run(cut).await.unwrap().unwrap();
     assert_eq!(
         (replica.sound_end(), replica.view().log_end_offset()),

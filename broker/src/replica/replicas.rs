@@ -12,7 +12,8 @@ use std::{
 };
 
 use odradek_config::{Config, dynamic::LiveConfig};
-use odradek_protocol::{LeaderEpoch, TopicPartition};
+use odradek_protocol::TopicPartition;
+use odradek_replication::{ReplicaState, health::LogHealth, resignation::ResigningLog};
 use odradek_storage::{
     checkpoint::Checkpoint,
     error::LogError,
@@ -369,28 +370,13 @@ impl Replicas {
             .store(broker_epoch as i64, Ordering::Release);
     }
 
-    /// Whether the log of a partition cannot be opened, and room on the disk would not help.
-    pub(super) fn has_lost(&self, topic: &str, index: i32) -> bool {
+    /// The log of a partition, for a resignation.
+    pub(super) fn resigning_log(&self, topic: &str, index: i32) -> ResigningLog {
         let slot = self.catalog.read().slot(topic, index);
-        matches!(slot, Some(Slot::Offline(offline)) if !offline.needs_space)
-    }
-
-    /// Whether an open log is damaged and may not be truncated yet. See
-    /// [`Partition::must_report_damage`].
-    pub(super) fn must_report_damage(&self, topic: &str, index: i32) -> bool {
-        let partition = self.catalog.read().open(topic, index);
-        partition.is_some_and(|partition| partition.must_report_damage())
-    }
-
-    /// The last leader epoch whose leader may count records that this replica has lost. Only
-    /// meaningful if [`has_lost`](Self::has_lost) or
-    /// [`must_report_damage`](Self::must_report_damage).
-    pub(super) fn lost_in(&self, topic: &str, index: i32) -> Option<LeaderEpoch> {
-        let slot = self.catalog.read().slot(topic, index);
-        match slot? {
-            Slot::Online(partition) => partition.damage_found_in(),
-            Slot::Offline(offline) => offline.open_in,
-            Slot::NotHere => None,
+        match slot {
+            Some(Slot::Online(it)) => ResigningLog::Readable(it.state(ReplicaState::health)),
+            Some(Slot::Offline(it)) if !it.needs_space => ResigningLog::Lost(it.open_in),
+            _ => ResigningLog::Readable(LogHealth::Sound),
         }
     }
 

@@ -18,12 +18,16 @@ use odradek_metadata::{
     records::{ConfigRecord, PartitionRecord, Record, RegisterBrokerRecord, RemoveTopicRecord},
 };
 use odradek_protocol::{
-    BrokerId,
+    BrokerId, ErrorCode,
     messages::{
         alter_partition::{AlterPartitionRequest, AlterPartitionResponse},
-        fetch::{FetchRequest, FetchResponse},
+        fetch::{FetchRequest, FetchResponse, PartitionData},
     },
     records::BatchBuilder,
+};
+use odradek_replication::state::{
+    follow::{Demand, LeaderOffsets},
+    permits::{Cut, TruncationPermit},
 };
 use odradek_storage::{
     append::AppendRequest,
@@ -46,7 +50,6 @@ pub(crate) use super::probed_disk::ProbedDisk;
 use super::{
     AppendReply, Asking, ControllerEndpoint, Endpoints, Incarnation, LeaderEndpoint, Logs, Manager,
     Partition, Replicas, RequiredAcks, Route, Unreachable, apply::StoredByPartition,
-    partition::following::LeaderOffsets,
 };
 use crate::{
     disk::DiskPool,
@@ -452,5 +455,20 @@ impl Partition {
     /// The log is compacted below this offset.
     pub(crate) fn cleaned_to(&self) -> i64 {
         self.cleaning().cleaned_to()
+    }
+}
+
+/// The permit that a follower gets when its leader demands `cut`.
+pub(crate) fn permit(follower: &Partition, cut: Cut) -> TruncationPermit {
+    let mut data = PartitionData::default();
+    match cut {
+        Cut::From(offset) => data.diverging_epoch.end_offset = offset,
+        Cut::RestartAt(offset) => {
+            (data.error_code, data.log_start_offset) = (ErrorCode::OffsetOutOfRange, offset);
+        }
+    }
+    match follower.update(|it| it.leader_answered(it.leader_epoch(), &data, follower.view())) {
+        Ok(Demand::Truncate(permit)) => permit,
+        other => panic!("no permit: {other:?}"),
     }
 }

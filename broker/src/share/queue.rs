@@ -126,7 +126,7 @@ impl Queue {
 
     /// Fails if the queue has ended. Ends it if its leader epoch is over.
     pub(super) fn check(&self) -> Result<Status, ShareError> {
-        if self.partition.leads_in() != Some(self.epoch) || self.partition.is_deleted() {
+        if self.partition.leads_in() != Some(self.epoch) {
             self.end(PartitionError::NotLeader.into());
         }
         let status = *self.status.borrow();

@@ -8,6 +8,7 @@ use std::{convert::Infallible, time::Duration};
 use odradek_config::group::OffsetReset;
 use odradek_coordinator::{share_partition::Records, share_progress::Progress};
 use odradek_protocol::{ErrorCode, LeaderEpoch};
+use odradek_replication::Purpose;
 use odradek_storage::timestamps::TimestampQuery;
 use tokio::time::sleep;
 
@@ -74,7 +75,7 @@ async fn load(queue: &Queue) -> Result<i32, ShareError> {
         return Err(ShareError::NoState);
     }
     // Until then the log may lack records that another replica has.
-    while partition.is_unconfirmed() || !partition.may_be_followed() {
+    while partition.serves(Purpose::ShareGroup).is_err() {
         sleep(PAUSE / 10).await;
     }
     let before = call(queue, Operation::Summarize, &State::default()).await?;
@@ -105,11 +106,19 @@ async fn load(queue: &Queue) -> Result<i32, ShareError> {
 /// Where a group begins, by `share.auto.offset.reset`.
 async fn first_offset(queue: &Queue) -> Result<i64, ShareError> {
     let (parts, partition) = (&queue.parts, &queue.partition);
-    let end = partition.high_watermark();
+    let end = async {
+        loop {
+            match partition.latest_offset() {
+                Some(end) => return end,
+                None => sleep(PAUSE / 10).await,
+            }
+        }
+    };
     match parts.settings(&queue.key.group).offset_reset {
         OffsetReset::Earliest => Ok(partition.log_start()),
-        OffsetReset::Latest => Ok(end),
+        OffsetReset::Latest => Ok(end.await),
         OffsetReset::ByDuration(age) => {
+            let end = end.await;
             let query = TimestampQuery::AtOrAfter((parts.now().wall_ms - millis(age)).max(0));
             let view = partition.view().clone();
             let local = parts.disk.run(move || view.offset_for_timestamp(query));

@@ -10,6 +10,7 @@ use odradek_protocol::{
     ErrorCode, LeaderEpoch,
     messages::alter_tier::{AlterTierRequest, ObjectId, PointerChange, RAISE_START},
 };
+use odradek_replication::{Purpose, ReplicaState};
 use odradek_tier::{bucket::folder_of, names::Folder};
 
 use super::{Tier, problems::TierError};
@@ -62,7 +63,7 @@ impl Led {
 
     /// Whether this broker still leads in the same epoch.
     pub(super) fn is_current(&self) -> bool {
-        self.partition.leads_in() == Some(self.epoch) && !self.partition.is_deleted()
+        self.partition.serves(Purpose::Upload) == Ok(self.epoch)
     }
 }
 
@@ -80,11 +81,11 @@ impl Tier {
     }
 
     fn led_in(&self, image: &MetadataImage, partition: Arc<Partition>) -> Option<Led> {
-        let leads = partition.leads_in().filter(|_| partition.may_be_followed());
-        let epoch = leads.or_else(|| partition.held_in())?;
+        let leads = partition.serves(Purpose::Upload).ok();
+        let epoch = leads.or_else(|| partition.state(ReplicaState::restores_in))?;
         let (topic_id, index) = (partition.identity().topic_id, partition.index());
         let state = image.topic_by_id(topic_id)?.partition(index)?;
-        if state.leader_epoch != epoch || partition.is_deleted() {
+        if state.leader_epoch != epoch {
             return None;
         }
         let configs = image.configs.of_topic(partition.topic());

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use odradek_metadata::{MetadataImage, Phase, features::TIERING};
+use odradek_replication::ReplicaState;
 use tokio::time::{sleep, timeout};
 
 use super::Tier;
@@ -59,6 +60,9 @@ impl Tier {
     /// The partitions that wait for records from the bucket.
     pub(super) fn held_partitions(&self) -> usize {
         let online = self.replicas.online();
-        online.iter().filter(|it| it.held_in().is_some()).count()
+        online
+            .iter()
+            .filter(|it| it.state(ReplicaState::restores_in).is_some())
+            .count()
     }
 }

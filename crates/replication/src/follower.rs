@@ -14,13 +14,15 @@ use odradek_protocol::BrokerId;
 use tokio::time::Instant;
 
 /// A replica on another broker, as the metadata describes it to the leader.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 #[expect(
     clippy::struct_excessive_bools,
     reason = "each flag is one list of the metadata"
 )]
 pub struct OtherReplica {
+    /// The broker of the replica.
     pub broker: BrokerId,
+    /// Whether the replica is in the ISR.
     pub in_sync: bool,
     /// Whether the replica is not in sync, but may be elected (ELR).
     pub is_electable: bool,
@@ -28,23 +30,36 @@ pub struct OtherReplica {
     pub is_unverified: bool,
     /// Whether the partition is moving to this replica. Then it need not be in sync yet.
     pub is_arriving: bool,
+    /// Whether the broker is down, and a person is removing it from the cluster.
+    pub is_given_up: bool,
     /// The epoch of the broker's registration; `None` while the broker is fenced or shuts down.
     /// Such a broker may not join the in-sync set.
     pub live_epoch: Option<u64>,
 }
 
+impl OtherReplica {
+    /// Whether a reassignment adds this replica, and no commit has needed it. Its log then proves
+    /// nothing about the leader's log.
+    pub(crate) const fn is_new(&self) -> bool {
+        self.is_arriving && !self.is_electable
+    }
+}
+
 /// The broker that sends a follower's fetch.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct FollowerIdentity {
+    /// The broker of the replica.
     pub broker: BrokerId,
     /// The epoch of the broker's registration (KIP-903); `None` if the fetch does not contain it.
     pub broker_epoch: Option<u64>,
 }
 
 /// The range of a follower's log: its first offset, and the offset of its next record.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct FollowerLog {
+    /// The local start.
     pub start: i64,
+    /// The fetch offset.
     pub end: i64,
 }
 
@@ -57,9 +72,9 @@ const REPEATS_OF_STUCK: u32 = 4;
 const PURGE_DELAY_MAX: Duration = Duration::from_mins(10);
 
 /// See the module's documentation.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Follower {
-    pub replica: OtherReplica,
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct Follower {
+    pub(crate) replica: OtherReplica,
     /// `None` until the follower's first fetch in this leader epoch.
     log: Option<FollowerLog>,
     broker_epoch: Option<u64>,
@@ -69,14 +84,14 @@ pub struct Follower {
     /// When the follower last had all records; `None` if it never had them in this leader epoch.
     complete_at: Option<Instant>,
     /// Whether the follower keeps up.
-    pub keeps_up: bool,
+    pub(crate) keeps_up: bool,
     /// Whether the follower has left the in-sync set and has not had all records since.
-    pub has_left: bool,
+    pub(crate) has_left: bool,
     /// How many times in a row the follower has fetched the same records again.
     repeats: u32,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 struct LastFetch {
     at: Instant,
     /// The end of the leader's log at the follower's last fetch.
@@ -86,7 +101,7 @@ struct LastFetch {
 impl Follower {
     /// A follower at the beginning of a leader epoch, or a new one. If it is in sync, it gets the
     /// full `replica.lag.time.max.ms` to show that it keeps up.
-    pub fn new(replica: OtherReplica, now: Instant) -> Self {
+    pub(crate) fn new(replica: OtherReplica, now: Instant) -> Self {
         Self {
             replica,
             log: None,
@@ -101,7 +116,7 @@ impl Follower {
     }
 
     /// Notes a fetch. The fetch offset is the end of the follower's log.
-    pub fn fetched(
+    pub(crate) fn fetched(
         &mut self,
         log: FollowerLog,
         broker_epoch: Option<u64>,
@@ -136,7 +151,7 @@ impl Follower {
     }
 
     /// Forgets the last fetch, because the follower's log will change.
-    pub const fn forget_log(&mut self) {
+    pub(crate) const fn forget_log(&mut self) {
         self.log = None;
         self.last_fetch = None;
         self.complete_at = None;
@@ -145,30 +160,30 @@ impl Follower {
 
     /// Notes that the last fetch got no records because of a throttle. The next fetch then does not
     /// count as a repetition.
-    pub const fn held_back(&mut self) {
+    pub(crate) const fn held_back(&mut self) {
         self.repeats = self.repeats.saturating_sub(1);
     }
 
     /// Whether the follower keeps fetching the same records. The result is true at
     /// [`REPEATS_OF_STUCK`] repetitions, and again each time the number doubles.
-    pub const fn is_stuck(&self) -> bool {
+    pub(crate) const fn is_stuck(&self) -> bool {
         REPEATS_OF_STUCK <= self.repeats && self.repeats.is_power_of_two()
     }
 
     /// The end of the follower's log, if known in this leader epoch.
-    pub fn log_end(&self) -> Option<i64> {
+    pub(crate) fn log_end(&self) -> Option<i64> {
         self.log.map(|log| log.end)
     }
 
     /// The start of the follower's log, if known in this leader epoch.
-    pub fn log_start(&self) -> Option<i64> {
+    pub(crate) fn log_start(&self) -> Option<i64> {
         self.log.map(|log| log.start)
     }
 
     /// The offset below which the leader can purge tombstones and markers, so that this follower
     /// need not start its copy again. `purged_to` is the leader's purge point: any purge ends a
     /// copy that is below it. The leader does not wait for a follower that is down or stuck.
-    pub fn purgeable_below(&self, purged_to: i64, now: Instant) -> i64 {
+    pub(crate) fn purgeable_below(&self, purged_to: i64, now: Instant) -> i64 {
         let is_moving = now.saturating_duration_since(self.moved_at) <= PURGE_DELAY_MAX;
         if self.replica.live_epoch.is_none() || !is_moving {
             return i64::MAX;
@@ -179,7 +194,7 @@ impl Follower {
     /// Notes that the leader's log grows. `log_end` is the end before the append. A follower that
     /// had all records was complete until this moment, even if its last fetch was long ago: there
     /// was nothing to fetch.
-    pub fn outgrown(&mut self, log_end: i64, now: Instant) {
+    pub(crate) fn outgrown(&mut self, log_end: i64, now: Instant) {
         if self.reaches(log_end) {
             self.complete_at = Some(now);
         }
@@ -187,7 +202,7 @@ impl Follower {
 
     /// Updates `keeps_up`: a follower that has lacked records for longer than `lag_max` does not
     /// keep up.
-    pub fn check_lag(&mut self, log_end: i64, now: Instant, lag_max: Duration) {
+    pub(crate) fn check_lag(&mut self, log_end: i64, now: Instant, lag_max: Duration) {
         let is_recent = |at: Instant| now.saturating_duration_since(at) <= lag_max;
         self.keeps_up = self.reaches(log_end) || self.complete_at.is_some_and(is_recent);
     }
@@ -199,14 +214,14 @@ impl Follower {
 
     /// Whether the follower may join the in-sync set: its broker is alive, and the fetches come
     /// from the broker's newest start (KIP-903).
-    pub fn is_eligible(&self) -> bool {
+    pub(crate) fn is_eligible(&self) -> bool {
         let fetching = self.broker_epoch;
         let is_same = |live| fetching.is_none_or(|fetching| fetching == live);
         self.replica.live_epoch.is_some_and(is_same)
     }
 
     /// Whether a fetch comes from an earlier start of the broker.
-    pub fn is_outdated(&self, broker_epoch: Option<u64>) -> bool {
+    pub(crate) fn is_outdated(&self, broker_epoch: Option<u64>) -> bool {
         broker_epoch.is_some() && broker_epoch < self.replica.live_epoch.max(self.broker_epoch)
     }
 
@@ -214,7 +229,7 @@ impl Follower {
     /// follower may have lost records, so the leader forgets its log end. A follower that has left
     /// the in-sync set may be unable to take records. So no commit waits for this follower until it
     /// has all records again.
-    pub fn described_as(&self, replica: OtherReplica, now: Instant) -> Self {
+    pub(crate) fn described_as(&self, replica: OtherReplica, now: Instant) -> Self {
         if self.broker_epoch.is_some() && self.broker_epoch < replica.live_epoch {
             return Self::new(replica, now);
         }
@@ -232,7 +247,7 @@ impl Follower {
     }
 
     /// The follower's broker, with the broker epoch of its last fetch.
-    pub fn identity(&self) -> FollowerIdentity {
+    pub(crate) fn identity(&self) -> FollowerIdentity {
         FollowerIdentity {
             broker: self.replica.broker,
             broker_epoch: self.broker_epoch,
@@ -250,6 +265,7 @@ mod tests {
         let replica = OtherReplica {
             broker: BrokerId(2),
             is_arriving: false,
+            is_given_up: false,
             is_electable: false,
             is_unverified: false,
             in_sync,

@@ -14,6 +14,7 @@
 //! - A follower may join only if its log reaches the high watermark and the beginning of the leader
 //!   epoch. Then it has every committed record. A follower that has left the in-sync set must first
 //!   have all of the leader's records.
+//! - A new replica does not confirm a log that may be from an old snapshot.
 
 use std::{ops::Range, time::Duration};
 
@@ -23,7 +24,7 @@ use tokio::time::Instant;
 use crate::follower::{Follower, FollowerIdentity, FollowerLog, OtherReplica};
 
 /// When an append is acknowledged.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum RequiredAcks {
     /// `acks=0`: never. The client expects no answer.
     None,
@@ -34,18 +35,20 @@ pub enum RequiredAcks {
 }
 
 /// The leader's knowledge about the other replicas, in one leader epoch.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Leader {
     followers: Vec<Follower>,
     /// `min.insync.replicas`, but at most the number of replicas that should be in sync.
     min_in_sync: usize,
     /// The offset at which the leader epoch begins; `None` until it is noted in the log.
     epoch_start: Option<i64>,
+    /// See [`Self::is_unconfirmed`]. A confirmed log stays confirmed.
+    is_unconfirmed: bool,
     proposal: Proposal,
 }
 
 /// The state of the last proposal for another in-sync set.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 enum Proposal {
     /// There is no proposal.
     None,
@@ -62,7 +65,7 @@ enum Proposal {
 }
 
 /// The controller's answer to a proposal.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum IsrAnswer {
     /// The set is accepted and will come with the metadata.
     Accepted,
@@ -70,6 +73,20 @@ pub enum IsrAnswer {
     Refused,
     /// The partition has changed since the proposal. Its new state will come with the metadata.
     Outdated,
+}
+
+/// The numbers of replicas of a partition, for metrics and the admin port.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ReplicaCounts {
+    /// All replicas.
+    pub replicas: usize,
+    /// Replicas that should be in sync: all, except those on brokers to which the partition is
+    /// moving.
+    pub due: usize,
+    /// Replicas that are in sync.
+    pub in_sync: usize,
+    /// Whether fewer replicas are in sync than `min.insync.replicas`.
+    pub is_under_min: bool,
 }
 
 /// Fewer replicas are in sync than `min.insync.replicas` demands.
@@ -99,11 +116,12 @@ pub enum FollowerRefused {
 impl Leader {
     /// A leader at the beginning of its epoch. No log end of a follower is known yet. `min_in_sync`
     /// is `min.insync.replicas`.
-    pub fn new(others: &[OtherReplica], min_in_sync: usize, now: Instant) -> Self {
+    pub(crate) fn new(others: &[OtherReplica], min_in_sync: usize, now: Instant) -> Self {
         let mut leader = Self {
             followers: Vec::new(),
             min_in_sync: 0,
             epoch_start: None,
+            is_unconfirmed: true,
             proposal: Proposal::None,
         };
         leader.update(others, min_in_sync, now);
@@ -112,7 +130,7 @@ impl Leader {
 
     /// Applies changes within the same epoch: other replicas, another in-sync set or another
     /// `min.insync.replicas`. Keeps the known offsets of the followers' logs.
-    pub fn update(&mut self, others: &[OtherReplica], min_in_sync: usize, now: Instant) {
+    pub(crate) fn update(&mut self, others: &[OtherReplica], min_in_sync: usize, now: Instant) {
         let known = std::mem::take(&mut self.followers);
         let each = others.iter().map(|replica| {
             let is_same = |follower: &&Follower| follower.replica.broker == replica.broker;
@@ -124,6 +142,8 @@ impl Leader {
         });
         self.followers = each.collect();
         self.min_in_sync = min_in_sync.min(self.replicas_due());
+        self.is_unconfirmed &=
+            self.in_sync() < self.min_in_sync && others.iter().any(|it| it.is_unverified);
         if self.proposal == Proposal::Refused {
             self.proposal = Proposal::None;
         }
@@ -131,36 +151,56 @@ impl Leader {
 
     /// Forgets the last proposal: the metadata has a newer state of the partition, which shows the
     /// result.
-    pub fn forget_proposal(&mut self) {
+    pub(crate) fn forget_proposal(&mut self) {
         self.proposal = Proposal::None;
     }
 
     /// The leader epoch begins at `offset`, and the log has noted it.
-    pub fn epoch_begins_at(&mut self, offset: i64) {
+    pub(crate) fn epoch_begins_at(&mut self, offset: i64) {
         self.epoch_start.get_or_insert(offset);
     }
 
-    /// Whether the log has noted where the epoch begins.
-    pub const fn has_begun(&self) -> bool {
-        self.epoch_start.is_some()
+    /// Where the epoch begins; `None` until the log has noted it.
+    pub(crate) const fn epoch_start(&self) -> Option<i64> {
+        self.epoch_start
     }
 
     /// Whether the high watermark covers everything that earlier leaders may have committed. Until
     /// then, this high watermark may be lower than one that consumers have seen (KIP-207).
-    pub fn has_caught_up(&self, uncommitted: Range<i64>) -> bool {
+    pub(crate) fn has_caught_up(&self, uncommitted: Range<i64>) -> bool {
         self.epoch_start.unwrap_or(uncommitted.end) <= uncommitted.start
     }
 
     /// Whether the log may be from an old snapshot: another replica may have more committed
     /// records, and too few replicas have agreed with this log to commit records (ADR 22).
-    pub fn is_unconfirmed(&self) -> bool {
-        let mut followers = self.followers.iter();
-        self.in_sync() < self.min_in_sync && followers.any(|it| it.replica.is_unverified)
+    pub(crate) const fn is_unconfirmed(&self) -> bool {
+        self.is_unconfirmed
+    }
+
+    /// A broker for which the new replicas of a reassignment wait. They would copy any log, and
+    /// let this leader commit records in the place of those that only that broker has.
+    pub(crate) fn reassignment_waits_for(&self) -> Option<BrokerId> {
+        let mut replicas = self.followers.iter().map(|it| &it.replica);
+        if !self.is_unconfirmed || !replicas.clone().any(OtherReplica::is_new) {
+            return None;
+        }
+        let witness = replicas.find(|it| it.is_unverified && !it.is_new() && !it.is_given_up);
+        witness.map(|it| it.broker)
+    }
+
+    /// The numbers of replicas.
+    pub fn counts(&self) -> ReplicaCounts {
+        ReplicaCounts {
+            replicas: self.replicas(),
+            due: self.replicas_due(),
+            in_sync: self.in_sync(),
+            is_under_min: self.in_sync() < self.min_in_sync,
+        }
     }
 
     /// A follower has fetched from the end of its log. Returns whether the follower should now be
     /// proposed for the in-sync set.
-    pub fn follower_fetched(
+    pub(crate) fn follower_fetched(
         &mut self,
         follower: FollowerIdentity,
         log: FollowerLog,
@@ -188,7 +228,7 @@ impl Leader {
     /// Forgets the log of the follower on `broker`, which will start again at a lower offset.
     /// Returns `false` and changes nothing if the controller may elect this follower, now or after
     /// the open proposal.
-    pub fn send_back(&mut self, broker: BrokerId) -> bool {
+    pub(crate) fn send_back(&mut self, broker: BrokerId) -> bool {
         let is_proposed = self.is_proposed(broker);
         let mut followers = self.followers.iter_mut();
         let follower = followers.find(|it| it.replica.broker == broker);
@@ -199,13 +239,13 @@ impl Leader {
 
     /// Whether a follower has fetched the same records so often that these records may be damaged
     /// in the leader's log. Call this after each fetch. The result is true at growing intervals.
-    pub fn is_stuck(&self, broker: BrokerId) -> bool {
+    pub(crate) fn is_stuck(&self, broker: BrokerId) -> bool {
         let mut followers = self.followers.iter();
         followers.any(|follower| follower.replica.broker == broker && follower.is_stuck())
     }
 
     /// Notes that the last fetch of `broker` got no records because of a throttle.
-    pub fn held_back(&mut self, broker: BrokerId) {
+    pub(crate) fn held_back(&mut self, broker: BrokerId) {
         let mut followers = self.followers.iter_mut();
         if let Some(follower) = followers.find(|it| it.replica.broker == broker) {
             follower.held_back();
@@ -213,13 +253,13 @@ impl Leader {
     }
 
     /// Whether the follower on `broker` has shown a longer log than `log_end`.
-    pub fn knows_more_of(&self, broker: BrokerId, log_end: i64) -> bool {
+    pub(crate) fn knows_more_of(&self, broker: BrokerId, log_end: i64) -> bool {
         let mut followers = self.followers.iter();
         followers.any(|it| it.replica.broker == broker && Some(log_end) < it.log_end())
     }
 
     /// Whether every follower has shown in this epoch that its log ends at or below `offset`.
-    pub fn no_follower_has(&self, offset: i64) -> bool {
+    pub(crate) fn no_follower_has(&self, offset: i64) -> bool {
         let mut ends = self.followers.iter().map(Follower::log_end);
         ends.all(|end| end.is_some_and(|end| end <= offset))
     }
@@ -243,7 +283,7 @@ impl Leader {
     }
 
     /// Notes that the leader's log grows. `log_end` is the end before the append.
-    pub fn outgrows(&mut self, log_end: i64, now: Instant) {
+    pub(crate) fn outgrows(&mut self, log_end: i64, now: Instant) {
         for follower in &mut self.followers {
             follower.outgrown(log_end, now);
         }
@@ -263,12 +303,12 @@ impl Leader {
     /// Computes the high watermark from the leader's log end and the log ends of its followers.
     ///
     /// Returns the current high watermark if it may not move.
-    pub fn high_watermark(&self, uncommitted: Range<i64>) -> i64 {
+    pub(crate) fn high_watermark(&self, uncommitted: Range<i64>) -> i64 {
         let (current, log_end) = (uncommitted.start, uncommitted.end);
         if self.in_sync() < self.min_in_sync {
             return current;
         }
-        let counting = self.followers.iter().filter(|it| self.counts(it));
+        let counting = self.followers.iter().filter(|it| self.is_awaited(it));
         let committed = counting
             .map(|follower| follower.log_end().unwrap_or(0))
             .fold(log_end, i64::min);
@@ -276,15 +316,15 @@ impl Leader {
     }
 
     /// Whether commits wait for the follower on `broker`.
-    pub fn waits_for(&self, broker: BrokerId) -> bool {
+    pub(crate) fn waits_for(&self, broker: BrokerId) -> bool {
         let mut followers = self.followers.iter();
-        followers.any(|it| it.replica.broker == broker && self.counts(it))
+        followers.any(|it| it.replica.broker == broker && self.is_awaited(it))
     }
 
     /// Whether the high watermark waits for a follower. The high watermark also waits for a
     /// follower that keeps up and may join. Otherwise that follower could never reach the high
     /// watermark under load.
-    fn counts(&self, follower: &Follower) -> bool {
+    fn is_awaited(&self, follower: &Follower) -> bool {
         follower.replica.in_sync
             || self.is_proposed(follower.replica.broker)
             || self.proposal != Proposal::Refused
@@ -295,7 +335,7 @@ impl Leader {
 
     /// Checks which followers keep up, and returns the followers of the proposed in-sync set. An
     /// unanswered proposal is returned again. `None` if there is nothing to send.
-    pub fn propose(
+    pub(crate) fn propose(
         &mut self,
         uncommitted: Range<i64>,
         now: Instant,
@@ -335,7 +375,7 @@ impl Leader {
     /// The leader uses an accepted set only when the set arrives with the metadata. The reason:
     /// `min.insync.replicas` may have been raised just before the set was accepted, and only the
     /// metadata has both changes in their order.
-    pub fn answered(&mut self, answer: IsrAnswer) {
+    pub(crate) fn answered(&mut self, answer: IsrAnswer) {
         let Proposal::Open(wanted) = std::mem::replace(&mut self.proposal, Proposal::None) else {
             return;
         };
@@ -355,7 +395,7 @@ impl Leader {
             .fold(log_start, i64::min)
     }
 
-    /// The lowest [`Follower::purgeable_below`] of all followers.
+    /// The lowest offset from which a live follower still has to copy tombstones and markers.
     pub fn purgeable_below(&self, purged_to: i64, now: Instant) -> i64 {
         let followers = self.followers.iter();
         let each = followers.map(|follower| follower.purgeable_below(purged_to, now));
@@ -363,19 +403,19 @@ impl Leader {
     }
 
     /// Replicas in sync, the leader included.
-    pub fn in_sync(&self) -> usize {
+    pub(crate) fn in_sync(&self) -> usize {
         let in_sync = self.followers.iter().filter(|f| f.replica.in_sync);
         1 + in_sync.count()
     }
 
     /// Replicas that should be in sync, the leader included.
-    pub fn replicas_due(&self) -> usize {
+    pub(crate) fn replicas_due(&self) -> usize {
         let settled = self.followers.iter().filter(|it| !it.replica.is_arriving);
         1 + settled.count()
     }
 
     /// Replicas that the partition has, the leader included.
-    pub fn replicas(&self) -> usize {
+    pub(crate) fn replicas(&self) -> usize {
         1 + self.followers.len()
     }
 
@@ -384,7 +424,11 @@ impl Leader {
             let log_end = follower.log_end();
             log_end.is_some_and(|end| start.max(high_watermark) <= end)
         };
-        follower.is_eligible() && !follower.has_left && self.epoch_start.is_some_and(reaches)
+        let waits = follower.replica.is_new() && self.reassignment_waits_for().is_some();
+        !waits
+            && follower.is_eligible()
+            && !follower.has_left
+            && self.epoch_start.is_some_and(reaches)
     }
 
     fn is_proposed(&self, broker: BrokerId) -> bool {

@@ -9,6 +9,7 @@ fn others(in_sync: &[(i32, bool)]) -> Vec<OtherReplica> {
     let each = in_sync.iter().map(|(broker, in_sync)| OtherReplica {
         broker: BrokerId(*broker),
         is_arriving: false,
+        is_given_up: false,
         is_electable: false,
         is_unverified: false,
         in_sync: *in_sync,
@@ -297,6 +298,7 @@ fn no_commit_waits_for_an_idle_follower_that_has_resigned_and_fetches_no_more() 
         broker,
         in_sync,
         is_arriving: false,
+        is_given_up: false,
         is_electable: false,
         is_unverified: false,
         live_epoch: Some(1),

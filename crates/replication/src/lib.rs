@@ -1,6 +1,25 @@
-//! The rules of replication, without I/O.
+//! One replica of a partition as a state machine. Events go in, and effects come out. There is no
+//! I/O, no lock and no clock here, so `tests/model` can try every order of events.
+//!
+//! - [`state`]: [`ReplicaState`], with its role, its gate and its permits.
+//! - [`assignment`], [`trust`], [`bucket`]: the replica in the metadata.
+//! - [`leader`], [`follower`]: a leader's rules, and its view of each follower.
+//! - [`health`]: records that the disk may have changed or lost.
+//! - [`log`]: the facts that the rules read from a log; `confirmed`: those of fetched batches.
+//! - [`resignation`]: the request with which a replica leaves the ISR.
 
-pub mod confirmed;
+pub mod assignment;
+pub mod bucket;
+mod confirmed;
 pub mod follower;
+pub mod health;
 pub mod leader;
+pub mod log;
+pub mod resignation;
+pub mod state;
 pub mod trust;
+
+pub use state::{
+    Effect, Failure, ReplicaState,
+    gate::{Purpose, Unserved},
+};

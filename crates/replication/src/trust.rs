@@ -4,7 +4,7 @@ use odradek_metadata::PartitionImage;
 use odradek_protocol::BrokerId;
 
 /// The metadata's verdict on the leader's log, compared with the log of this replica.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Trust {
     /// The leader has every committed record of this replica.
     Verified,

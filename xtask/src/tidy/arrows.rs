@@ -83,7 +83,7 @@ const CRATES: &[(&str, &[&str])] = &[
     ),
     (
         "odradek-replication",
-        &["odradek-metadata", "odradek-protocol"],
+        &["odradek-metadata", "odradek-protocol", "odradek-storage"],
     ),
     (
         "odradek-broker",

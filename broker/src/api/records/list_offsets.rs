@@ -20,6 +20,7 @@ use odradek_protocol::{
         ListOffsetsTopicResponse, MAX_TIMESTAMP,
     },
 };
+use odradek_replication::Purpose;
 use odradek_storage::timestamps::{TimestampOffset, TimestampQuery};
 
 use crate::{
@@ -128,7 +129,7 @@ fn prepare(
         None => Ok(Lookup {
             // In this order: a leader that has caught up has the right end.
             end: {
-                let knows_end = partition.has_caught_up();
+                let knows_end = partition.serves(Purpose::LatestOffset).is_ok();
                 (visible_end(&partition), knows_end)
             },
             partition,

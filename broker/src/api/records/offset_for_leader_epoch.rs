@@ -10,6 +10,7 @@ use odradek_protocol::{
         OffsetForLeaderPartition, OffsetForLeaderTopicResult,
     },
 };
+use odradek_replication::Purpose;
 
 use crate::{
     api::{context::RequestContext, error_code},
@@ -56,8 +57,14 @@ fn epoch_end(
     ) {
         return Err(code);
     }
-    let end = LeaderEpoch::from_wire(asked.leader_epoch)
-        .and_then(|epoch| partition.view().end_offset_for_epoch(epoch));
+    let (epoch, view) = (LeaderEpoch::from_wire(asked.leader_epoch), partition.view());
+    let end = partition.state(|state| {
+        let end = epoch.and_then(|epoch| view.end_offset_for_epoch(epoch));
+        let offset = end.map_or(i64::MAX, |end| end.end_offset);
+        state.serves(Purpose::EpochEnd(offset)).map(|_| end)
+    });
+    // As for a fetch, every client refreshes its metadata, and asks again.
+    let end = end.map_err(|_| ErrorCode::NotLeaderOrFollower)?;
     Ok(EpochEndOffset {
         error_code: ErrorCode::None,
         partition: asked.partition,

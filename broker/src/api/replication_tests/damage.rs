@@ -253,7 +253,7 @@ async fn a_damaged_follower_drops_nothing_while_it_could_be_elected() {
     let (leader, follower) = (cluster.replica(1, "t"), cluster.replica(2, "t"));
     produce_soon(&leader, "a").await;
     let before = cluster.partition("t").partition_epoch;
-    follower.doubt_from(0);
+    follower.update(|it| it.doubt_from(0, follower.view()));
     // The report of the damage ends the leader epoch, so the first attempt may fail.
     let attempts = async { while produce(&leader, "b").await.is_none() {} };
     timeout(SOON, attempts).await.expect("committed in time");

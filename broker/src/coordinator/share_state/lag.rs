@@ -44,7 +44,7 @@ impl ShareStates {
                     topic: Arc::clone(&topic.name),
                     partition,
                     committed: start + stored.progress.finished(),
-                    end: led.ok().map(|it| it.high_watermark()),
+                    end: led.ok().and_then(|it| it.latest_offset()),
                 };
                 lags.shown.push((Arc::clone(&key.group), lag));
             }

@@ -9,6 +9,7 @@
 use std::path::Path;
 
 use odradek_protocol::TopicPartition;
+use odradek_replication::assignment::Assignment;
 use odradek_storage::{
     checkpoint::{CheckpointError, PartitionMetadata},
     config::LogConfig,
@@ -21,7 +22,7 @@ use odradek_storage::{
 
 use crate::replica::{
     log_dirs::Logs,
-    partition::{PartitionIdentity, assignment::Assignment, stored::StoredOffsets},
+    partition::{PartitionIdentity, stored::StoredOffsets},
 };
 
 /// The log to open, and the partition that it belongs to.

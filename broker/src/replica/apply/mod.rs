@@ -35,9 +35,9 @@ use std::{
     sync::Arc,
 };
 
-use odradek_metadata::{ConfigMap, MetadataImage, TopicImage};
-use odradek_protocol::{BrokerId, TopicPartition};
-use odradek_replication::{follower::OtherReplica, trust::Trust};
+use odradek_metadata::{ConfigMap, Duty, MetadataImage, TopicImage};
+use odradek_protocol::TopicPartition;
+use odradek_replication::{ReplicaState, assignment::Assignment, follower::FollowerIdentity};
 use odradek_storage::{
     config::LogConfig, log_dir::PreviousStop, recovery::Recovery, retention::PendingDeletion,
 };
@@ -50,7 +50,6 @@ use super::{
     partition::{
         Partition, PartitionIdentity,
         append_queue::AppendError,
-        assignment::{Assignment, in_bucket},
         copy_limit::{self, Limited},
         stored::StoredOffsets,
     },
@@ -162,7 +161,11 @@ impl Applier {
                 self.assign(image, &Place { topic, index });
             }
         }
-        if before.brokers != image.brokers {
+        if before.brokers != image.brokers
+            || !before
+                .brokers_with(Duty::Leaving)
+                .eq(image.brokers_with(Duty::Leaving))
+        {
             self.tell_leaders(image);
         }
         state.logs.arriving.extend(arriving);
@@ -252,6 +255,7 @@ impl Applier {
         let online = self.replicas.online().into_iter().filter(|partition| {
             let counts = partition.replica_counts();
             counts.is_some_and(|counts| 1 < counts.replicas)
+                || partition.state(ReplicaState::restores_in).is_some()
         });
         let online = online.map(|partition| {
             let identity = partition.identity();
@@ -304,42 +308,13 @@ impl Applier {
     /// The role that `image` gives to this broker in a partition; `None` if the partition is gone.
     fn assignment(&self, image: &MetadataImage, place: &Place) -> Option<Assignment> {
         let topic = image.topic_by_id(place.topic.id)?;
-        let partition = topic.partition(place.index)?;
-        let me = self.replicas.config.node_id;
-        let others = partition.replicas.iter().filter(|id| **id != me);
+        let me = FollowerIdentity {
+            broker: self.replicas.config.node_id,
+            broker_epoch: u64::try_from(self.replicas.broker_epoch()).ok(),
+        };
         let defaults = &self.replicas.live_config.now().topic_defaults;
-        // Another process with another disk may have registered under this broker's id. Then that
-        // process leads the partitions, not this one.
-        let registered = image.brokers.get(&me).map(|me| me.broker_epoch as i64);
-        let is_me = registered == Some(self.replicas.broker_epoch());
-        let moving = partition.moving.as_deref();
         let min_in_sync = defaults.min_insync_replicas(&image.configs.of_topic(&topic.name));
-        Some(Assignment {
-            leader: partition.leader.filter(|leader| *leader != me || is_me),
-            leader_epoch: partition.leader_epoch,
-            partition_epoch: partition.partition_epoch,
-            is_electable: partition.isr.contains(&me) || partition.elr.contains(&me),
-            trust: Trust::of(partition, me),
-            in_bucket: in_bucket(image, topic.id, place.index),
-            others: others
-                .map(|id| OtherReplica {
-                    broker: *id,
-                    in_sync: partition.isr.contains(id),
-                    is_electable: partition.elr.contains(id),
-                    is_unverified: partition.recovery().unverified.contains(id),
-                    is_arriving: moving.is_some_and(|moving| !moving.from.contains(id)),
-                    live_epoch: live_epoch(image, *id),
-                })
-                .collect(),
-            min_in_sync: if partition.elr.is_empty() {
-                min_in_sync
-            } else {
-                // The controller may elect a replica of the ELR only because nothing was committed
-                // without that replica. So nothing may be committed now, even if this broker has a
-                // lower `min.insync.replicas` than the controller.
-                min_in_sync.max(partition.isr.len() + 1)
-            },
-        })
+        Assignment::of(image, (topic.id, place.index), me, min_in_sync)
     }
 
     fn log_config(&self, image: &MetadataImage, topic: &TopicImage) -> LogConfig {
@@ -474,7 +449,7 @@ impl Applier {
                 // and the check for slow followers finds the partition in the catalog.
                 let open = self.replicas.catalog.read().open(&topic.name, *index);
                 if let Some(partition) = open {
-                    partition.announce_role();
+                    partition.update(ReplicaState::announce);
                 }
                 self.replace_damaged(state, place);
             }
@@ -522,12 +497,6 @@ impl LogWork {
     }
 }
 
-/// The epoch of a broker's registration; `None` if the broker may not join in-sync sets.
-fn live_epoch(image: &MetadataImage, id: BrokerId) -> Option<u64> {
-    let broker = image.brokers.get(&id)?;
-    broker.is_active().then_some(broker.broker_epoch)
-}
-
 /// Deletes the log of a partition, open or not. Blocks.
 fn delete_log(
     replicas: &Replicas,
@@ -565,10 +534,13 @@ fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recovery) {
     match partition {
         Ok((partition, recovery)) => {
             if replicas.logs.dir.previous_stop() == PreviousStop::SyncFailed {
-                partition.doubt_from(to_open.stored.recovery_point);
+                partition
+                    .update(|it| it.doubt_from(to_open.stored.recovery_point, partition.view()));
             }
             if let Some(offset) = recovery.suspect_from {
-                partition.suspect_from(offset);
+                partition.update(|it| it.suspect_from(offset, partition.view()));
+                let partition = &to_open.identity;
+                tracing::warn!(%partition, offset, "the disk may have changed the last records");
             }
             (Slot::Online(partition), recovery)
         }

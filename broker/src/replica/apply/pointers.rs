@@ -1,13 +1,14 @@
 //! Tells open partitions about their records in the bucket.
 
 use odradek_metadata::MetadataImage;
+use odradek_replication::bucket::InBucket;
 use uuid::Uuid;
 
-use crate::replica::{Replicas, partition::assignment::in_bucket};
+use crate::replica::Replicas;
 
 /// Call this before the roles change.
 pub(super) fn update(replicas: &Replicas, before: &MetadataImage, image: &MetadataImage) {
-    let first_producer_id = |image| in_bucket(image, Uuid::nil(), 0).first_producer_id;
+    let first_producer_id = |image| InBucket::of(image, Uuid::nil(), 0).first_producer_id;
     let partitions = if first_producer_id(before) == first_producer_id(image) {
         let changed = image.tier.changed_since(&before.tier);
         let each = changed.map(|(topic_id, index)| replicas.replica_by_id(topic_id, index));
@@ -17,6 +18,6 @@ pub(super) fn update(replicas: &Replicas, before: &MetadataImage, image: &Metada
     };
     for partition in partitions {
         let topic_id = partition.identity().topic_id;
-        partition.set_in_bucket(in_bucket(image, topic_id, partition.index()));
+        partition.set_in_bucket(InBucket::of(image, topic_id, partition.index()));
     }
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use odradek_protocol::TopicPartition;
+use odradek_replication::Failure;
 
 use super::{Applier, changes::Place, local_log::OpenLogError};
 use crate::{
@@ -82,7 +83,7 @@ impl Applier {
             let mut partitions = replicas.online();
             partitions.retain(|it| {
                 let path = dir.partition_path(&TopicPartition::new(&**it.topic(), it.index()));
-                is_healthy && it.is_broken()
+                is_healthy && it.failure() == Some(Failure::Truncation)
                     || matches!(odradek_disk::exists(&**dir.disk(), &path), Ok(false))
             });
             for partition in partitions.iter().filter(|it| !it.is_deleted()) {
@@ -104,7 +105,7 @@ impl Applier {
         let Some(topic) = topic.cloned() else {
             return;
         };
-        let reason = if partition.is_broken() {
+        let reason = if partition.failure() == Some(Failure::Truncation) {
             "a truncation of the log has failed".to_owned()
         } else {
             OpenLogError::Missing.to_string()

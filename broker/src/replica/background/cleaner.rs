@@ -158,7 +158,7 @@ fn look(replicas: &Arc<Replicas>, partition: Arc<Partition>, now_ms: i64) -> Opt
     let config = cleaning.config();
     // The bucket may have the values of the tombstones that would go.
     let compacts = config.cleanup_compact && !partition.is_tiered();
-    if !compacts || partition.is_frozen() || !cleaning.take() {
+    if !compacts || partition.failure().is_some() || !cleaning.take() {
         return None;
     }
     let planned = cleaning.progress();

@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use odradek_replication::ReplicaState;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -46,7 +47,7 @@ async fn watch(replicas: &Arc<Replicas>) {
         }
         if 2 <= stalls {
             for partition in &partitions {
-                replicas.services.resign(partition.identity());
+                partition.update(ReplicaState::cannot_append);
             }
         }
     }

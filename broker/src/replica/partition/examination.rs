@@ -2,7 +2,7 @@
 //!
 //! | Who has the records | Remedy |
 //! |---|---|
-//! | another in-sync replica | this replica resigns and copies them (`damage`) |
+//! | another in-sync replica | this replica resigns and copies them |
 //! | only this replica is in sync, and the checksum is right | the header is restored in place |
 //! | perhaps a replica that is not in sync | this replica resigns when that one is in sync |
 //! | no replica | nothing, except that a coordinator gives the records up |
@@ -11,11 +11,11 @@
 
 use std::{ops::Range, sync::Arc};
 
-use odradek_storage::{error::LogError, log::Log};
+use odradek_storage::error::LogError;
 use rustix::io::Errno;
 use tokio::time::Instant;
 
-use super::{Partition, role::RoleInEpoch};
+use super::{Partition, guarded_log::GuardedLog};
 use crate::diagnostics::error_chain::ErrorChain;
 
 /// The fate of damaged records that a coordinator needs.
@@ -78,7 +78,8 @@ impl Partition {
         if self.restore_headers(offsets) {
             return Fate::Restored;
         }
-        if !self.standing.no_follower_has(offsets.start) {
+        let permit = || self.state(|it| it.permit_write_off(offsets.clone()));
+        if permit().is_none() {
             self.look_for_damage(offsets);
             return Fate::Elsewhere;
         }
@@ -90,7 +91,7 @@ impl Partition {
         // Followers cannot copy beyond a damaged batch, so nothing would be committed any more. A
         // log without followers stays as it is, and a person can still repair it.
         if self.replica_counts().is_some_and(|it| 1 < it.replicas) {
-            self.repair(|log| log.write_off(offsets));
+            self.repair(|log| permit().map_or(Ok(0), |it| log.write_off(&it)));
         }
         Fate::Lost
     }
@@ -105,35 +106,13 @@ impl Partition {
         self.replica_counts().is_some_and(|it| it.in_sync == 1)
     }
 
-    /// Notes that the records from `offset` on are damaged, and resigns.
-    pub(crate) fn report_damage(&self, offset: i64) {
-        let partition = &self.identity;
-        if !self.note_damage(offset) {
-            tracing::debug!(%partition, offset, "records are still damaged");
-        } else if self.is_alone_in_sync() {
-            tracing::error!(
-                %partition,
-                offset,
-                "records are damaged, and no other replica in sync has them"
-            );
-        } else {
-            tracing::warn!(
-                %partition,
-                offset,
-                "records are damaged: another replica takes over, and this broker copies the \
-                 records from it"
-            );
-        }
-        self.services.resign(partition);
-    }
-
     fn look_for_damage(&self, offsets: &Range<i64>) {
         let mut found = self.find_damage(offsets);
         if found.is_some() && self.restore_headers(offsets) {
             found = self.find_damage(offsets);
         }
         if let Some(offset) = found {
-            self.report_damage(offset);
+            self.update(|it| it.found_damage(offset, &self.view));
         }
     }
 
@@ -170,8 +149,8 @@ impl Partition {
     }
 
     /// Changes the log of a leader. Returns the number of changed batches.
-    fn repair(&self, change: impl FnOnce(&mut Log) -> Result<usize, LogError>) -> usize {
-        let Some((mut log, RoleInEpoch::Leader(_))) = self.lock_log() else {
+    fn repair(&self, change: impl FnOnce(&mut GuardedLog) -> Result<usize, LogError>) -> usize {
+        let Some(mut log) = self.lock_log().filter(|_| self.is_leader()) else {
             return 0;
         };
         change(&mut log).unwrap_or_else(|error| {

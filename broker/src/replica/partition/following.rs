@@ -7,45 +7,32 @@
 //! caller's request.
 
 use std::{
+    ops::Range,
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 
 use bytes::Bytes;
-use odradek_protocol::{LeaderEpoch, Offset};
+use odradek_protocol::{LeaderEpoch, messages::alter_partition::LogSummary};
+use odradek_replication::{
+    Failure, ReplicaState,
+    state::{
+        follow::{Following, LeaderOffsets, Source},
+        permits::{Cut, TruncationPermit},
+    },
+};
 use odradek_storage::{
     append::{AppendContext, AppendOrigin, AppendRequest},
     error::{AppendError as LogAppendError, LogError},
     history::HistoryState,
-    log::Log,
-    purge_point::PurgePoint,
 };
 use parking_lot::MappedMutexGuard;
 use tokio::time::Instant;
 
 use super::{
-    Partition,
-    busy::BUSY_FOR_MS,
-    role::{Following, RoleInEpoch},
-    space::DiskNearlyFull,
+    Partition, busy::BUSY_FOR_MS, guarded_log::GuardedLog, space::DiskNearlyFull,
     worklist::Worklist,
 };
-
-/// Offsets in the leader's response.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct LeaderOffsets {
-    pub(crate) high_watermark: i64,
-    /// The leader's local start.
-    pub(crate) log_start: i64,
-}
-
-/// The facts about fetched batches that compaction has removed from the leader's log.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Source {
-    pub(crate) purge_point: PurgePoint,
-    /// If this log is empty and the first batch begins above its end: the leader epoch of the gap.
-    pub(crate) gap_epoch: Option<LeaderEpoch>,
-}
 
 /// Why a follower's log was not changed.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -76,18 +63,11 @@ impl From<LogError> for FollowError {
     }
 }
 
-/// A truncation that [`Partition::prepare_truncation`] has announced.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Cut {
-    epoch: LeaderEpoch,
-    pub(super) offset: i64,
-}
-
 impl Partition {
     /// The leader that this replica must copy; `None` while this replica leads, while there is no
     /// leader, and after this replica was deleted.
     pub(crate) fn following(&self) -> Option<Following> {
-        self.standing.following().filter(|_| !self.is_deleted())
+        self.state(ReplicaState::following)
     }
 
     /// Asks for a task that copies the leader, if there is a leader.
@@ -112,7 +92,7 @@ impl Partition {
 
     /// How many committed records this follower lacks, according to its leader's last response.
     pub(crate) fn replica_lag(&self) -> i64 {
-        self.standing.lag()
+        self.state(ReplicaState::lag)
     }
 
     /// How long the throttle delays the next fetch, if this replica is far behind.
@@ -138,14 +118,8 @@ impl Partition {
         epoch: LeaderEpoch,
         source: Source,
     ) -> Result<(), FollowError> {
-        let mut log = self.lock_as_follower(epoch)?;
-        if !log.prepare_copy(source.purge_point)? {
-            return Err(FollowError::MissedPurge);
-        }
-        if let Some(gap_epoch) = source.gap_epoch {
-            log.begin_with_gap(gap_epoch)?;
-        }
-        Ok(())
+        let is_prepared = self.lock_as_follower(epoch)?.prepare_copy(source)?;
+        is_prepared.then_some(()).ok_or(FollowError::MissedPurge)
     }
 
     /// Appends the records of a fetch in `epoch`, if any, and takes over the leader's offsets.
@@ -165,19 +139,13 @@ impl Partition {
         };
         // Some of the records may be in the log even if others failed.
         let log_end = self.view.log_end_offset();
-        let committed = self.high_watermark();
-        self.standing
-            .followed(epoch, told.high_watermark, Offset(log_end));
+        let log_start = self.update(|it| it.copied(epoch, told, log_end));
         // This call frees the memory of ended transactions. A leader makes the call during fetches,
         // but a follower may get no fetches.
         self.last_stable();
-        if committed < self.high_watermark() {
-            // Consumers may read from this follower.
-            self.watchers.notify();
-        }
         // The log start moves even if the append has failed. Otherwise a follower with a full disk
         // could never delete a segment.
-        let advanced = log.advance_log_start(told.log_start.min(self.high_watermark()));
+        let advanced = log.advance_log_start(&log_start);
         if matches!(advanced, Ok(true)) {
             self.assert_offsets_in_order();
             // The offset must be written to a checkpoint file.
@@ -192,13 +160,13 @@ impl Partition {
     fn append_from_leader(
         &self,
         epoch: LeaderEpoch,
-        log: &mut Log,
+        log: &mut GuardedLog,
         records: Bytes,
     ) -> Result<(), FollowError> {
         let space = &self.services.space;
         let admitted = space.admit(self.append_for, records.len() as u64);
         // This replica leaves the in-sync set, so that no commit waits for it.
-        admitted.inspect_err(|_| self.services.resign(&self.identity))?;
+        admitted.inspect_err(|_| self.update(ReplicaState::cannot_append))?;
         let now_ms = self.services.clock.now_ms();
         let context = AppendContext {
             origin: AppendOrigin::Leader,
@@ -219,104 +187,72 @@ impl Partition {
         Ok(())
     }
 
-    /// Announces that the log will end at `offset`: from now on no recovery point above `offset` is
-    /// written to the checkpoint file. Otherwise, after a crash, the truncation would look like the
-    /// loss of synced records. The same limit applies to the stored log start,
-    /// and to the stored end of the compacted part.
-    pub(crate) fn prepare_truncation(&self, epoch: LeaderEpoch, offset: i64) {
-        *self.cut.lock() = Some(Cut { epoch, offset });
-    }
-
-    /// Cancels the truncation that was prepared in `epoch`.
-    pub(crate) fn cancel_truncation(&self, epoch: LeaderEpoch) {
-        self.cut.lock().take_if(|cut| cut.epoch == epoch);
-    }
-
-    /// Removes all records at or above `offset`. First call
-    /// [`prepare_truncation`](Self::prepare_truncation) and write the recovery points. Returns the
-    /// log end. It is below `offset` if `offset` is in the middle of a batch.
-    pub(crate) fn truncate(&self, epoch: LeaderEpoch, offset: i64) -> Result<i64, FollowError> {
-        self.change_log(epoch, |log, now_ms| {
-            // First lower the high watermark, so that consumers do not get the records that are
-            // removed now.
-            self.standing.cut_at(offset.max(self.local_start().0));
-            log.truncate_to(Offset(offset), now_ms)?;
-            let (log_end, mut damage) = (self.view.log_end_offset(), self.damage.lock());
-            damage.is_cut_at(log_end);
-            damage.count_truncation(epoch, log_end);
-            Ok(())
-        })
-    }
-
-    /// Removes all records and continues at `offset`, because the leader has no records below it
-    /// any more. Prepare it like [`truncate`](Self::truncate). Returns the log end, which is
-    /// `offset`.
-    pub(crate) fn start_over(&self, epoch: LeaderEpoch, offset: i64) -> Result<i64, FollowError> {
-        self.change_log(epoch, |log, now_ms| {
-            log.truncate_fully_and_start_at(Offset(offset), now_ms)?;
-            self.started_over_at(epoch, offset);
-            Ok(())
-        })
-    }
-
-    /// Like [`start_over`](Self::start_over), with the state of the history that ends at `offset`.
-    pub(crate) fn start_after_history(
+    /// Removes records, after [`prepare_cuts`](crate::replica::cuts::prepare_cuts). A log that
+    /// starts again may get the state of its `history`. Returns the log end.
+    pub(crate) fn truncate(
         &self,
-        epoch: LeaderEpoch,
-        offset: i64,
-        state: HistoryState,
+        permit: TruncationPermit,
+        history: Option<HistoryState>,
     ) -> Result<i64, FollowError> {
-        self.change_log(epoch, |log, now_ms| {
-            let installed = log.install(Offset(offset), state, now_ms);
-            // The log may be empty although its state could not be written.
-            if !log.is_broken() && self.local_start().0 == offset {
-                self.started_over_at(epoch, offset);
+        let Some(mut log) = self.lock_log() else {
+            self.update(|it| it.cancel_truncation(&permit));
+            return Err(FollowError::Closed);
+        };
+        let (high_watermark, loses_nothing) = (self.high_watermark(), history.is_some());
+        let truncation = self.update(|it| it.begin_truncation(permit, &self.view));
+        let truncation = truncation.ok_or(FollowError::EpochOver)?;
+        let changed = log.truncate(&truncation, history, self.services.clock.now_ms());
+        let log_end = self.view.log_end_offset();
+        self.cleaning.truncated(log_end);
+        // The log may be empty although the state of its history could not be written.
+        let has_restarted =
+            truncation.cut() == Cut::RestartAt(log_end) && self.local_start().0 == log_end;
+        if log.is_broken() {
+            self.update(|it| it.failed(Failure::Truncation));
+        }
+        if changed.is_ok() || has_restarted && !log.is_broken() {
+            let lost = self.update(|it| it.truncated(truncation, log_end));
+            self.assert_offsets_in_order();
+            if !lost.is_empty() && !loses_nothing {
+                self.report_loss(&lost, high_watermark);
             }
-            installed
-        })
-    }
-
-    fn started_over_at(&self, epoch: LeaderEpoch, offset: i64) {
-        self.standing.started_over_at(offset);
-        let mut damage = self.damage.lock();
-        damage.is_cut_at(i64::MIN);
-        damage.count_truncation(epoch, offset);
-    }
-
-    fn change_log(
-        &self,
-        epoch: LeaderEpoch,
-        change: impl FnOnce(&mut Log, i64) -> Result<(), LogError>,
-    ) -> Result<i64, FollowError> {
-        let changed = self.lock_as_follower(epoch).and_then(|mut log| {
-            let changed = change(&mut log, self.services.clock.now_ms());
-            // After a failure the log may be shorter than before, or as long as before.
-            self.standing.ends_at(self.view.log_end_offset());
-            self.cleaning.truncated(self.view.log_end_offset());
-            if changed.is_ok() {
-                self.assert_offsets_in_order();
-            } else if log.is_broken() {
-                self.damage.lock().is_broken = true;
-            }
-            Ok(changed?)
-        });
-        // A later epoch may have prepared a truncation of its own.
-        self.cut.lock().take_if(|cut| cut.epoch == epoch);
+        } else {
+            self.update(|it| it.truncation_failed(&truncation, log_end));
+        }
         changed?;
-        self.watchers.notify();
-        Ok(self.view.log_end_offset())
+        Ok(log_end)
+    }
+
+    fn report_loss(&self, lost: &Range<i64>, high_watermark: i64) {
+        let counter = &self.services.metrics.unclean_election_lost_records;
+        counter.inc_by((lost.end - lost.start).cast_unsigned());
+        tracing::warn!(
+            partition = %self.identity,
+            first_offset = lost.start,
+            last_offset = lost.end - 1,
+            high_watermark,
+            "records are lost because of an unclean election"
+        );
+    }
+
+    /// The log, for an election in `epoch`. Blocks until the writes of earlier epochs are done.
+    pub(crate) fn log_summary(&self, epoch: LeaderEpoch) -> Option<LogSummary> {
+        let log = self.lock_log()?;
+        let summary = self.state(|it| it.log_summary(epoch, &self.view))?;
+        Some(if log.is_broken() {
+            self.offsets_to_store().unreadable_log()
+        } else {
+            summary
+        })
     }
 
     /// Locks the log, if this replica follows in `epoch`.
     fn lock_as_follower(
         &self,
         epoch: LeaderEpoch,
-    ) -> Result<MappedMutexGuard<'_, Log>, FollowError> {
-        let (log, role) = self.lock_log().ok_or(FollowError::Closed)?;
-        if role == RoleInEpoch::Follower(epoch) {
-            Ok(log)
-        } else {
-            Err(FollowError::EpochOver)
-        }
+    ) -> Result<MappedMutexGuard<'_, GuardedLog>, FollowError> {
+        let log = self.lock_log().ok_or(FollowError::Closed)?;
+        let follows = self.state(|it| it.copies_in(epoch));
+        follows.then_some(log).ok_or(FollowError::EpochOver)
     }
 }

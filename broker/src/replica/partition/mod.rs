@@ -1,17 +1,15 @@
 //! One partition: its state, its log and a queue of appends. An idle partition has no task, no
 //! timer and no open file.
 //!
+//! The rules are in [`ReplicaState`]. These modules have its lock and its I/O:
+//! - [`shared_state`]: the state under its lock; [`effects`]: carries out its decisions.
+//! - [`guarded_log`]: the log, which removes records only for a permit.
 //! - [`append_queue`]: the appends that wait; [`writer`]: writes them to the log.
-//! - [`role`]: whether this replica leads, and in which epoch. Its parts: [`leader`], [`follower`],
-//!   [`high_watermark`].
-//! - [`leading`]: the leader's work for its followers; [`following`]: appends and truncations that
+//! - [`leading`]: the leader's view of its followers; [`following`]: appends and truncations that
 //!   the leader demands; [`copy_limit`]: how fast a replica that is far behind is copied.
-//! - [`rereads`]: consumers that are stuck at a damaged batch.
-//! - [`truncation`]: whether a follower may drop records for its leader; [`trust`]: the reason.
-//! - `damage`: records that the disk may have changed or lost; [`examination`]: finds them.
+//! - [`examination`]: finds damaged records; [`rereads`]: consumers that are stuck at them.
 //! - `upkeep`: flushes, configuration, retention, deletion; [`record_deletion`]: a new log start.
-//! - [`assignment`]: its state in the metadata.
-//! - [`tiering`]: the records in the bucket, and the deletion of their local copies.
+//! - [`tiering`]: the records in the bucket.
 //! - [`watcher`]: notifies fetches when the partition changes.
 //! - [`unflushed`], [`space`]: the unflushed bytes of all partitions, and the free disk space.
 //! - [`worklist`]: partitions that a loop has to look at; `busy`: those that got records lately.
@@ -29,22 +27,20 @@
 //!   nor acknowledged.
 
 pub(super) mod append_queue;
-pub(super) mod assignment;
 mod busy;
 pub(super) mod cleaning;
 pub(super) mod copy_limit;
-mod damage;
+mod effects;
 pub(super) mod examination;
 pub(super) mod following;
-mod high_watermark;
+mod guarded_log;
 mod leading;
 pub(super) mod record_deletion;
 mod rereads;
-pub(super) mod role;
+mod shared_state;
 pub(super) mod space;
 pub(super) mod stored;
 pub(super) mod tiering;
-pub(super) mod truncation;
 pub(super) mod unflushed;
 mod upkeep;
 pub(super) mod watcher;
@@ -52,13 +48,15 @@ pub(super) mod worklist;
 pub(super) mod writer;
 
 use std::sync::{
-    Arc,
-    atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering},
+    Arc, Weak,
+    atomic::{AtomicBool, AtomicI64, AtomicU64},
 };
 
 use odradek_metadata::topic_name::is_internal;
 use odradek_protocol::{BrokerId, LeaderEpoch};
-use odradek_replication::leader::RequiredAcks;
+use odradek_replication::{
+    Failure, Purpose, ReplicaState, Unserved, assignment::Assignment, leader::RequiredAcks,
+};
 use odradek_storage::{
     append::{Admission, AppendRequest},
     config::LogConfig,
@@ -78,16 +76,13 @@ use crate::{
     telemetry::{log_limiter::LogLimiter, metrics::Metrics, traffic::Traffic},
 };
 use append_queue::{AppendError, AppendQueue, AppendReply, InLog, PendingAppend};
-use assignment::{Assignment, InBucket};
 use cleaning::PartitionCleaning;
 use copy_limit::{CopyLimits, Limited};
-use damage::Damage;
-use following::Cut;
+use guarded_log::GuardedLog;
 use rereads::Rereads;
-use role::{Change, RoleInEpoch, Standing};
+use shared_state::SharedState;
 use space::{AppendFor, DiskSpace};
 use stored::StoredOffsets;
-use truncation::LeaderTrust;
 use unflushed::Unflushed;
 use watcher::{Watcher, WatcherKey, Watchers};
 use worklist::Worklist;
@@ -156,7 +151,9 @@ pub(crate) struct Partition {
     /// Shared by the partitions of the topic.
     traffic: Arc<Traffic>,
     services: PartitionServices,
-    standing: Standing,
+    /// For effects that hand the partition to other tasks.
+    this: Weak<Self>,
+    state: SharedState,
     view: LogView,
     flusher: LogFlusher,
     cleaning: PartitionCleaning,
@@ -170,37 +167,27 @@ pub(crate) struct Partition {
     queue: AppendQueue,
     /// See [`Class::Priority`].
     priority_queue: AppendQueue,
-    deleted: AtomicBool,
     /// The replication throttles that apply to this partition.
     limited: Mutex<Limited>,
-    /// A truncation that is about to happen.
-    cut: Mutex<Option<Cut>>,
-    damage: Mutex<Damage>,
-    trust: Mutex<LeaderTrust>,
     rereads: Mutex<Rereads>,
-    in_bucket: Mutex<InBucket>,
     /// The drain holds this lock during its I/O. Other work on the log, such as retention, takes
     /// the lock between two writes. `None` once the log is closed or deleted.
-    log: Mutex<Option<Log>>,
+    log: Mutex<Option<GuardedLog>>,
 }
 
 impl Partition {
     /// A partition with this log. `stored` has its offsets from the checkpoint files. Replication
-    /// begins with [`announce_role`](Self::announce_role).
+    /// begins with [`ReplicaState::announce`].
     pub(super) fn new(
         identity: PartitionIdentity,
         services: PartitionServices,
-        mut log: Log,
+        log: Log,
         assignment: &Assignment,
         stored: &StoredOffsets,
     ) -> Result<Arc<Self>, LogError> {
         let view = log.view().clone();
-        let (start, end) = (view.local_start().0, view.log_end_offset());
-        let high_watermark = stored.high_watermark.clamp(start, end);
-        let now = Instant::now();
-        let is_held = assignment.in_bucket.holds(&view);
-        let standing = Standing::new(services.me, assignment, is_held, high_watermark..end, now);
-        writer::enter_epoch(&mut log, standing.role(), &standing)?;
+        let (end, now) = (view.log_end_offset(), Instant::now());
+        let state = ReplicaState::new(services.me, assignment, &view, stored.high_watermark, now);
         let append_for = if is_internal(&identity.topic) {
             AppendFor::TheBroker
         } else {
@@ -208,12 +195,13 @@ impl Partition {
         };
         let config = log.config().clone();
         let topic = (Arc::clone(&identity.topic), identity.topic_id);
-        let partition = Arc::new(Self {
+        let partition = Arc::new_cyclic(|this| Self {
             traffic: services.metrics.topics.counters(topic),
             identity,
             append_for,
             services,
-            standing,
+            this: Weak::clone(this),
+            state: SharedState::new(state),
             view,
             flusher: log.flusher(),
             cleaning: PartitionCleaning::new(log.cleaner(), config, stored.cleaned_to, end),
@@ -223,15 +211,13 @@ impl Partition {
             watchers: Watchers::default(),
             queue: AppendQueue::default(),
             priority_queue: AppendQueue::default(),
-            deleted: AtomicBool::new(false),
             limited: Mutex::default(),
-            cut: Mutex::default(),
-            damage: Mutex::new(Damage::none(assignment.is_electable)),
             rereads: Mutex::default(),
-            in_bucket: Mutex::new(assignment.in_bucket.clone()),
-            trust: Mutex::new(LeaderTrust::new(assignment.leader_epoch, assignment.trust)),
-            log: Mutex::new(Some(log)),
+            log: Mutex::new(Some(log.into())),
         });
+        if let Some(mut log) = partition.lock_log() {
+            partition.enter_epoch(&mut log)?;
+        }
         partition.assert_offsets_in_order();
         Ok(partition)
     }
@@ -269,16 +255,37 @@ impl Partition {
 
     /// The leader epoch, if this broker leads the partition.
     pub(crate) fn leads_in(&self) -> Option<LeaderEpoch> {
-        match self.standing.role() {
-            RoleInEpoch::Leader(epoch) => Some(epoch),
-            RoleInEpoch::Follower(_) => None,
-        }
+        let (epoch, leads) = self.state.epoch_and_role();
+        leads.then_some(epoch)
     }
 
     /// The leader epoch from the metadata.
     pub(crate) fn leader_epoch(&self) -> LeaderEpoch {
-        let (RoleInEpoch::Leader(epoch) | RoleInEpoch::Follower(epoch)) = self.standing.role();
-        epoch
+        self.state.epoch_and_role().0
+    }
+
+    /// Reads the state. `read` runs under its lock, so it must not use `self`.
+    pub(crate) fn state<T>(&self, read: impl FnOnce(&ReplicaState) -> T) -> T {
+        self.state.read(read)
+    }
+
+    /// The leader epoch, if this replica serves `purpose` in it.
+    pub(crate) fn serves(&self, purpose: Purpose) -> Result<LeaderEpoch, Unserved> {
+        self.state(|it| it.serves(purpose))
+    }
+
+    /// The high watermark, if this replica leads and knows that it covers every commit.
+    pub(crate) fn latest_offset(&self) -> Option<i64> {
+        self.state(|it| {
+            it.serves(Purpose::LatestOffset)
+                .ok()
+                .map(|_| it.high_watermark())
+        })
+    }
+
+    /// The end of the log without damaged records.
+    pub(crate) fn sound_end(&self) -> i64 {
+        self.state(|it| it.sound_end(&self.view))
     }
 
     /// The first offset that may be read, on this disk or in the bucket.
@@ -288,7 +295,7 @@ impl Partition {
 
     /// The first offset that is not committed. Consumers see only records below it.
     pub(crate) fn high_watermark(&self) -> i64 {
-        self.standing.high_watermark()
+        self.state.high_watermark()
     }
 
     /// The last stable offset, where `read_committed` consumers stop: the first offset of the
@@ -305,18 +312,17 @@ impl Partition {
         stable.max(self.log_start())
     }
 
-    /// Locks the log to add or remove records, and returns the role that applies to this work.
-    /// `None` once the log is closed or deleted.
+    /// Locks the log to add or remove records; `None` once the log is closed or deleted. Ask the
+    /// state for the role only after this.
     ///
     /// The metadata may change the role meanwhile, but work of the next role waits for this lock.
     /// So the log sees one role after the other, never two at the same time.
-    fn lock_log(&self) -> Option<(MappedMutexGuard<'_, Log>, RoleInEpoch)> {
-        let log = MutexGuard::try_map(self.log.lock(), Option::as_mut).ok()?;
-        Some((log, self.standing.role()))
+    fn lock_log(&self) -> Option<MappedMutexGuard<'_, GuardedLog>> {
+        MutexGuard::try_map(self.log.lock(), Option::as_mut).ok()
     }
 
     /// Call this under the log's lock after the log start has moved or the log was truncated.
-    /// [`Standing`] checks each new high watermark. The last stable offset needs no check: its
+    /// The state checks each new high watermark. The last stable offset needs no check: its
     /// computation keeps it between the log start and the high watermark.
     fn assert_offsets_in_order(&self) {
         let end = self.view.log_end_offset();
@@ -341,7 +347,7 @@ impl Partition {
 
     /// The current offsets for the checkpoint files.
     pub(super) fn offsets_to_store(&self) -> StoredOffsets {
-        let cut = self.cut.lock().map_or(i64::MAX, |cut| cut.offset);
+        let cut = self.state(ReplicaState::checkpoint_limit);
         StoredOffsets {
             recovery_point: self.view.recovery_point().min(cut),
             high_watermark: self.high_watermark().min(cut),
@@ -353,13 +359,12 @@ impl Partition {
     /// Whether this replica has ended: it was deleted, moved away, or taken offline. Watchers are
     /// notified when this happens.
     pub(crate) fn is_deleted(&self) -> bool {
-        self.deleted.load(Ordering::Acquire)
+        self.state.is_closed()
     }
 
-    /// Whether nothing is committed any more because of a failure: the content of the log above the
-    /// high watermark is unknown.
-    pub(super) fn is_frozen(&self) -> bool {
-        self.standing.is_frozen()
+    /// The failure after which nothing is committed any more, if there was one.
+    pub(super) fn failure(&self) -> Option<Failure> {
+        self.state(ReplicaState::failure)
     }
 
     /// Notifies `watcher` of every change, until [`unwatch`](Self::unwatch).
@@ -374,36 +379,9 @@ impl Partition {
 
     /// Applies the role from the metadata, in memory and at once. If a leader epoch ends, its
     /// appends are refused, and requests that wait for a commit in it fail.
-    pub(super) fn assign(self: &Arc<Self>, assignment: &Assignment) {
+    pub(super) fn assign(&self, assignment: &Assignment) {
         self.set_in_bucket(assignment.in_bucket.clone());
-        let is_held = || assignment.in_bucket.holds(&self.view);
-        let is_held = self.leader_epoch() < assignment.leader_epoch && is_held();
-        let change = self.standing.assign(assignment, is_held, Instant::now());
-        if change != Change::Nothing {
-            let (epoch, is_electable) = (assignment.leader_epoch, assignment.is_electable);
-            self.trust.lock().assign(epoch, assignment.trust);
-            let mut damage = self.damage.lock();
-            damage.assign(epoch, self.is_leader(), is_electable);
-        }
-        // Another replica may be in sync now, and take over.
-        if self.is_leader() && self.sound_end() < self.view.log_end_offset() {
-            self.services.resign(&self.identity);
-        }
-        match change {
-            Change::Nothing => return,
-            Change::Replicas => {}
-            Change::Epoch => {
-                self.queue.refuse_before(assignment.leader_epoch);
-                self.priority_queue.refuse_before(assignment.leader_epoch);
-                // A drain notes the beginning of the epoch in the log, even without an append.
-                // Followers may copy this leader only after that, because until then work of the
-                // earlier epoch may still change the log.
-                if self.priority_queue.call() {
-                    self.schedule_drain(Class::Priority);
-                }
-            }
-        }
-        self.watchers.notify();
+        self.update(|it| it.assign(assignment, &self.view, Instant::now()));
     }
 
     /// Puts records into the queue and returns at once; the reply comes when they are in the log.
@@ -426,7 +404,7 @@ impl Partition {
         acks: RequiredAcks,
         drains: &mut Drains,
     ) -> AppendReply {
-        self.enqueue(request, self.standing.accept(acks), drains)
+        self.enqueue(request, self.accept(acks), drains)
     }
 
     /// Enqueues records only if this replica leads in `epoch`.
@@ -436,12 +414,20 @@ impl Partition {
         request: AppendRequest,
         acks: RequiredAcks,
     ) -> AppendReply {
-        let accepted = self.standing.accept(acks);
+        let accepted = self.accept(acks);
         let accepted = accepted.and_then(|present| {
             let is_meant = present == epoch;
             is_meant.then_some(epoch).ok_or(AppendError::NotLeader)
         });
         self.enqueue(request, accepted, &mut Drains::default())
+    }
+
+    /// Accepts an append, and returns its leader epoch.
+    fn accept(&self, acks: RequiredAcks) -> Result<LeaderEpoch, AppendError> {
+        match self.state(|it| Some((it.leading()?.check(acks), it.leader_epoch()))) {
+            Some((checked, epoch)) => Ok(checked.map(|()| epoch)?),
+            None => Err(self.queue.closed().unwrap_or(AppendError::NotLeader)),
+        }
     }
 
     fn enqueue(
@@ -481,22 +467,7 @@ impl Partition {
     /// may not have the records.
     pub(crate) fn committed(&self, records: &InLog) -> Option<oneshot::Receiver<()>> {
         let end = records.appended.last_offset + 1;
-        self.standing.committed(records.epoch, end)
-    }
-
-    /// Notifies the loops for replication, if the new role gives them work.
-    pub(super) fn announce_role(self: &Arc<Self>) {
-        self.follow();
-        if self.must_report_damage() {
-            // A substitute may have joined the in-sync set.
-            self.services.resign(&self.identity);
-        }
-        if self
-            .replica_counts()
-            .is_some_and(|counts| 1 < counts.replicas)
-        {
-            self.look_at_isr();
-        }
+        self.state.committed(records.epoch, end)
     }
 
     /// Refuses all further appends with `reason`, also those in the queue. Requests that wait for a
@@ -504,7 +475,7 @@ impl Partition {
     fn refuse_appends(&self, reason: &AppendError) {
         self.queue.close(reason);
         self.priority_queue.close(reason);
-        self.standing.abandon_waiters();
+        self.state.abandon_waiters();
     }
 }
 

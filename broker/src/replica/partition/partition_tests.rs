@@ -8,6 +8,7 @@ use std::{
 };
 
 use odradek_logged_errors as logged_errors;
+use odradek_replication::state::permits::Cut;
 use odradek_storage::{
     error::AppendError as LogAppendError,
     producer_state::SequenceError,
@@ -15,7 +16,9 @@ use odradek_storage::{
 };
 
 use super::*;
-use crate::replica::test_support::{TestBroker, enqueue, idempotent_records, records, until};
+use crate::replica::test_support::{
+    TestBroker, enqueue, idempotent_records, permit, records, until,
+};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn concurrent_producers_keep_their_order_and_offsets_are_dense() {
@@ -277,7 +280,12 @@ async fn a_log_start_above_the_high_watermark_is_noticed() {
     appended.unwrap().unwrap();
     let below = record_deletion::DeleteBelow::Offset(1);
     partition.delete_records(below).unwrap();
-    partition.standing.cut_at(0);
+    broker.elect("t", 0, 2, &[2]);
+    let permit = permit(&partition, Cut::From(1));
+    partition.update(|state| {
+        let truncation = state.begin_truncation(permit, partition.view()).unwrap();
+        state.truncated(truncation, 0);
+    });
     partition.clean_up().unwrap();
 }
 

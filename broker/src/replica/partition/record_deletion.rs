@@ -11,7 +11,7 @@
 
 use odradek_storage::error::LogError;
 
-use super::{Partition, role::RoleInEpoch};
+use super::Partition;
 use crate::diagnostics::error_chain::ErrorChain;
 
 /// The end of the range to delete.
@@ -66,12 +66,14 @@ impl Partition {
 
     /// Moves the local start, in memory, but never back. Returns the new log start. Blocks.
     pub(crate) fn delete_records(&self, below: DeleteBelow) -> Result<i64, DeleteRecordsError> {
-        let (mut log, role) = self.lock_log().ok_or(DeleteRecordsError::Closed)?;
-        if !matches!(role, RoleInEpoch::Leader(_)) {
+        let mut log = self.lock_log().ok_or(DeleteRecordsError::Closed)?;
+        if !self.is_leader() {
             return Err(DeleteRecordsError::NotLeader);
         }
         let offset = self.check_deletion(below)?;
-        let moved = log.advance_log_start(offset).map_err(|error| {
+        let permit = self.state(|it| it.permit_delete_records(offset));
+        let permit = permit.ok_or(DeleteRecordsError::NotLeader)?;
+        let moved = log.advance_log_start(&permit).map_err(|error| {
             if !matches!(error, LogError::Offline) {
                 let partition = self.identity();
                 tracing::error!(%partition, error = %ErrorChain(&error), "cannot delete records");

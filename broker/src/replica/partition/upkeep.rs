@@ -7,7 +7,7 @@
 
 use std::sync::{Arc, atomic::Ordering};
 
-use odradek_protocol::Offset;
+use odradek_replication::ReplicaState;
 use odradek_storage::{
     append::{AppendRequest, Appended},
     config::LogConfig,
@@ -18,8 +18,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::{
-    Partition, append_queue::AppendError, busy::RENEW_EVERY_MS, role::RoleInEpoch, unflushed::Wake,
-    writer::Class,
+    Partition, append_queue::AppendError, busy::RENEW_EVERY_MS, unflushed::Wake, writer::Class,
 };
 use crate::diagnostics::error_chain::ErrorChain;
 
@@ -65,9 +64,9 @@ impl Partition {
                 Ok(appended) if !appended.duplicate => bytes += request.records.len() as u64,
                 Err(LogAppendError::NoSpace) => {
                     self.services.space.write_found_none();
-                    self.services.resign(&self.identity);
+                    self.update(ReplicaState::cannot_append);
                 }
-                Err(LogAppendError::Offline) => self.services.resign(&self.identity),
+                Err(LogAppendError::Offline) => self.update(ReplicaState::cannot_append),
                 Err(LogAppendError::Io(error)) => {
                     if let Some(left_out) = self.services.file_errors.permit() {
                         let (partition, error) = (&self.identity, ErrorChain(&**error));
@@ -131,15 +130,12 @@ impl Partition {
         }
     }
 
-    /// Deletes segments whose retention is over, and forgets inactive producers. Only the leader
-    /// applies retention. A follower deletes the segments below the log start that its leader has
-    /// sent, so its own clock and configuration delete no record.
+    /// Deletes segments whose retention is over, and forgets inactive producers.
     pub(crate) fn clean_up(&self) -> Result<Option<PendingDeletion>, LogError> {
-        let now_ms = self.services.clock.now_ms();
         let expiry_ms = self.services.clock.now_for_expiry();
         let start = self.local_start();
         let deletion = {
-            let Some((mut log, role)) = self.lock_log() else {
+            let Some(mut log) = self.lock_log() else {
                 return Ok(None);
             };
             if let Some(expiry_ms) = expiry_ms {
@@ -148,16 +144,9 @@ impl Partition {
             // This call frees the memory of ended transactions. A leader makes the call during
             // fetches, but a follower may get no fetches.
             self.view.first_unstable_offset(self.high_watermark());
-            let committed = Offset(self.high_watermark());
-            let deletion = match (role, self.pointer()) {
-                (_, Some(it)) if it.rules_log_start() => self.evict(&mut log, role, &it)?,
-                (RoleInEpoch::Leader(_), pointer) => {
-                    // The last leader may have committed a start that it did not pass on.
-                    log.advance_log_start(pointer.map_or(0, |it| it.start.min(committed.0)))?;
-                    log.delete_expired(committed, expiry_ms, now_ms)?
-                }
-                (RoleInEpoch::Follower(_), _) => log.delete_below_log_start(now_ms)?,
-            };
+            let eviction = self.eviction();
+            let permit = self.state(|it| it.permit_retention(log.config(), eviction));
+            let deletion = log.delete_segments(&permit, &self.services.clock)?;
             self.assert_offsets_in_order();
             deletion
         };
@@ -171,17 +160,21 @@ impl Partition {
 
     /// Ends the partition in memory, at once: appends are refused with `reason` from now on.
     pub(crate) fn end(&self, reason: &AppendError) {
-        self.deleted.store(true, Ordering::Release);
         self.refuse_appends(reason);
-        self.watchers.notify();
+        self.update(ReplicaState::close);
     }
 
     /// Renames the directory of a partition that has [ended](Self::end), to be removed later.
     /// `None` if the log was closed before.
     pub(crate) fn delete(&self, unique: Uuid) -> Result<Option<PendingDeletion>, LogError> {
+        let Some(permit) = self.state(ReplicaState::permit_deletion) else {
+            return Ok(None);
+        };
         let log = self.log.lock().take();
         let now_ms = self.services.clock.now_ms();
-        let deletion = log.map(|log| log.delete(unique, now_ms)).transpose();
+        let deletion = log
+            .map(|log| log.delete(&permit, unique, now_ms))
+            .transpose();
         self.forget_unflushed();
         deletion
     }
@@ -202,7 +195,7 @@ impl Partition {
         self.refuse_appends(&AppendError::Stopping);
         let log = self.log.lock().take();
         self.forget_unflushed();
-        if self.is_frozen() {
+        if self.failure().is_some() {
             return Err(LogError::Offline);
         }
         let now_ms = self.services.clock.now_ms();

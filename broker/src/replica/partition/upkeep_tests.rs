@@ -6,10 +6,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use odradek_logged_errors as logged_errors;
 use odradek_protocol::records::BatchBuilder;
+use odradek_replication::{Purpose, state::follow::LeaderOffsets};
 
 use crate::replica::{
     Partition,
-    partition::following::LeaderOffsets,
     test_support::{TestBroker, copy_as_committed, until},
 };
 
@@ -63,7 +63,7 @@ async fn a_follower_deletes_exactly_the_segments_below_the_log_start_of_its_lead
 async fn a_follower_applies_retention_when_it_leads() {
     let (mut broker, partition) = follower().await;
     broker.elect("t", 0, 1, &[1]);
-    until(|| partition.may_be_followed()).await;
+    until(|| partition.serves(Purpose::Replication).is_ok()).await;
     partition.clean_up().unwrap();
     assert_eq!(partition.log_start(), 3);
 }

@@ -16,6 +16,7 @@ use std::{
 };
 
 use odradek_protocol::LeaderEpoch;
+use odradek_replication::{Failure, ReplicaState};
 use odradek_storage::{
     append::{AppendContext, AppendOrigin, AppendRequest},
     error::{AppendError as LogAppendError, LogError},
@@ -27,7 +28,7 @@ use tokio::{sync::oneshot, time::Instant};
 use super::{
     Partition,
     append_queue::{AppendError, AppendQueue, AppendResult, InLog, PendingAppend, refuse_all},
-    role::{RoleInEpoch, Standing},
+    guarded_log::GuardedLog,
 };
 use crate::{
     diagnostics::error_chain::ErrorChain,
@@ -158,7 +159,7 @@ impl Partition {
                 partition = %self.identity,
                 "an append panicked (a bug): the partition is offline"
             );
-            self.standing.freeze();
+            self.update(|it| it.failed(Failure::Write));
             self.refuse_appends(&LogAppendError::Offline.into());
             None
         })
@@ -167,11 +168,11 @@ impl Partition {
     /// Waits until the log has finished work of an earlier epoch, notes the beginning of this
     /// epoch, and notifies the loops for replication.
     fn begin_epoch(self: &Arc<Self>) {
-        if let Some((mut log, role)) = self.lock_log() {
+        if let Some(mut log) = self.lock_log() {
             // After a failure the next append tries again, and reports the error to its client.
-            self.note_epoch(&mut log, role);
+            self.note_epoch(&mut log);
         }
-        self.announce_role();
+        self.update(ReplicaState::announce);
         self.watchers.notify();
     }
 
@@ -196,41 +197,45 @@ impl Partition {
         epoch: LeaderEpoch,
         requests: &[AppendRequest],
     ) -> Vec<AppendResult> {
-        let Some((mut log, role)) = self.lock_log() else {
+        let Some(mut log) = self.lock_log() else {
             let reason = self.queue.closed().unwrap_or(AppendError::Stopping);
             return refuse_all(requests, &reason);
         };
-        if !self.note_epoch(&mut log, role) {
+        if !self.note_epoch(&mut log) {
             return refuse_all(requests, &LogAppendError::Offline.into());
         }
-        if role != RoleInEpoch::Leader(epoch) {
+        if self.leads_in() != Some(epoch) {
             return refuse_all(requests, &AppendError::NotLeader);
         }
         let bytes = requests.iter().map(|request| request.records.len() as u64);
         if let Err(full) = self.services.space.admit(self.append_for, bytes.sum()) {
-            self.services.resign(&self.identity);
+            self.update(ReplicaState::cannot_append);
             return refuse_all(requests, &full.into());
         }
         self.write_in(epoch, &mut log, requests)
     }
 
-    /// Calls [`enter_epoch`]. If that fails, the replica resigns and the result is `false`. It is
-    /// also `false` if the replica is held now.
-    fn note_epoch(&self, log: &mut Log, role: RoleInEpoch) -> bool {
-        // Work of the last epoch may have shortened the log since the role changed.
-        if let RoleInEpoch::Leader(epoch) = role
-            && self.view.latest_epoch() != Some(epoch)
-            && self.in_bucket().holds(&self.view)
-        {
-            self.standing.hold(epoch);
-            return false;
+    /// Notes in the log the offset at which the leader epoch of this replica begins.
+    pub(super) fn enter_epoch(&self, log: &mut GuardedLog) -> Result<(), LogError> {
+        let Some(epoch) = self.update(|it| it.epoch_to_begin(&self.view)) else {
+            return Ok(());
+        };
+        if self.view.latest_epoch() != Some(epoch) {
+            log.start_leader_epoch(epoch)?;
         }
-        let Err(error) = enter_epoch(log, role, &self.standing) else {
+        self.update(|it| it.epoch_began(epoch, self.view.log_end_offset()));
+        Ok(())
+    }
+
+    /// Calls [`enter_epoch`](Self::enter_epoch). If that fails, the replica resigns and the result
+    /// is `false`.
+    fn note_epoch(&self, log: &mut GuardedLog) -> bool {
+        let Err(error) = self.enter_epoch(log) else {
             return true;
         };
         let (partition, error) = (&self.identity, ErrorChain(&error));
         tracing::error!(%partition, %error, "cannot write the start of a leader epoch");
-        self.services.resign(partition);
+        self.update(ReplicaState::cannot_append);
         false
     }
 
@@ -238,7 +243,7 @@ impl Partition {
     fn write_in(
         self: &Arc<Self>,
         epoch: LeaderEpoch,
-        log: &mut Log,
+        log: &mut GuardedLog,
         requests: &[AppendRequest],
     ) -> Vec<AppendResult> {
         let now_ms = self.services.clock.now_ms();
@@ -253,7 +258,8 @@ impl Partition {
             return refuse_all(requests, &LogAppendError::Offline.into());
         }
         let log_end = self.view.log_end_offset();
-        let is_over = !self.standing.appended(epoch, log_end, Instant::now());
+        self.update(|it| it.appended(log_end, Instant::now()));
+        let is_over = self.leads_in() != Some(epoch);
         self.note_flush_ms(log);
         let answers = outcome.results.into_iter().map(|result| match result {
             Ok(_) if is_over => Err(AppendError::NotLeader),
@@ -265,13 +271,13 @@ impl Partition {
 
     /// Flushes the new records. After a failure the content of the disk is unknown: the directory
     /// goes offline, and nothing more is committed.
-    pub(super) fn flush_before_answering(&self, log: &mut Log, now_ms: i64) -> bool {
+    pub(super) fn flush_before_answering(&self, log: &mut GuardedLog, now_ms: i64) -> bool {
         let Err(error) = self.counted_flush(|| log.flush(now_ms)) else {
             return true;
         };
         let (partition, error) = (&self.identity, ErrorChain(&error));
         tracing::error!(%partition, %error, "cannot flush before an acknowledgement");
-        self.standing.freeze();
+        self.update(|it| it.failed(Failure::Write));
         false
     }
 
@@ -285,20 +291,4 @@ impl Partition {
             self.services.unflushed.flush_after(self, flush_ms);
         }
     }
-}
-
-/// Notes in the log the offset at which the leader epoch of this replica begins.
-pub(super) fn enter_epoch(
-    log: &mut Log,
-    role: RoleInEpoch,
-    standing: &Standing,
-) -> Result<(), LogError> {
-    let RoleInEpoch::Leader(epoch) = role else {
-        return Ok(());
-    };
-    if log.view().latest_epoch() != Some(epoch) {
-        log.start_leader_epoch(epoch)?;
-    }
-    standing.epoch_begins_at(epoch, log.view().log_end_offset());
-    Ok(())
 }

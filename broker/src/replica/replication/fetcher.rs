@@ -13,6 +13,7 @@ use odradek_protocol::{
     ErrorCode,
     messages::fetch::{FetchRequest, FetchResponse, ReplicaState},
 };
+use odradek_replication::state::follow::Following;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{
@@ -23,7 +24,7 @@ use super::{
 use crate::{
     disk::FetcherThread,
     replica::{
-        partition::{Partition, role::Following, worklist::Worklist},
+        partition::{Partition, worklist::Worklist},
         replicas::Replicas,
     },
 };
@@ -228,7 +229,7 @@ impl ReplicaFetcher<'_> {
         if asked_from <= offset {
             return false;
         }
-        let repeats = partition.truncation_repeats();
+        let repeats = partition.state(odradek_replication::ReplicaState::truncation_repeats);
         if repeats == TRUNCATION_REPEATS_TO_REPORT {
             tracing::warn!(
                 partition = %partition.identity(),

@@ -18,16 +18,13 @@ use odradek_protocol::{
         TopicRequest,
     },
 };
-use odradek_replication::leader::IsrAnswer;
+use odradek_replication::{leader::IsrAnswer, state::lead::IsrProposal};
 use tokio::time::{Instant, sleep, sleep_until};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 use super::endpoints::ControllerEndpoint;
-use crate::replica::{
-    partition::{Partition, role::IsrProposal},
-    replicas::Replicas,
-};
+use crate::replica::{partition::Partition, replicas::Replicas};
 
 /// A proposal, and the partition that makes it.
 type Proposed = (IsrProposal, Arc<Partition>);
@@ -69,7 +66,12 @@ async fn carry(replicas: &Arc<Replicas>, controller: &dyn ControllerEndpoint) {
         }
         let proposed: Vec<Proposed> = due
             .into_iter()
-            .filter_map(|partition| Some((partition.propose_isr(lag_max)?, partition)))
+            .filter_map(|partition| {
+                Some((
+                    partition.update(|it| it.propose_isr(Instant::now(), lag_max))?,
+                    partition,
+                ))
+            })
             .collect();
         if !proposed.is_empty() {
             send(replicas, controller, proposed).await;
@@ -178,7 +180,7 @@ fn answer_of(code: ErrorCode) -> Option<IsrAnswer> {
 }
 
 fn settle(replicas: &Replicas, partition: &Partition, proposal: &IsrProposal, answer: IsrAnswer) {
-    partition.isr_answered(proposal, answer);
+    partition.update(|it| it.isr_answered(proposal, answer));
     if answer != IsrAnswer::Accepted {
         let partition = partition.identity();
         tracing::debug!(%partition, ?answer, "the controller did not accept the in-sync set");

@@ -1,8 +1,8 @@
 //! Tells the controller where the logs of this broker end, so that it can elect the most complete
 //! replica (KIP-966).
 //!
-//! A replica reports its log while its partition has no leader, and when it disputes its leader
-//! (`partition/truncation.rs`). The metadata shows whether a report has arrived.
+//! A replica reports its log while its partition has no leader, and when it disputes its leader.
+//! The metadata shows whether a report has arrived.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,6 +14,7 @@ use odradek_metadata::{MetadataImage, PartitionImage, decide::leaderless::asks_f
 use odradek_protocol::messages::alter_partition::{
     AlterPartitionRequest, PartitionRequest, TopicRequest,
 };
+use odradek_replication::ReplicaState;
 use tokio::{sync::watch, time::sleep};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
@@ -89,7 +90,8 @@ fn find<'a>(
 fn waits(replicas: &Replicas, image: &MetadataImage, key: Key) -> bool {
     let me = replicas.config.node_id;
     find(replicas, image, key).is_some_and(|(partition, slot)| {
-        let is_disputed = matches!(slot, Some(Slot::Online(it)) if it.disputes(it.leader_epoch()));
+        let is_disputed =
+            matches!(slot, Some(Slot::Online(it)) if it.state(ReplicaState::disputes).is_some());
         let has_others = partition.replicas.contains(&me) && 1 < partition.replicas.len();
         has_others && (partition.leader.is_none() || is_disputed)
     })
@@ -138,7 +140,9 @@ fn report(replicas: &Replicas, image: &MetadataImage, key: Key) -> Option<Partit
     let (partition, slot) = find(replicas, image, key)?;
     let (epoch, is_asked) = (partition.leader_epoch, asks_for_log(image, partition, me));
     let log = match slot? {
-        Slot::Online(open) if is_asked || open.disputes(epoch) => open.log_summary(epoch)?,
+        Slot::Online(open) if is_asked || open.state(ReplicaState::disputes) == Some(epoch) => {
+            open.log_summary(epoch)?
+        }
         Slot::Offline(offline) if is_asked => offline.stored.unreadable_log(),
         Slot::Online(_) | Slot::Offline(_) | Slot::NotHere => return None,
     };

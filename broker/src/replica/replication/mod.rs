@@ -34,6 +34,7 @@ mod session;
 use std::sync::Arc;
 
 use odradek_metadata::MetadataImage;
+use odradek_replication::ReplicaState;
 use tokio::{sync::watch, time::sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -73,7 +74,7 @@ async fn follow_until_disk_fails(
     let resign = async {
         loop {
             for partition in replicas.online() {
-                replicas.services.resign(partition.identity());
+                partition.update(ReplicaState::cannot_append);
             }
             sleep(interval).await;
         }

@@ -1,4 +1,5 @@
-//! The fetch session of one route: each request names only the changes since the last one (KIP-227).
+//! The fetch session of one route: each request names only the changes since the last one
+//! (KIP-227).
 //!
 //! No I/O. The leader remembers the partitions of the session. A request names partitions that are
 //! new, that have another offset, or that leave the session.
@@ -19,10 +20,11 @@ use odradek_protocol::{
     LeaderEpoch,
     messages::fetch::{FetchPartition, FetchRequest, FetchTopic, ForgottenTopic},
 };
+use odradek_replication::state::follow::Following;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use crate::replica::partition::{Partition, role::Following};
+use crate::replica::partition::Partition;
 
 /// The first pause after an error. It is short, because leaders and followers learn of an election
 /// at different times, and this causes errors.

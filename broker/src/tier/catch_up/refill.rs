@@ -17,13 +17,14 @@ use odradek_protocol::{
         control::{EndTransactionMarker, Outcome},
     },
 };
+use odradek_replication::state::permits::Cut;
 use odradek_storage::{
     history::HistoryState, producer_state::ProducerSummary, purge_point::PurgePoint,
 };
 
 use crate::{
     replica::{
-        FollowError, LeaderOffsets, Partition, Source,
+        FollowError, LeaderOffsets, Source,
         cuts::{end_after_truncation, prepare_cuts},
         has_backup,
     },
@@ -60,8 +61,7 @@ impl Refill {
         if has_backup(view, &pointer) {
             return Ok(refill);
         }
-        if partition.must_report_damage() && has_substitute(tier, &partition) {
-            // The disk may have changed an epoch. The replica has resigned, and keeps its records.
+        if !partition.state(|it| it.may_restore(refill.led.epoch)) {
             return Err(TierError::Outdated);
         }
         let read = async {
@@ -154,11 +154,7 @@ impl Refill {
         if state.is_none() && (cut, self.log_end()) == (offset, offset) {
             return Ok(());
         }
-        self.cut(tier, cut, move |partition, epoch| match state {
-            Some(state) => partition.start_after_history(epoch, offset, state),
-            None => partition.start_over(epoch, offset),
-        })
-        .await
+        self.cut(tier, Cut::RestartAt(offset), state).await
     }
 
     /// Drops records that contradict the bucket. The next attempt compares the rest.
@@ -170,11 +166,7 @@ impl Refill {
             "the leader's log contradicts the bucket, and takes the records of the bucket"
         );
         let dropped = if committed < end {
-            let cut = end_after_truncation(&tier.replicas, &partition, committed).await;
-            self.cut(tier, cut, move |partition, epoch| {
-                partition.truncate(epoch, committed)
-            })
-            .await
+            self.cut(tier, Cut::From(committed), None).await
         } else {
             self.start_over(tier).await
         };
@@ -182,22 +174,32 @@ impl Refill {
         dropped.err().unwrap_or(TierError::Outdated)
     }
 
-    /// Runs a change that removes the records from `cut` on.
+    /// Removes records, if the replica's state permits that.
     async fn cut(
         &self,
         tier: &Tier,
-        cut: i64,
-        change: impl FnOnce(&Partition, LeaderEpoch) -> Result<i64, FollowError> + Send + 'static,
+        cut: Cut,
+        history: Option<HistoryState>,
     ) -> Result<(), TierError> {
         let (partition, epoch) = (Arc::clone(&self.led.partition), self.led.epoch);
+        let permit = partition.state(|it| it.permit_restore(epoch, cut, partition.view()));
+        let permit = permit.ok_or(TierError::Outdated)?;
+        let end = match cut {
+            Cut::From(_) => end_after_truncation(&tier.replicas, &partition, cut).await,
+            Cut::RestartAt(offset) => offset.min(partition.local_start().0),
+        };
         // A restore has thousands of new logs, which the checkpoint files know as empty.
-        if cut < self.log_end() && !prepare_cuts(&tier.replicas, &[(&partition, epoch, cut)]).await
+        if end < self.log_end()
+            && !prepare_cuts(&tier.replicas, &[(&partition, &permit, end)]).await
         {
             return Err(TierError::Log(
                 "cannot write the checkpoint files".to_owned(),
             ));
         }
-        let changed = tier.disk.submit(move || change(&partition, epoch)).await;
+        let changed = tier
+            .disk
+            .submit(move || partition.truncate(permit, history))
+            .await;
         changed.map_err(|_| TierError::Outdated)??;
         Ok(())
     }
@@ -330,22 +332,13 @@ impl Refill {
             tracing::warn!("restore: {note}");
             self.notes.push(note);
         }
-        if !partition.take_lead(epoch) {
+        if !partition.update(|it| it.restored(epoch, partition.view())) {
             return Err(TierError::Outdated);
         }
         let partition = partition.identity();
         tracing::debug!(%partition, end, "the leader has the records of the bucket");
         Ok(())
     }
-}
-
-/// Whether another replica is in sync.
-fn has_substitute(tier: &Tier, partition: &Partition) -> bool {
-    let image = tier.metadata.image();
-    let topic = image.topic_by_id(partition.identity().topic_id);
-    topic
-        .and_then(|it| it.partition(partition.index()))
-        .is_some_and(|it| 1 < it.isr.len())
 }
 
 /// The first batch that ends above `offset`, and the bytes from that batch on.

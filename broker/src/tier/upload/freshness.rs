@@ -10,6 +10,7 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use odradek_metadata::{MetadataImage, Phase};
 use odradek_protocol::LeaderEpoch;
+use odradek_replication::Purpose;
 use tokio::time::Instant;
 
 use crate::{
@@ -48,7 +49,7 @@ impl Goal {
         let pointer = image
             .tier
             .pointer(self.partition.identity().topic_id, self.partition.index());
-        let leads = self.partition.leads_in() == Some(self.epoch) && !self.partition.is_deleted();
+        let leads = self.partition.serves(Purpose::Upload) == Ok(self.epoch);
         leads && pointer.is_none_or(|it| it.backup_end() < self.end)
     }
 }

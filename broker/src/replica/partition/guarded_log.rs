@@ -1,0 +1,146 @@
+//! The log of a replica, which removes records only for a permit of the replica's state.
+//!
+//! The rest of the broker gets no `&mut Log`, so it cannot remove records in another way. Only
+//! compaction has a handle of its own.
+
+use std::ops::{Deref, Range};
+
+use odradek_protocol::{LeaderEpoch, Offset};
+use odradek_replication::state::{
+    follow::Source,
+    permits::{Cut, DeletionPermit, LogStartPermit, RetentionPermit, Truncation, WriteOffPermit},
+};
+use odradek_storage::{
+    append::{AppendContext, AppendOutcome, AppendRequest},
+    config::LogConfig,
+    error::LogError,
+    history::HistoryState,
+    log::Log,
+    retention::PendingDeletion,
+};
+use uuid::Uuid;
+
+use crate::machine::clock::Clock;
+
+/// See the module's documentation.
+#[derive(Debug)]
+pub(super) struct GuardedLog(Log);
+
+impl From<Log> for GuardedLog {
+    fn from(log: Log) -> Self {
+        Self(log)
+    }
+}
+
+impl Deref for GuardedLog {
+    type Target = Log;
+
+    fn deref(&self) -> &Log {
+        &self.0
+    }
+}
+
+/// The changes that remove records.
+impl GuardedLog {
+    /// A log that starts again may get the state of the `history` that ends there.
+    pub(super) fn truncate(
+        &mut self,
+        truncation: &Truncation,
+        history: Option<HistoryState>,
+        now_ms: i64,
+    ) -> Result<(), LogError> {
+        match (truncation.cut(), history) {
+            (Cut::From(offset), _) => self.0.truncate_to(Offset(offset), now_ms),
+            (Cut::RestartAt(offset), None) => {
+                self.0.truncate_fully_and_start_at(Offset(offset), now_ms)
+            }
+            (Cut::RestartAt(offset), Some(state)) => self.0.install(Offset(offset), state, now_ms),
+        }
+    }
+
+    /// Returns whether the start has moved.
+    pub(super) fn advance_log_start(&mut self, permit: &LogStartPermit) -> Result<bool, LogError> {
+        self.0.advance_log_start(permit.offset())
+    }
+
+    pub(super) fn delete_segments(
+        &mut self,
+        permit: &RetentionPermit,
+        clock: &Clock,
+    ) -> Result<Option<PendingDeletion>, LogError> {
+        self.advance_log_start(permit.log_start())?;
+        let ((limits, below), now_ms) = (permit.expired(), clock.now_ms());
+        match self
+            .0
+            .delete_beyond(limits, Offset(below), clock.now_for_expiry(), now_ms)?
+        {
+            None => self.0.delete_below_log_start(now_ms),
+            deletion => Ok(deletion),
+        }
+    }
+
+    pub(super) fn write_off(&mut self, permit: &WriteOffPermit) -> Result<usize, LogError> {
+        self.0.write_off(permit.offsets())
+    }
+
+    pub(super) fn delete(
+        self,
+        _: &DeletionPermit,
+        unique: Uuid,
+        now_ms: i64,
+    ) -> Result<PendingDeletion, LogError> {
+        self.0.delete(unique, now_ms)
+    }
+}
+
+/// The other changes. See [`Log`].
+impl GuardedLog {
+    pub(super) fn append_group(
+        &mut self,
+        requests: &[AppendRequest],
+        context: AppendContext,
+    ) -> AppendOutcome {
+        self.0.append_group(requests, context)
+    }
+
+    /// Returns `false` if the log may need a record that `source` has purged.
+    pub(super) fn prepare_copy(&mut self, source: Source) -> Result<bool, LogError> {
+        let is_prepared = self.0.prepare_copy(source.purge_point)?;
+        if let (true, Some(gap_epoch)) = (is_prepared, source.gap_epoch) {
+            self.0.begin_with_gap(gap_epoch)?;
+        }
+        Ok(is_prepared)
+    }
+
+    pub(super) fn start_leader_epoch(&mut self, epoch: LeaderEpoch) -> Result<(), LogError> {
+        self.0.start_leader_epoch(epoch)
+    }
+
+    pub(super) fn restore_headers(&mut self, offsets: &Range<i64>) -> Result<usize, LogError> {
+        self.0.restore_headers(offsets)
+    }
+
+    pub(super) fn flush(&mut self, now_ms: i64) -> Result<i64, LogError> {
+        self.0.flush(now_ms)
+    }
+
+    pub(super) fn update_config(&mut self, config: LogConfig) {
+        self.0.update_config(config);
+    }
+
+    pub(super) fn expire_producers(&mut self, now_ms: i64) {
+        self.0.expire_producers(now_ms);
+    }
+
+    pub(super) fn give_back_preallocated(&mut self) -> Result<(), LogError> {
+        self.0.give_back_preallocated()
+    }
+
+    pub(super) fn close_clean(self, now_ms: i64) -> Result<i64, LogError> {
+        self.0.close_clean(now_ms)
+    }
+
+    pub(super) fn abandon(self) {
+        self.0.abandon();
+    }
+}

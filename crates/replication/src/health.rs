@@ -1,0 +1,171 @@
+//! Damaged records: the disk has changed them, or they never reached the disk.
+//!
+//! If the damaged replica leads and another replica is in sync, the other replica becomes the
+//! leader. A follower truncates its log where the damage begins, and fetches the records again. If
+//! no other replica is in sync, the log stays as it is, because it may be the only copy.
+//!
+//! **Invariant:** a follower never tells its leader that it has records which may be damaged. The
+//! leader would count them as copied, and could acknowledge them.
+//!
+//! **Invariant:** a replica drops damaged records only after it has left the in-sync set and the
+//! eligible replicas (ELR). Until then the controller may elect this replica. If the new leader had
+//! dropped the records, the other replicas would drop them too.
+//!
+//! **Invariant:** a replica drops damaged records only after the end of the leader epoch in which
+//! it found them. The leader of that epoch still counts the replica's old fetches, and would take
+//! the replica into the in-sync set again.
+
+use odradek_protocol::LeaderEpoch;
+
+/// Whether a log has damaged records, and whether it may drop them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum LogHealth {
+    /// No damage is known.
+    Sound,
+    /// The log must keep its damaged records, and the controller must learn of them.
+    Suspect {
+        /// The records.
+        damage: Damage,
+        /// The last leader epoch in which a fetch may have included them.
+        found_in: Option<LeaderEpoch>,
+    },
+    /// The replica was neither in sync nor eligible after that epoch. If it is in sync again, its
+    /// leader has counted only the records below the damage.
+    MayTruncate(Damage),
+}
+
+/// The first offset of each kind of damage.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
+pub struct Damage {
+    /// The first batch that the disk has changed.
+    corrupt_from: Option<i64>,
+    /// The recovery point at the time of a failed sync.
+    unsynced_from: Option<i64>,
+}
+
+impl Damage {
+    fn start(self) -> Option<i64> {
+        self.corrupt_from
+            .into_iter()
+            .chain(self.unsynced_from)
+            .min()
+    }
+}
+
+impl LogHealth {
+    /// The first damaged offset.
+    pub fn damaged_from(self) -> Option<i64> {
+        self.damage().start()
+    }
+
+    /// Whether the log has damaged records that it may not drop yet.
+    pub const fn is_suspect(self) -> bool {
+        matches!(self, Self::Suspect { .. })
+    }
+
+    /// A sync has failed before this start, with the recovery point at `offset`.
+    pub(crate) fn unsynced(&mut self, offset: i64) {
+        self.set(Damage {
+            unsynced_from: Some(offset),
+            ..self.damage()
+        });
+    }
+
+    /// The batch at `offset` is corrupt. Returns whether that is new.
+    pub(crate) fn corrupt(&mut self, offset: i64, epoch: LeaderEpoch) -> bool {
+        let known = self.damage();
+        if known.corrupt_from.is_some_and(|from| from <= offset) {
+            return false;
+        }
+        let damage = Damage {
+            corrupt_from: Some(offset),
+            ..known
+        };
+        if damage.start() == known.start() {
+            self.set(damage);
+        } else {
+            let found_in = Some(epoch);
+            *self = Self::Suspect { damage, found_in };
+        }
+        true
+    }
+
+    /// The replica is neither in sync nor eligible in `epoch`.
+    pub(crate) fn dispensable_in(&mut self, epoch: LeaderEpoch) {
+        if let Self::Suspect { damage, found_in } = *self
+            && found_in < Some(epoch)
+        {
+            *self = Self::MayTruncate(damage);
+        }
+    }
+
+    /// A leader commits all that it has. Recovery has verified the unsynced records and written
+    /// them again, and followers copy them now.
+    pub(crate) fn leads_in(&mut self, epoch: LeaderEpoch) {
+        let (damage, found_in) = (self.damage(), Some(epoch));
+        *self = Self::Suspect { damage, found_in };
+        self.set(Damage {
+            unsynced_from: None,
+            ..damage
+        });
+    }
+
+    /// The records from `offset` on are gone.
+    pub(crate) fn truncated_at(&mut self, offset: i64) {
+        let known = self.damage();
+        self.set(Damage {
+            corrupt_from: known.corrupt_from.filter(|from| *from < offset),
+            unsynced_from: known.unsynced_from.filter(|from| *from < offset),
+        });
+    }
+
+    fn damage(self) -> Damage {
+        match self {
+            Self::Sound => Damage::default(),
+            Self::Suspect { damage, .. } | Self::MayTruncate(damage) => damage,
+        }
+    }
+
+    fn set(&mut self, damage: Damage) {
+        *self = match *self {
+            _ if damage.start().is_none() => Self::Sound,
+            Self::Sound => Self::Suspect {
+                damage,
+                found_in: None,
+            },
+            Self::Suspect { found_in, .. } => Self::Suspect { damage, found_in },
+            Self::MayTruncate(_) => Self::MayTruncate(damage),
+        };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_replica_that_can_be_elected_keeps_its_damaged_records() {
+        let mut health = LogHealth::Sound;
+        let [first, second, third] = [0, 1, 2].map(LeaderEpoch);
+        assert!(health.corrupt(7, first));
+        health.dispensable_in(first);
+        assert!(health.is_suspect(), "the leader counts its old fetch");
+        health.dispensable_in(second);
+        assert!(!health.corrupt(7, second));
+        assert!(matches!(health, LogHealth::MayTruncate(_)));
+        health.leads_in(third);
+        assert!(health.is_suspect(), "a leader commits all that it has");
+        health.truncated_at(7);
+        assert_eq!(health, LogHealth::Sound);
+    }
+
+    #[test]
+    fn a_leader_believes_its_unsynced_records_but_no_corrupt_ones() {
+        let mut health = LogHealth::Sound;
+        health.unsynced(3);
+        health.corrupt(7, LeaderEpoch(0));
+        assert_eq!(health.damaged_from(), Some(3));
+        health.leads_in(LeaderEpoch(1));
+        assert_eq!(health.damaged_from(), Some(7));
+    }
+}

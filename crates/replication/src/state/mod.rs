@@ -1,0 +1,330 @@
+//! Everything that decides about the safety of one replica, in one value.
+//!
+//! ```text
+//!                        +--> Follower ---------------> Disputing
+//!   a new leader epoch --+         would drop a record that may be committed
+//!   (from any role)      +--> Restoring <-------------> Leader
+//!                                  lacks records of the bucket
+//! ```
+//!
+//! - this file: the events of the metadata and of the disk.
+//! - [`lead`], [`follow`]: the events of a leader, and those of a follower.
+//! - [`gate`]: whether the replica serves a purpose.
+//! - [`permits`]: the only way to remove records.
+//!
+//! **Invariants:**
+//! - The leader epoch never goes back. Within one epoch, the leader's high watermark never goes
+//!   back.
+//! - A follower's high watermark is the leader's, but at most the follower's log end. Only a
+//!   truncation lowers it.
+//! - A replica never leads while its log lacks or contradicts records of the bucket.
+
+pub mod follow;
+pub mod gate;
+pub mod lead;
+pub mod permits;
+#[cfg(test)]
+mod tests;
+
+use std::{mem, ops::Range};
+
+use odradek_protocol::{BrokerId, LeaderEpoch, PartitionEpoch};
+use smallvec::SmallVec;
+use tokio::time::Instant;
+
+use crate::{
+    assignment::Assignment, bucket::InBucket, health::LogHealth, leader::Leader, log::LogFacts,
+    trust::Trust,
+};
+
+/// See the module's documentation. Call [`take_effects`](Self::take_effects) after each event.
+#[derive(Debug, Clone, Hash)]
+pub struct ReplicaState {
+    me: BrokerId,
+    leader: Option<BrokerId>,
+    leader_epoch: LeaderEpoch,
+    partition_epoch: PartitionEpoch,
+    /// Whether this replica is in sync or eligible (ELR).
+    is_electable: bool,
+    in_bucket: InBucket,
+    role: Role,
+    health: LogHealth,
+    failure: Option<Failure>,
+    high_watermark: i64,
+    /// The log end, without unfinished appends.
+    log_end: i64,
+    /// The high watermark of the log that this replica copies, as last heard in this epoch.
+    source_high_watermark: i64,
+    truncations: permits::Truncations,
+    effects: Effects,
+}
+
+#[derive(Debug, Clone, Hash)]
+enum Role {
+    /// Also while the partition has no leader.
+    Follower {
+        trust: Trust,
+        /// Whether this process led just before, with a high watermark that covers all commits.
+        knows_commits: bool,
+    },
+    /// The log stays as it is, until the controller has compared the logs.
+    Disputing,
+    /// The elected leader, while it copies the bucket as a follower would.
+    Restoring(Leader),
+    Leader(Leader),
+    /// The replica was deleted, moved away or taken offline. This is final.
+    Closed,
+}
+
+/// A failure after which the high watermark never rises again. The role stays, so that the last
+/// copy of a partition can still be read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Failure {
+    /// The content of the log above the high watermark is unknown.
+    Write,
+    /// A truncation has stopped half way. The log must be opened again.
+    Truncation,
+}
+
+/// Work for the owner of a [`ReplicaState`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Effect {
+    /// Refuse the appends of earlier epochs. Wait until their work on the log is done, and note
+    /// the epoch in the log if this replica leads. Then call [`ReplicaState::announce`].
+    BeginEpoch(LeaderEpoch),
+    /// Start to fetch from the leader.
+    Follow,
+    /// Call [`ReplicaState::propose_isr`] soon.
+    CheckIsr,
+    /// Send a [resignation](crate::resignation).
+    Resign,
+    /// Report the log to the controller, because the leader demands a truncation at this offset.
+    Dispute(i64),
+    /// Look for damage at this offset.
+    Examine(i64),
+    /// Tell the operator that the records from this offset on are damaged.
+    WarnOfDamage(i64),
+    /// Tell the operator that a reassignment waits for this broker.
+    WarnOfWait(BrokerId),
+    /// Let waiting fetches look at the partition again.
+    WakeReaders,
+}
+
+/// The effects of one event, in their order.
+pub type Effects = SmallVec<[Effect; 2]>;
+
+impl ReplicaState {
+    /// The replica on broker `me`, with the high watermark of its checkpoint file. Replication
+    /// begins with [`announce`](Self::announce).
+    pub fn new(
+        me: BrokerId,
+        assignment: &Assignment,
+        log: &impl LogFacts,
+        high_watermark: i64,
+        now: Instant,
+    ) -> Self {
+        let mut state = Self {
+            me,
+            leader: None,
+            leader_epoch: assignment.leader_epoch,
+            partition_epoch: assignment.partition_epoch,
+            is_electable: assignment.is_electable,
+            in_bucket: assignment.in_bucket.clone(),
+            role: Role::Closed,
+            health: LogHealth::Sound,
+            failure: None,
+            high_watermark: high_watermark.clamp(log.local_start(), log.end()),
+            log_end: log.end(),
+            source_high_watermark: 0,
+            truncations: permits::Truncations::default(),
+            effects: Effects::new(),
+        };
+        state.take_role(assignment, log, now);
+        state.commit();
+        state
+    }
+
+    /// The effects of the events since the last call.
+    #[must_use]
+    pub fn take_effects(&mut self) -> Effects {
+        mem::take(&mut self.effects)
+    }
+
+    /// Applies the metadata, unless a newer state is known.
+    pub fn assign(&mut self, assignment: &Assignment, log: &impl LogFacts, now: Instant) {
+        if self.is_closed()
+            || assignment.partition_epoch < self.partition_epoch
+            || assignment.leader_epoch < self.leader_epoch
+        {
+            return;
+        }
+        let waited_for = self.leading().and_then(Leader::reassignment_waits_for);
+        self.in_bucket.clone_from(&assignment.in_bucket);
+        if self.leader_epoch < assignment.leader_epoch {
+            self.take_role(assignment, log, now);
+            self.effects.push(Effect::BeginEpoch(self.leader_epoch));
+        } else if let Role::Leader(leader) | Role::Restoring(leader) = &mut self.role {
+            leader.update(&assignment.others, assignment.min_in_sync, now);
+            if self.partition_epoch < assignment.partition_epoch {
+                leader.forget_proposal();
+            }
+        } else if let Role::Follower { trust, .. } = &mut self.role {
+            *trust = assignment.trust;
+        }
+        self.partition_epoch = assignment.partition_epoch;
+        self.is_electable = assignment.is_electable;
+        match (
+            waited_for,
+            self.leading().and_then(Leader::reassignment_waits_for),
+        ) {
+            (None, Some(broker)) => self.effects.push(Effect::WarnOfWait(broker)),
+            (Some(_), None) => self.effects.push(Effect::CheckIsr),
+            _ => {}
+        }
+        self.settle();
+    }
+
+    /// Applies a change of the pointer.
+    pub fn set_in_bucket(&mut self, in_bucket: InBucket) {
+        self.in_bucket = in_bucket;
+    }
+
+    /// Starts the work of the current role.
+    pub fn announce(&mut self) {
+        if self.following().is_some() {
+            self.effects.push(Effect::Follow);
+        }
+        if self.health.is_suspect() {
+            self.cannot_append();
+        }
+        if self.leading().is_some_and(|it| 1 < it.replicas()) {
+            self.effects.push(Effect::CheckIsr);
+        }
+    }
+
+    /// The log takes no records for now, so no commit should wait for this replica.
+    pub fn cannot_append(&mut self) {
+        self.effects.push(Effect::Resign);
+    }
+
+    /// See [`Failure`].
+    pub fn failed(&mut self, failure: Failure) {
+        self.failure = self.failure.max(Some(failure));
+    }
+
+    /// A sync has failed before this start, so the records from `recovery_point` on may be damaged.
+    pub fn doubt_from(&mut self, recovery_point: i64, log: &impl LogFacts) {
+        let offset = recovery_point.max(log.local_start());
+        if offset < log.end() {
+            self.health.unsynced(offset);
+        }
+    }
+
+    /// The records from `offset` on count as damaged. Returns whether that is new.
+    pub fn suspect_from(&mut self, offset: i64, log: &impl LogFacts) -> bool {
+        self.health
+            .corrupt(offset.max(log.local_start()), self.leader_epoch)
+    }
+
+    /// The disk has changed or lost the records at `offset`.
+    pub fn found_damage(&mut self, offset: i64, log: &impl LogFacts) {
+        if self.suspect_from(offset, log) {
+            self.effects.push(Effect::WarnOfDamage(offset));
+        }
+        self.cannot_append();
+    }
+
+    /// The replica was deleted, moved away or taken offline.
+    pub fn close(&mut self) {
+        self.role = Role::Closed;
+        self.effects.push(Effect::WakeReaders);
+    }
+
+    /// See [`close`](Self::close).
+    pub const fn is_closed(&self) -> bool {
+        matches!(self.role, Role::Closed)
+    }
+
+    /// The leader epoch from the metadata.
+    pub const fn leader_epoch(&self) -> LeaderEpoch {
+        self.leader_epoch
+    }
+
+    /// The first offset that is not known to be committed.
+    pub const fn high_watermark(&self) -> i64 {
+        self.high_watermark
+    }
+
+    /// The known damage.
+    pub const fn health(&self) -> LogHealth {
+        self.health
+    }
+
+    /// The worst failure so far.
+    pub const fn failure(&self) -> Option<Failure> {
+        self.failure
+    }
+
+    /// The state in the bucket.
+    pub const fn in_bucket(&self) -> &InBucket {
+        &self.in_bucket
+    }
+
+    /// The end of the log without damaged records.
+    pub fn sound_end(&self, log: &impl LogFacts) -> i64 {
+        log.end()
+            .min(self.health.damaged_from().unwrap_or(i64::MAX))
+    }
+
+    const fn uncommitted(&self) -> Range<i64> {
+        self.high_watermark..self.log_end
+    }
+
+    fn take_role(&mut self, assignment: &Assignment, log: &impl LogFacts, now: Instant) {
+        let leader = || Leader::new(&assignment.others, assignment.min_in_sync, now);
+        self.role = if assignment.leader != Some(self.me) {
+            Role::Follower {
+                trust: assignment.trust,
+                knows_commits: self.leader_epoch.next() == assignment.leader_epoch
+                    && self
+                        .leading()
+                        .is_some_and(|it| it.has_caught_up(self.uncommitted())),
+            }
+        } else if self.in_bucket.holds(log) {
+            Role::Restoring(leader())
+        } else {
+            Role::Leader(leader())
+        };
+        (self.leader, self.leader_epoch) = (assignment.leader, assignment.leader_epoch);
+        self.source_high_watermark = 0;
+    }
+
+    /// Draws the conclusions from a new role or a new in-sync set.
+    fn settle(&mut self) {
+        if self.leading().is_some() {
+            self.health.leads_in(self.leader_epoch);
+            if self.health.is_suspect() {
+                // Another replica may be in sync now, and take over.
+                self.cannot_append();
+            }
+        } else if !self.is_electable {
+            self.health.dispensable_in(self.leader_epoch);
+        }
+        self.commit();
+        self.effects.push(Effect::WakeReaders);
+    }
+
+    /// Moves the high watermark of a leader. Returns whether it has moved.
+    fn commit(&mut self) -> bool {
+        let before = self.high_watermark;
+        if let (Role::Leader(leader), None) = (&self.role, self.failure) {
+            self.high_watermark = leader.high_watermark(self.uncommitted());
+        }
+        assert!(
+            self.high_watermark <= self.log_end,
+            "the high watermark is above the log end: {:?}",
+            self.uncommitted()
+        );
+        before < self.high_watermark
+    }
+}

@@ -1,0 +1,221 @@
+//! Single rules of the state. `tests/model` tries them together.
+
+use std::sync::Arc;
+
+use odradek_metadata::tier_records::Pointer;
+use odradek_protocol::{ErrorCode, messages::fetch::PartitionData};
+use odradek_storage::{
+    leader_epoch::EpochEnd, producer_state::ProducerSummary, purge_point::PurgePoint,
+};
+
+use super::{
+    follow::{Demand, Unusable},
+    permits::Cut,
+    *,
+};
+use crate::{
+    Purpose, Unserved,
+    follower::{FollowerIdentity, FollowerLog, OtherReplica},
+};
+
+const ME: BrokerId = BrokerId(1);
+const EPOCH: LeaderEpoch = LeaderEpoch(5);
+
+/// A log with 120 records of epoch 0.
+struct Log;
+
+impl LogFacts for Log {
+    fn start(&self) -> i64 {
+        0
+    }
+    fn local_start(&self) -> i64 {
+        0
+    }
+    fn end(&self) -> i64 {
+        120
+    }
+    fn epoch_at(&self, _: i64) -> Option<LeaderEpoch> {
+        Some(LeaderEpoch(0))
+    }
+    fn end_of_epoch(&self, epoch: LeaderEpoch) -> Option<EpochEnd> {
+        (epoch.0 == 0).then_some(EpochEnd {
+            epoch,
+            end_offset: 120,
+        })
+    }
+    fn may_have_missed(&self, source: PurgePoint) -> bool {
+        120 < source.offset
+    }
+    fn open_transactions(&self) -> Vec<ProducerSummary> {
+        Vec::new()
+    }
+}
+
+/// The partition after an election from outside the ISR. Broker 3 is a new replica.
+fn led_by(leader: i32) -> Assignment {
+    let other = |broker| OtherReplica {
+        broker: BrokerId(broker),
+        in_sync: false,
+        is_electable: false,
+        is_unverified: broker == 2,
+        is_arriving: broker == 3,
+        is_given_up: false,
+        live_epoch: Some(1),
+    };
+    Assignment {
+        leader: Some(BrokerId(leader)),
+        leader_epoch: EPOCH,
+        partition_epoch: PartitionEpoch(0),
+        is_electable: leader == 1,
+        trust: Trust::Unverified,
+        others: [other(2), other(3)].into(),
+        min_in_sync: 2,
+        in_bucket: InBucket::default(),
+    }
+}
+
+/// A replica with the high watermark 100.
+fn replica(assignment: &Assignment) -> ReplicaState {
+    ReplicaState::new(ME, assignment, &Log, 100, Instant::now())
+}
+
+fn fetch_all(leader: &mut ReplicaState, broker: i32) -> Effects {
+    let follower = FollowerIdentity {
+        broker: BrokerId(broker),
+        broker_epoch: Some(1),
+    };
+    let copy = FollowerLog { start: 0, end: 120 };
+    leader
+        .follower_fetched(EPOCH, follower, copy, Instant::now())
+        .unwrap();
+    leader.take_effects()
+}
+
+fn diverging(offset: i64, high_watermark: i64) -> PartitionData {
+    let mut data = PartitionData {
+        high_watermark,
+        ..PartitionData::default()
+    };
+    data.diverging_epoch.end_offset = offset;
+    data
+}
+
+fn disputes(data: &PartitionData) -> bool {
+    let demand = replica(&led_by(2)).leader_answered(EPOCH, data, &Log);
+    demand.is_err_and(|it| it == Unusable::Disputed)
+}
+
+#[test]
+fn committed_records_never_give_way_to_other_records() {
+    assert!(disputes(&diverging(99, 0)));
+    assert!(disputes(&diverging(99, 5000)));
+}
+
+#[test]
+fn records_above_the_high_watermark_give_way_only_to_committed_ones() {
+    assert!(disputes(&diverging(100, 100)));
+    assert!(!disputes(&diverging(100, 101)));
+}
+
+#[test]
+fn committed_records_are_copied_again_only_from_a_leader_that_has_them() {
+    let mut data = PartitionData {
+        high_watermark: 99,
+        log_start_offset: 10,
+        ..PartitionData::default()
+    };
+    data.compacted.purge_offset = 200;
+    assert!(disputes(&data));
+    data.high_watermark = 100;
+    assert!(!disputes(&data));
+    (data.error_code, data.high_watermark, data.log_start_offset) =
+        (ErrorCode::OffsetOutOfRange, -1, 200);
+    assert!(!disputes(&data));
+}
+
+#[test]
+fn a_permit_expires_with_its_epoch() {
+    let mut state = replica(&led_by(2));
+    let Ok(Demand::Truncate(permit)) = state.leader_answered(EPOCH, &diverging(110, 115), &Log)
+    else {
+        panic!("no permit");
+    };
+    state.announce_truncation(&permit, 110);
+    assert_eq!(state.checkpoint_limit(), 110);
+    let next = Assignment {
+        leader_epoch: EPOCH.next(),
+        ..led_by(2)
+    };
+    state.assign(&next, &Log, Instant::now());
+    assert!(state.begin_truncation(permit, &Log).is_none());
+    assert_eq!(state.checkpoint_limit(), i64::MAX);
+}
+
+#[test]
+fn a_leader_serves_more_in_each_phase() {
+    use Purpose::{Coordinator, EpochEnd, Fetch, LatestOffset, Replication, ShareGroup, Upload};
+    let all = [
+        Fetch(120),
+        EpochEnd(99),
+        Replication,
+        Upload,
+        Fetch(121),
+        EpochEnd(120),
+        Coordinator,
+        ShareGroup,
+        LatestOffset,
+    ];
+    let served = |state: &ReplicaState| -> Vec<_> {
+        all.into_iter()
+            .filter(|it| state.serves(*it).is_ok())
+            .collect()
+    };
+    let mut assignment = led_by(1);
+    let mut state = replica(&assignment);
+    assert_eq!(served(&state), all[..2]);
+    state.epoch_began(EPOCH, 120);
+    assert_eq!(served(&state), all[..4]);
+    assignment.others[0].in_sync = true;
+    state.assign(&assignment, &Log, Instant::now());
+    assert_eq!(served(&state), all[..8]);
+    fetch_all(&mut state, 2);
+    assert_eq!(served(&state), all);
+    state.assign(&led_by(1), &Log, Instant::now());
+    assert_eq!(served(&state), all, "a confirmed log stays confirmed");
+    assert!(state.permit_deletion().is_none());
+    state.close();
+    assert_eq!(served(&state), []);
+}
+
+#[test]
+fn a_new_replica_joins_an_unconfirmed_leader_only_if_a_person_gives_the_old_ones_up() {
+    let mut assignment = led_by(1);
+    let mut state = replica(&assignment);
+    state.epoch_began(EPOCH, 120);
+    assert!(!fetch_all(&mut state, 3).contains(&Effect::CheckIsr));
+    assignment.others[0].is_given_up = true;
+    state.assign(&assignment, &Log, Instant::now());
+    assert!(state.take_effects().contains(&Effect::CheckIsr));
+    assert!(fetch_all(&mut state, 3).contains(&Effect::CheckIsr));
+}
+
+#[test]
+fn only_a_leader_that_lacks_records_of_the_bucket_may_drop_its_own() {
+    for (leader, end, restores) in [(1, 121, true), (1, 0, false), (2, 121, false)] {
+        let mut assignment = led_by(leader);
+        assignment.in_bucket.pointer = Some(Arc::new(Pointer {
+            end,
+            ..Pointer::default()
+        }));
+        let mut state = replica(&assignment);
+        assert_eq!(
+            state.serves(Purpose::NearestFetch(0)) == Err(Unserved::Restoring),
+            restores
+        );
+        assert_eq!(
+            state.permit_restore(EPOCH, Cut::From(100), &Log).is_some(),
+            restores
+        );
+        assert!(!state.restored(EPOCH, &Log));
+    }
+}
