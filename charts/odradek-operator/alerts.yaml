@@ -32,6 +32,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.namespace }}/{{ $labels.pod }} leads partitions that refuse acks=all."
+      - alert: OdradekLogCorrupt
+        expr: max by (namespace, pod) (odradek_log_corrupt_replicas{container="broker"}) > 0
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} has corrupt records that no replica has repaired."
       - alert: OdradekRequestsStalled
         expr: max by (namespace, pod) (odradek_requests_stalled{container="broker"}) > 0
         for: 1m

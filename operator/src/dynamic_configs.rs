@@ -45,6 +45,8 @@ const DYNAMIC_KEYS: &[(&str, &str)] = &[
     ("log.retention.ms", "604800000"),
     ("log.roll.jitter.ms", "0"),
     ("log.roll.ms", "604800000"),
+    ("log.scrub.interval.ms", "604800000"),
+    ("log.scrub.max.bytes.per.second", "8388608"),
     ("log.segment.bytes", "1073741824"),
     ("log.segment.delete.delay.ms", "60000"),
     ("max.connection.creation.rate", "2147483647"),

@@ -363,6 +363,8 @@ const OWN_KEYS: &[&str] = &[
     "leader.replication.throttled.rate",
     "log.recovery.flush.bytes",
     "log.recovery.flush.interval.ms",
+    "log.scrub.interval.ms",
+    "log.scrub.max.bytes.per.second",
     "memory.budget.bytes",
     "metrics.clients.max",
     "metrics.partitions.max",

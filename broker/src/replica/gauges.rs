@@ -87,9 +87,18 @@ fn of_compaction(replicas: &Replicas) -> [Gauge; 6] {
     ]
 }
 
-fn of_disk(replicas: &Replicas) -> [Gauge; 4] {
+fn of_disk(replicas: &Replicas) -> [Gauge; 5] {
     let space = replicas.space().report();
     [
+        Gauge {
+            name: "odradek_log_corrupt_replicas",
+            help: "Replicas on this broker with corrupt or lost records that are not repaired yet",
+            value: replicas
+                .online()
+                .iter()
+                .filter(|it| it.is_corrupt())
+                .count() as u64,
+        },
         Gauge {
             name: "odradek_storage_free_bytes",
             help: "Free bytes on the disk of the data folder",

@@ -73,8 +73,8 @@ pub(crate) use partition::{
     writer::Drains,
 };
 pub(crate) use replicas::Replicas;
-pub(crate) use replication::endpoints::Endpoints;
 #[cfg(test)]
 pub(crate) use replication::endpoints::{
     Asking, ControllerEndpoint, FetcherKind, LeaderEndpoint, Route, Unreachable,
 };
+pub(crate) use replication::endpoints::{Endpoints, SCRUB_REPLICA_ID};

@@ -69,6 +69,12 @@ pub(crate) struct Metrics {
     pub(crate) replication_bytes_out: Counter,
     /// Records that this broker has dropped because of an unclean election.
     pub(crate) unclean_election_lost_records: Counter,
+    /// Bytes that the scrub has verified.
+    pub(crate) scrubbed_bytes: Counter,
+    /// Scrubs of all logs.
+    pub(crate) scrubs: Counter,
+    /// Repairs by the scrub.
+    pub(crate) scrub_repairs: Counter,
     /// ISR shrinks that this broker requested.
     pub(crate) isr_shrinks: Counter,
     /// ISR expansions that this broker requested.
@@ -237,6 +243,15 @@ impl Metrics {
             unclean_election_lost_records: add.metric(
                 "odradek_unclean_election_lost_records",
                 "Records that this broker has dropped because of an unclean election",
+            ),
+            scrubbed_bytes: add.metric(
+                "odradek_log_scrub_bytes",
+                "Bytes of records that the scrub has verified",
+            ),
+            scrubs: add.metric("odradek_log_scrub_passes", "Completed scrubs of all logs"),
+            scrub_repairs: add.metric(
+                "odradek_log_scrub_repairs",
+                "Corrupt ranges and lost segment files that the scrub replaces from other replicas",
             ),
             isr_shrinks: add.metric(
                 "kafka_server_replicamanager_isrshrinks",

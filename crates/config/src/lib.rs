@@ -213,6 +213,10 @@ pub struct Storage {
     pub log_start_checkpoint_interval: Duration,
     /// `replica.high.watermark.checkpoint.interval.ms`.
     pub high_watermark_checkpoint_interval: Duration,
+    /// `log.scrub.interval.ms`.
+    pub scrub_interval: Duration,
+    /// `log.scrub.max.bytes.per.second`; 0 turns the scrub off.
+    pub scrub_bytes_per_second_max: u64,
     /// `producer.id.expiration.ms`.
     pub producer_expiration: Duration,
     /// Compaction.

@@ -65,6 +65,8 @@ impl Storage {
             creation_threads: settings
                 .is_written("num.recovery.threads.per.data.dir")
                 .then(|| settings.number("num.recovery.threads.per.data.dir")),
+            scrub_interval: settings.milliseconds("log.scrub.interval.ms"),
+            scrub_bytes_per_second_max: settings.number("log.scrub.max.bytes.per.second"),
             flush_bytes: settings.number("log.recovery.flush.bytes"),
             log_start_checkpoint_interval: settings
                 .milliseconds("log.flush.start.offset.checkpoint.interval.ms"),

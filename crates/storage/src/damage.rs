@@ -120,7 +120,7 @@ impl LogView {
         Ok(chunk)
     }
 
-    fn segments_with(&self, offsets: &Range<i64>) -> Vec<Arc<Segment>> {
+    pub(crate) fn segments_with(&self, offsets: &Range<i64>) -> Vec<Arc<Segment>> {
         let segments = self.state.segments();
         let first = segments.index_of(offsets.start).unwrap_or(0);
         let from_first = segments.iter().skip(first);
@@ -128,7 +128,11 @@ impl LogView {
         wanted.cloned().collect()
     }
 
-    fn walk<'a>(&self, segment: &'a Segment, offset: i64) -> Result<CheckedWalk<'a>, ReadError> {
+    pub(crate) fn walk<'a>(
+        &self,
+        segment: &'a Segment,
+        offset: i64,
+    ) -> Result<CheckedWalk<'a>, ReadError> {
         // The batch before `offset` is a witness for the batch at `offset`.
         CheckedWalk::whole(segment, offset - 1, || self.state.epochs.read().clone())
     }

@@ -17,6 +17,7 @@
 //! - [`purge_point`], `copy`: whether a follower can continue to copy a compacted log
 //! - [`recovery`], `scan`, `replay`: opening a log after a clean stop or a crash
 //! - `verify`, [`damage`]: finding and repairing batches that the disk has changed
+//! - [`scrub`]: finds corrupt batches and lost files, and overwrites batches with sound copies
 //! - [`leader_epoch`], [`producer_state`]: a log's leader epochs and producer state
 //! - [`checkpoint`], [`log_dir`]: small files, and the directory that holds all logs
 //! - [`file_cache`]: open files; all access to the file system goes through [`disk`]
@@ -45,6 +46,7 @@ pub mod purge_point;
 pub mod read;
 pub mod recovery;
 pub mod retention;
+pub mod scrub;
 pub mod timestamps;
 
 mod aborted;

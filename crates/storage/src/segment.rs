@@ -223,6 +223,15 @@ impl Segment {
         self.size.load(Ordering::Acquire)
     }
 
+    /// Whether the file is missing or too short. An open handle may hide that from readers.
+    pub(crate) fn is_lost(&self, disk: &dyn Disk) -> bool {
+        let size = u64::from(self.size());
+        match disk.stat(&self.log.path()) {
+            Ok(stat) => stat.len < size,
+            Err(error) => error.kind() == io::ErrorKind::NotFound,
+        }
+    }
+
     /// The file now holds whole batches up to `size`.
     pub(crate) fn publish_size(&self, size: u32) {
         self.size.store(size, Ordering::Release);

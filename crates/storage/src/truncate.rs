@@ -46,7 +46,11 @@ impl Log {
         if self.state.log_end_offset() <= offset {
             return Ok(());
         }
-        if offset <= self.state.segments().first().base_offset() {
+        // Nothing of a lost file can stay.
+        let is_lost = self.view().lost_files().contains(&offset);
+        if offset <= self.state.segments().first().base_offset()
+            || is_lost && offset == self.state.local_start()
+        {
             return self.truncate_fully_and_start_at(Offset(offset), now_ms);
         }
         self.writer.write_indexes()?;
@@ -56,7 +60,7 @@ impl Log {
         let _deleted = finish_swap(&state, &mut flushing)?;
         let segments = Arc::clone(&*state.segments());
         let index = segments
-            .index_of(offset)
+            .index_of(offset - i64::from(is_lost))
             .expect("above the first base offset");
         let segment = segments.get(index).expect("just found");
         let (end_offset, position) = place_of_cut(segment, offset, state.local_start())?;

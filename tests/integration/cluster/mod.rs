@@ -59,6 +59,7 @@ mod racks;
 mod records;
 mod restored_and_moved;
 mod restored_volumes;
+mod scrub;
 mod static_quorum;
 mod transactions;
 mod voters;

@@ -18,7 +18,10 @@ use std::{
 };
 
 use odradek_config::Config;
-use odradek_protocol::messages::broker_document::{BrokerDocumentRequest, BrokerDocumentResponse};
+use odradek_protocol::messages::{
+    broker_document::{BrokerDocumentRequest, BrokerDocumentResponse},
+    fetch::FetchRequest,
+};
 use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, mpsc, oneshot},
@@ -45,7 +48,7 @@ use crate::{
         inbound::{Inbound, InboundConnections},
     },
     quota::{Meter, Mute, Quotas},
-    replica::Replicas,
+    replica::{Replicas, SCRUB_REPLICA_ID},
     share::{Queues, session::SessionOwner},
     telemetry::{
         log_limiter::{KeyedLogLimiter, LogLimiter},
@@ -146,6 +149,12 @@ pub(crate) struct RequestContext {
 }
 
 impl RequestContext {
+    /// Whether another broker fetches copies of its corrupt records.
+    pub(crate) fn is_scrub(&self, request: &FetchRequest) -> bool {
+        request.replica_state.replica_id == SCRUB_REPLICA_ID
+            && self.connection.broker.get().is_some()
+    }
+
     /// The counters of the broker and of the client. A connection keeps the client id with which it
     /// first produced or fetched.
     pub(super) fn traffic(&self) -> [&Traffic; 2] {

@@ -111,7 +111,9 @@ fn reader(ctx: &RequestContext, request: &FetchRequest) -> Result<Reader, ErrorC
 fn nearest(ctx: &RequestContext, request: &FetchRequest) -> Nearest {
     let config = &ctx.services.config;
     if !config.replication.is_rack_aware || request.rack_id.is_empty() {
-        return Nearest::default();
+        let mut nearest = Nearest::default();
+        nearest.reads_followers = ctx.is_scrub(request);
+        return nearest;
     }
     let image = ctx.services.metadata.image();
     Nearest::new(&image, config.node_id, &request.rack_id)

@@ -11,7 +11,8 @@
 
 use std::{ops::Range, sync::Arc};
 
-use odradek_storage::error::LogError;
+use odradek_protocol::records::RecordBatch;
+use odradek_storage::{error::LogError, scrub::CorruptRange};
 use rustix::io::Errno;
 use tokio::time::Instant;
 
@@ -94,6 +95,21 @@ impl Partition {
             self.repair(|log| permit().map_or(Ok(0), |it| log.write_off(&it)));
         }
         Fate::Lost
+    }
+
+    /// Whether the log has known damage.
+    pub(crate) fn is_corrupt(&self) -> bool {
+        self.state(|it| it.health().damaged_from().is_some()) || !self.unrepaired.lock().is_empty()
+    }
+
+    /// Overwrites corrupt batches with those of another replica. Returns whether they fit. Blocks.
+    pub(crate) fn patch(
+        &self,
+        range: &mut CorruptRange,
+        copies: &[RecordBatch],
+    ) -> Result<bool, LogError> {
+        self.lock_log()
+            .map_or(Ok(false), |mut log| log.patch(range, copies))
     }
 
     /// Whether compaction may have left gaps at `offset`.

@@ -5,7 +5,7 @@
 
 use std::ops::{Deref, Range};
 
-use odradek_protocol::{LeaderEpoch, Offset};
+use odradek_protocol::{LeaderEpoch, Offset, records::RecordBatch};
 use odradek_replication::state::{
     follow::Source,
     permits::{Cut, DeletionPermit, LogStartPermit, RetentionPermit, Truncation, WriteOffPermit},
@@ -17,6 +17,7 @@ use odradek_storage::{
     history::HistoryState,
     log::Log,
     retention::PendingDeletion,
+    scrub::CorruptRange,
 };
 use uuid::Uuid;
 
@@ -118,6 +119,14 @@ impl GuardedLog {
 
     pub(super) fn restore_headers(&mut self, offsets: &Range<i64>) -> Result<usize, LogError> {
         self.0.restore_headers(offsets)
+    }
+
+    pub(super) fn patch(
+        &mut self,
+        range: &mut CorruptRange,
+        copies: &[RecordBatch],
+    ) -> Result<bool, LogError> {
+        self.0.patch(range, copies)
     }
 
     pub(super) fn flush(&mut self, now_ms: i64) -> Result<i64, LogError> {

@@ -47,9 +47,12 @@ pub(super) mod watcher;
 pub(super) mod worklist;
 pub(super) mod writer;
 
-use std::sync::{
-    Arc, Weak,
-    atomic::{AtomicBool, AtomicI64, AtomicU64},
+use std::{
+    collections::BTreeSet,
+    sync::{
+        Arc, Weak,
+        atomic::{AtomicBool, AtomicI64, AtomicU64},
+    },
 };
 
 use odradek_metadata::topic_name::is_internal;
@@ -170,6 +173,8 @@ pub(crate) struct Partition {
     /// The replication throttles that apply to this partition.
     limited: Mutex<Limited>,
     rereads: Mutex<Rereads>,
+    /// The offsets of damage for which the scrub has found no remedy yet.
+    pub(super) unrepaired: Mutex<BTreeSet<i64>>,
     /// The drain holds this lock during its I/O. Other work on the log, such as retention, takes
     /// the lock between two writes. `None` once the log is closed or deleted.
     log: Mutex<Option<GuardedLog>>,
@@ -213,6 +218,7 @@ impl Partition {
             priority_queue: AppendQueue::default(),
             limited: Mutex::default(),
             rereads: Mutex::default(),
+            unrepaired: Mutex::default(),
             log: Mutex::new(Some(log.into())),
         });
         if let Some(mut log) = partition.lock_log() {

@@ -16,22 +16,28 @@ use odradek_protocol::{
 pub(crate) use crate::peer::brokers::Unreachable;
 use crate::replica::partition::Partition;
 
+/// The replica id with which a broker reads committed records from any replica. It is that of
+/// Kafka's debugging consumer.
+pub(crate) const SCRUB_REPLICA_ID: i32 = -2;
+
 /// The future of a response. It may be dropped.
 pub(crate) type Asking<'a, T> = Pin<Box<dyn Future<Output = Result<T, Unreachable>> + Send + 'a>>;
 
-/// One of the two connections of a fetcher. Each connection answers its requests in order.
+/// The purpose of a connection. Each connection answers its requests in order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum FetcherKind {
     /// For replicas that keep up. A commit may wait for them, so nothing may delay them.
     Steady,
     /// For replicas that are far behind. They fetch many records, and no commit waits for them.
     CatchUp,
+    /// For the scrub, which also reads followers.
+    Scrub,
 }
 
 impl FetcherKind {
-    /// The route for a follower. A replica that lacks committed records is not in sync, so no commit
-    /// waits for it. Before the first response the lag is unknown, and the replica may be in sync.
-    /// So it gets the steady route.
+    /// The route for a follower. A replica that lacks committed records is not in sync, so no
+    /// commit waits for it. Before the first response the lag is unknown, and the replica may be in
+    /// sync. So it gets the steady route.
     fn of(partition: &Partition) -> Self {
         if partition.replica_lag() == 0 {
             Self::Steady

@@ -126,7 +126,7 @@ impl ReplicaFetcher<'_> {
         let config = &self.replicas.config.replication;
         let wait_max = match self.route.kind {
             // A replica that is far behind always has records to fetch.
-            FetcherKind::CatchUp => 0,
+            FetcherKind::CatchUp | FetcherKind::Scrub => 0,
             FetcherKind::Steady if !self.idle.is_empty() => 0,
             FetcherKind::Steady => {
                 let until = |at: Instant| at.saturating_duration_since(now);

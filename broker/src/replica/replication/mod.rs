@@ -4,20 +4,21 @@
 //! Followers fetch records; a leader never sends them by itself. A record passes these modules in
 //! this order:
 //! - [`followers`]: assigns each partition to a task that copies from its leader.
-//! - [`fetcher`]: the task, which fetches from one leader. [`session`]: the content of its requests.
+//! - [`fetcher`]: the task that fetches from one leader. [`session`]: the content of its requests.
 //! - [`copying`]: changes the logs here as the leader's response demands.
 //!
 //! The other modules:
 //! - [`isr`]: proposes in-sync sets to the controller.
 //! - [`resignation`]: takes replicas out of the in-sync sets if they cannot take records.
 //! - [`log_reports`]: tells the controller where logs end, for elections.
+//! - [`scrub`]: finds corrupt records in the background, and repairs them from other replicas.
 //! - [`endpoints`]: the requests to other brokers, as traits; [`remote`]: the connections.
 //!
 //! **Invariants:**
 //! - Every change of a follower's log names the leader epoch of its request. The partition refuses
 //!   the change when this epoch is over. So tasks need not be stopped when roles change.
 //! - At most one request at a time is in flight for a partition in one leader epoch.
-//! - If the broker follows no partition, replication has only four loops, which wait for work.
+//! - If the broker follows no partition, replication has only its loops, which wait for work.
 //! - Fetched records in memory have one limit for all leaders. A response that holds memory waits
 //!   only for its own bytes and for the disk.
 
@@ -29,6 +30,7 @@ mod isr;
 mod log_reports;
 mod remote;
 mod resignation;
+mod scrub;
 mod session;
 
 use std::sync::Arc;
@@ -50,6 +52,7 @@ pub(super) async fn run(
 ) {
     tokio::join!(
         follow_until_disk_fails(replicas, endpoints, shutdown),
+        shutdown.run_until_cancelled(scrub::run(replicas, &*endpoints.leaders, images)),
         isr::run(replicas, &*endpoints.controller, shutdown),
         resignation::run(replicas, &*endpoints.controller, images, shutdown),
         log_reports::run(replicas, &*endpoints.controller, images, shutdown),

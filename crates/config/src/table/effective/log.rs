@@ -266,6 +266,23 @@ pub(super) const KEYS: &[Key] = &[
         "Used for `log.flush.interval.ms` when that is unset.",
     ),
     key(
+        "log.scrub.interval.ms",
+        Kind::Long(100, i64::MAX),
+        Some("604800000"),
+        "Odradek only: how often the broker verifies all its records in the background, and \
+         repairs corrupt ones from other replicas. The first scrub begins ten minutes after the \
+         start, or after this time if that is shorter.",
+    )
+    .while_running(),
+    key(
+        "log.scrub.max.bytes.per.second",
+        Kind::Long(0, i64::MAX),
+        Some("8388608"),
+        "Odradek only: the maximum bytes per second that the scrub reads from the disk and from \
+         other replicas. `0` pauses the scrub.",
+    )
+    .while_running(),
+    key(
         "log.recovery.flush.interval.ms",
         PERIOD_MS,
         Some("30000"),

@@ -1,0 +1,220 @@
+//! Reads all committed records in the background, so that damage is found while other replicas
+//! still have sound copies. [`repair`] replaces them.
+//!
+//! A pass over all records takes hours or days. Lost segment files are cheap to find, so a second
+//! loop looks for them every minute, and tries the failed repairs again.
+//!
+//! **Invariant:** both loops together read at most `log.scrub.max.bytes.per.second`.
+
+mod repair;
+
+use std::{sync::Arc, time::Duration};
+
+use odradek_metadata::MetadataImage;
+use odradek_storage::{error::ReadError, read::LogView, scrub::Scrubbed};
+use rustix::io::Errno;
+use tokio::{
+    sync::{Mutex, watch},
+    time::{Instant, sleep},
+};
+
+use super::endpoints::LeaderEndpoint;
+use crate::{
+    diagnostics::error_chain::ErrorChain,
+    replica::{partition::Partition, replicas::Replicas},
+};
+
+/// The first pass leaves the disk to the replicas that catch up after a start.
+const FIRST_PASS_AFTER: Duration = Duration::from_mins(10);
+
+const FILE_CHECK_INTERVAL: Duration = Duration::from_mins(1);
+
+/// A changed setting applies within this time.
+const SETTINGS_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The most bytes in one job of the disk pool, and in one fetch.
+const STEP_BYTES_MAX: u64 = 1 << 20;
+
+/// A smaller step costs as much, so that many small logs do not use up the disk's IOPS.
+const STEP_BYTES_MIN: u64 = 32 << 10;
+
+struct Scrub<'a> {
+    replicas: &'a Replicas,
+    peers: &'a dyn LeaderEndpoint,
+    images: &'a watch::Receiver<Arc<MetadataImage>>,
+    /// Held during a pause, so that the pauses of both loops add up.
+    throttle: Mutex<()>,
+}
+
+/// Runs until it is dropped.
+pub(super) async fn run(
+    replicas: &Replicas,
+    peers: &dyn LeaderEndpoint,
+    images: &watch::Receiver<Arc<MetadataImage>>,
+) {
+    let scrub = Scrub {
+        replicas,
+        peers,
+        images,
+        throttle: Mutex::default(),
+    };
+    // The simulation must be repeatable.
+    tokio::join!(biased; Box::pin(scrub.verify_records()), Box::pin(scrub.check_files()));
+}
+
+impl Scrub<'_> {
+    async fn verify_records(&self) {
+        self.wait(Instant::now(), FIRST_PASS_AFTER).await;
+        loop {
+            let (began, mut partitions) = (Instant::now(), self.replicas.online());
+            // A broker that restarts often would never reach the last partitions.
+            let first =
+                self.replicas.logs.random.uuid().as_u128() as usize % partitions.len().max(1);
+            partitions.rotate_left(first);
+            let mut is_complete = true;
+            for partition in partitions {
+                is_complete &= self.verify(&partition).await;
+            }
+            self.replicas
+                .services
+                .metrics
+                .scrubs
+                .inc_by(is_complete.into());
+            self.wait(
+                began,
+                if is_complete {
+                    Duration::MAX
+                } else {
+                    began.elapsed() + FIRST_PASS_AFTER
+                },
+            )
+            .await;
+        }
+    }
+
+    /// Returns `false` if a part of the log could not be read.
+    async fn verify(&self, partition: &Arc<Partition>) -> bool {
+        let (mut offset, end) = (0, partition.high_watermark());
+        loop {
+            offset = offset.max(partition.local_start().0);
+            if end.min(partition.high_watermark()) <= offset || partition.is_deleted() {
+                return true;
+            }
+            let Some(step) = self.step(partition, offset).await else {
+                return false;
+            };
+            offset = step.next_offset;
+            if let Some(range) = step.corrupt {
+                self.repair(partition, range.offsets().start, Some(range))
+                    .await;
+            }
+        }
+    }
+
+    async fn check_files(&self) {
+        loop {
+            self.wait(Instant::now(), FILE_CHECK_INTERVAL).await;
+            for partitions in self.replicas.online().chunks(64) {
+                let views: Vec<_> = partitions.iter().map(|it| it.view().clone()).collect();
+                let look = move || views.iter().map(LogView::lost_files).collect::<Vec<_>>();
+                let lost = self
+                    .replicas
+                    .services
+                    .pool
+                    .upkeep(look)
+                    .await
+                    .unwrap_or_default();
+                for (partition, lost) in partitions.iter().zip(lost) {
+                    self.try_again(partition, &lost).await;
+                    if let Some(offset) = lost.first() {
+                        self.repair(partition, *offset, None).await;
+                    }
+                }
+            }
+        }
+    }
+
+    /// Looks at the unrepaired damage outside of the `lost` files again.
+    async fn try_again(&self, partition: &Arc<Partition>, lost: &[i64]) {
+        let unrepaired = partition.unrepaired.lock().clone();
+        for offset in unrepaired.into_iter().filter(|it| !lost.contains(it)) {
+            let from = offset.max(partition.local_start().0);
+            let Some(step) = self.step(partition, from).await else {
+                continue;
+            };
+            if step
+                .corrupt
+                .as_ref()
+                .is_none_or(|it| it.offsets().start != offset)
+            {
+                partition.unrepaired.lock().remove(&offset);
+            }
+            if let Some(range) = step.corrupt {
+                self.repair(partition, range.offsets().start, Some(range))
+                    .await;
+            }
+        }
+    }
+
+    /// Verifies the next records; `None` after an error.
+    async fn step(&self, partition: &Arc<Partition>, offset: i64) -> Option<Scrubbed> {
+        let (view, offsets) = (partition.view().clone(), offset..partition.high_watermark());
+        let services = &self.replicas.services;
+        let step = services
+            .pool
+            .upkeep(move || view.scrub(&offsets, STEP_BYTES_MAX))
+            .await
+            .ok()?;
+        let bytes = step.as_ref().map_or(0, |it| it.bytes);
+        services.metrics.scrubbed_bytes.inc_by(bytes);
+        self.pay(bytes).await;
+        match step {
+            Ok(step) => return Some(step),
+            // Other errors, such as too many open files, say nothing about the records.
+            Err(ReadError::Io(error)) if Errno::from_io_error(&error.source) == Some(Errno::IO) => {
+                self.repair(partition, offset, None).await;
+            }
+            Err(_) if partition.is_deleted() => {}
+            Err(error) => {
+                let (partition, error) = (partition.identity(), ErrorChain(&error));
+                tracing::warn!(%partition, offset, %error, "cannot scrub the log");
+            }
+        }
+        None
+    }
+
+    /// Waits for `log.scrub.interval.ms`, but at most for `most`, and while the scrub is paused.
+    async fn wait(&self, since: Instant, most: Duration) {
+        loop {
+            let interval = self.replicas.live_config.now().storage.scrub_interval;
+            let left = interval.min(most).saturating_sub(since.elapsed());
+            if left.is_zero() {
+                return self.pay(0).await;
+            }
+            sleep(left.min(SETTINGS_INTERVAL)).await;
+        }
+    }
+
+    /// Pauses for as long as `bytes` cost. A failed disk is not scrubbed.
+    async fn pay(&self, bytes: u64) {
+        let _turn = self.throttle.lock().await;
+        let mut debt = bytes.max(STEP_BYTES_MIN);
+        loop {
+            let rate = match self.replicas.logs.dir.health().offline() {
+                None => {
+                    self.replicas
+                        .live_config
+                        .now()
+                        .storage
+                        .scrub_bytes_per_second_max
+                }
+                Some(_) => 0,
+            };
+            if debt <= rate {
+                return sleep(Duration::from_secs_f64(debt as f64 / rate as f64)).await;
+            }
+            debt -= rate;
+            sleep(Duration::from_secs(1)).await;
+        }
+    }
+}
