@@ -1,10 +1,13 @@
 //! Brokers that are alive, on a network that works only in part.
 
-use std::sync::Arc;
+use std::{net::TcpStream, sync::Arc};
 
 use odradek_client::admin::topics::NewTopic;
-use odradek_protocol::uuid_text;
-use odradek_tests::{port, wait};
+use odradek_protocol::{
+    messages::metadata::{MetadataRequest, MetadataResponse},
+    uuid_text,
+};
+use odradek_tests::{broker::Broker, port, wait};
 
 use super::{
     Cluster, Plan, address,
@@ -175,4 +178,38 @@ async fn each_fetcher_copies_a_part_of_the_partitions() {
         proxied.commit(1, partition, BUSY_BYTES).await;
     }
     assert!(3 <= proxied.peers[0].busy_connections());
+}
+
+/// Whether the broker answers a Metadata request, or else closes the connection.
+fn serves(broker: &Broker) -> bool {
+    let mut wire = Wire::connect(broker);
+    wire.send(12, &MetadataRequest::default());
+    wire.try_receive::<MetadataResponse>(12).is_ok()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_broker_that_misses_its_own_fencing_sends_its_clients_away() {
+    let proxied = Proxied::start().await;
+    let blocked = proxied.controller_among(&[1, 2, 3]);
+    let broker = proxied.cluster.broker(blocked);
+    proxied.controllers[place(blocked)].block(true);
+    wait::until("it refuses clients", || (!serves(broker)).then_some(()));
+    broker.wait_for_line("its metadata is stale");
+    proxied.controllers[place(blocked)].block(false);
+    wait::until("it serves again", || serves(broker).then_some(()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_does_not_wait_for_a_broker_whose_start_takes_long() {
+    let mut cluster = Cluster::start();
+    let port = cluster.broker(1).port();
+    for broker in &mut cluster.brokers {
+        broker.kill();
+    }
+    // Without a quorum, the start cannot end.
+    cluster.broker_mut(1).launch_again();
+    let socket = wait::until("the port is bound", || {
+        TcpStream::connect(address(port)).ok()
+    });
+    assert!(Wire::over(socket).is_closed());
 }
