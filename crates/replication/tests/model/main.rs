@@ -1,0 +1,211 @@
+//! A model checker: tries every order of a bounded number of events on three replicas, with the
+//! real `ReplicaState` and the real elections.
+//!
+//! - [`cluster`]: the state and its events; [`log`], [`controller`]: its parts.
+//! - [`search`]: the enumeration and the invariants.
+//!
+//! A fetch and its response are one event, and all connected brokers get the metadata at once.
+//! `tests/sim` covers the delays between them, and compaction, retention and the bucket.
+#![allow(clippy::unwrap_used)]
+
+mod cluster;
+mod controller;
+mod log;
+mod search;
+
+use odradek_replication::leader::RequiredAcks;
+
+use cluster::Event::{
+    self, Corrupt, Crash, Fetch, Flush, Isolate, Produce, Reassign, Start, Timeout, UncleanElection,
+};
+use controller::{BROKERS, Volume};
+use search::{Scenario, Violation};
+
+/// Broker 0 commits a record, and its followers learn that.
+const COMMIT: [Event; 6] = [
+    Produce(0, RequiredAcks::All),
+    Fetch(1),
+    Fetch(2),
+    Fetch(1),
+    Fetch(2),
+    Fetch(1),
+];
+
+/// Broker 0 commits a record without broker 2.
+const COMMIT_ON_TWO: [Event; 4] = [Crash(2), Produce(0, RequiredAcks::All), Fetch(1), Fetch(1)];
+
+const FLUSH: [Event; 3] = [Flush(0), Flush(1), Flush(2)];
+
+/// Broker 0 is the last to stop, and the first to return.
+const RESTORE: [Event; 3] = [Crash(1), Crash(0), Start(0, Volume::Restored)];
+
+fn anywhere(times: u8, event: impl Fn(usize) -> Event) -> (Vec<Event>, u8) {
+    ((0..BROKERS).map(event).collect(), times)
+}
+
+fn produces(times: u8) -> (Vec<Event>, u8) {
+    anywhere(times, |at| Produce(at, RequiredAcks::All))
+}
+
+fn starts(times: u8, volume: Volume) -> (Vec<Event>, u8) {
+    anywhere(times, |at| Start(at, volume))
+}
+
+/// The spare broker replaces the leader, a follower, or both followers.
+fn moves() -> (Vec<Event>, u8) {
+    (
+        vec![
+            Reassign(&[3, 1, 2]),
+            Reassign(&[0, 3, 2]),
+            Reassign(&[0, 3]),
+        ],
+        1,
+    )
+}
+
+fn after(beginning: &[&[Event]], budgets: &[(Vec<Event>, u8)]) -> Scenario {
+    Scenario {
+        min_in_sync: 2,
+        beginning: beginning.concat(),
+        budgets: budgets.to_vec(),
+    }
+}
+
+impl Scenario {
+    #[track_caller]
+    #[expect(
+        clippy::print_stdout,
+        reason = "--nocapture shows the size of the search"
+    )]
+    fn is_safe(&self) {
+        let states = self.explore(|_| true).unwrap();
+        println!("{states} states");
+        assert!(100 < states, "the scenario allows almost nothing");
+    }
+
+    #[track_caller]
+    fn can_end(&self, violation: Violation) {
+        self.explore(|it| it == violation)
+            .expect_err("this limit is gone: update docs/limits.md");
+    }
+}
+
+#[test]
+fn two_crashes_lose_nothing() {
+    after(&[], &[produces(2), anywhere(2, Crash)]).is_safe();
+}
+
+#[test]
+fn fenced_leaders_and_slow_followers_lose_nothing() {
+    after(
+        &[],
+        &[produces(2), anywhere(1, Isolate), anywhere(1, Timeout)],
+    )
+    .is_safe();
+}
+
+#[test]
+fn one_lost_page_cache_or_disk_loses_nothing() {
+    for volume in [Volume::WithoutPageCache, Volume::Empty] {
+        after(
+            &[&COMMIT_ON_TWO],
+            &[produces(1), anywhere(2, Crash), starts(1, volume)],
+        )
+        .is_safe();
+    }
+}
+
+#[test]
+fn a_power_loss_everywhere_loses_nothing_that_one_replica_has_flushed() {
+    for flushed in FLUSH {
+        let outage = [flushed, Crash(2), Crash(1), Crash(0)];
+        after(
+            &[&COMMIT, &outage],
+            &[produces(1), starts(3, Volume::WithoutPageCache)],
+        )
+        .is_safe();
+    }
+}
+
+#[test]
+fn a_damaged_replica_drops_only_records_that_others_have() {
+    after(&[&COMMIT], &[anywhere(1, Corrupt), anywhere(2, Crash)]).is_safe();
+}
+
+#[test]
+fn a_reassignment_among_crashes_loses_nothing() {
+    after(&[&COMMIT], &[produces(1), moves(), anywhere(1, Crash)]).is_safe();
+}
+
+#[test]
+fn one_restored_volume_loses_nothing_that_both_other_replicas_have() {
+    after(
+        &[&COMMIT, &FLUSH, &COMMIT],
+        &[anywhere(3, Crash), starts(1, Volume::Restored)],
+    )
+    .is_safe();
+}
+
+#[test]
+fn a_reassignment_after_a_restored_leader_loses_nothing() {
+    after(
+        &[&COMMIT, &FLUSH, &COMMIT, &[Crash(2)], &RESTORE],
+        &[produces(1), moves()],
+    )
+    .is_safe();
+}
+
+/// The losses of docs/limits.md, "Lost replicas".
+mod admitted {
+    use super::*;
+
+    #[test]
+    fn an_unclean_election_loses_records_but_the_replicas_agree_again() {
+        let scenario = after(
+            &[&COMMIT_ON_TWO, &[Crash(1), Crash(0)]],
+            &[(vec![UncleanElection], 1), produces(1)],
+        );
+        scenario.can_end(Violation::Lost);
+        scenario
+            .explore(|it| matches!(it, Violation::Stuck | Violation::Endless))
+            .unwrap();
+    }
+
+    #[test]
+    fn a_power_loss_on_every_copy_loses_unflushed_records() {
+        after(
+            &[&COMMIT_ON_TWO],
+            &[anywhere(2, Crash), starts(2, Volume::WithoutPageCache)],
+        )
+        .can_end(Violation::Lost);
+    }
+
+    #[test]
+    fn a_restored_leader_commits_with_a_replica_that_is_as_old() {
+        let scenario = after(&[&COMMIT_ON_TWO, &[Flush(1)], &RESTORE], &[produces(1)]);
+        scenario.can_end(Violation::Replaced);
+        // A person must choose between the two logs.
+        scenario.can_end(Violation::Stuck);
+    }
+
+    #[test]
+    fn a_restored_leader_commits_alone_if_one_replica_is_enough() {
+        let scenario = after(&[&COMMIT, &[Crash(2)], &RESTORE], &[produces(1)]);
+        Scenario {
+            min_in_sync: 1,
+            ..scenario
+        }
+        .can_end(Violation::Replaced);
+    }
+
+    #[test]
+    fn records_that_a_restored_leader_accepts_replace_only_those_after_the_last_checkpoint() {
+        let accepts = [anywhere(1, |at| Produce(at, RequiredAcks::Leader))];
+        after(&[&COMMIT, &[Crash(2)], &RESTORE], &accepts).can_end(Violation::Lost);
+        let checkpointed = after(
+            &[&COMMIT, &[Flush(1), Flush(2), Crash(2)], &RESTORE],
+            &accepts,
+        );
+        checkpointed.explore(|it| it == Violation::Lost).unwrap();
+    }
+}
