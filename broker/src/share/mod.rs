@@ -7,7 +7,7 @@
 //! - [`Queues`], in this file: finds or starts the queue of a group and a partition.
 //! - [`seat`]: one session's use of a [`queue`].
 //! - [`scan`]: finds batches in the log.
-//! - [`records`]: the state of each record, as a pure state machine.
+//! - [`odradek_coordinator::share_partition`]: the state of each record, as a pure state machine.
 //! - [`task`]: the background work of a queue, with [`store`] and [`dead_letters`].
 //!
 //! Other modules: [`parts`], [`error`].

@@ -6,7 +6,7 @@
 //! - [`remote`], [`wire`]: the requests to other brokers.
 //! - [`ShareStates`], in this file: the shards of this broker.
 //! - [`shard`]: the states of one partition of `__share_group_state`.
-//! - [`stored`]: one state, with its epochs; [`progress`]: its offsets.
+//! - [`stored`]: one state, with its epochs.
 //!
 //! Other modules:
 //! - [`prune`]: deletes needless records.

@@ -4,7 +4,7 @@
 //! A request passes through, in this order:
 //! - [`Transactions`], in this file: all transactional ids of this broker.
 //! - [`shard`]: the transactional ids of one partition of `__transaction_state`, behind one lock.
-//! - [`state`]: one transactional id, as a pure state machine for both protocols.
+//! - [`odradek_coordinator::transaction`]: one transactional id, as a pure state machine.
 //! - [`markers`]: sends commit and abort markers to the partitions' leaders.
 //! - [`leader`]: writes those markers on a leader.
 //!

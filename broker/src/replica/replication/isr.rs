@@ -1,7 +1,7 @@
 //! Proposes in-sync sets to the controller. A proposal removes followers that are too slow, and
 //! adds followers that have caught up.
 //!
-//! `partition/leader.rs` computes the proposal under the partition's lock, and this module sends
+//! The replica's state computes the proposal under the partition's lock, and this module sends
 //! it. One request is in flight at a time. The next one contains all proposals that were made
 //! meanwhile.
 //!
