@@ -93,7 +93,10 @@ impl Reading {
         Self {
             high_watermark,
             last_stable: partition.last_stable_below(high_watermark),
-            log_start: first_offset(partition, reader),
+            log_start: match reader {
+                Reader::Follower(_) => partition.decided_start(),
+                _ => partition.log_start(),
+            },
             ..Self::error(ErrorCode::None)
         }
     }
@@ -242,6 +245,13 @@ pub(crate) async fn read(
     pool: &DiskPool,
 ) -> Reading {
     let mut reading = look(candidate, reader, nearest, room, pool).await;
+    if let (ErrorCode::OffsetOutOfRange, Ok(partition)) = (reading.error, &candidate.partition)
+        && !nearest.reads_followers
+        && partition.missing_start().is_some()
+    {
+        // The reader would skip or drop records that another replica may still have.
+        return Reading::error(ErrorCode::KafkaStorageError);
+    }
     if let (Reader::Follower(_), Ok(partition)) = (reader, &candidate.partition) {
         let is_served =
             reading.diverging.is_none() && partition.serves(Purpose::Replication).is_ok();

@@ -38,7 +38,8 @@ impl LogView {
         for segment in self.segments_with(offsets) {
             let cuts = segment.positions.cuts();
             let found = self.walk(&segment, offsets.start).and_then(|mut walk| {
-                let is_damaged = walk_to_damage(&mut walk)?;
+                let is_damaged =
+                    walk_to_damage(&mut walk)? || walk.next_offset() < walk.end_offset();
                 Ok(is_damaged.then(|| walk.next_offset()))
             });
             // A truncation or a compaction may have changed the files meanwhile.
@@ -102,6 +103,9 @@ impl LogView {
                 Ok(None) => {
                     if offsets.start < walk.end_offset() {
                         chunk.next_offset = walk.end_offset();
+                        // Each segment ends where the next one begins, unless a file is missing.
+                        chunk.damaged =
+                            Some(walk.next_offset()..walk.end_offset()).filter(|it| !it.is_empty());
                     }
                     return Ok(chunk);
                 }

@@ -63,6 +63,8 @@ pub struct Recovery {
     pub indexes_rebuilt: u32,
     /// The disk may have changed the records from this offset on. A replica copies them again.
     pub suspect_from: Option<i64>,
+    /// The log began at this offset, and nothing shows that the broker has deleted its first files.
+    pub missing_from: Option<i64>,
 }
 
 /// The error for a file that ends where a batch is expected.
@@ -96,6 +98,14 @@ pub(crate) fn open(
         .first()
         .base_offset()
         .max(options.log_start_offset);
+    // After a crash the checkpoint may be old. But retention also shortens the leader epochs.
+    let epochs = opening.epochs.entries();
+    let had_more = options.previous_stop == PreviousStop::Clean
+        || epochs
+            .first()
+            .is_some_and(|it| it.start_offset < log_start_offset);
+    opening.recovery.missing_from =
+        Some(options.log_start_offset).filter(|it| had_more && *it < log_start_offset);
     let tail = if tail.end_offset < log_start_offset {
         // Every record that is left was deleted before the crash.
         opening.remove_segments(&tail.segments)?;

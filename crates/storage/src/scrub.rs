@@ -77,6 +77,16 @@ impl LogView {
         look()
     }
 
+    /// The last offset of each closed segment. A file that was missing at the start shows there.
+    pub fn segment_ends(&self) -> Vec<i64> {
+        let segments = self.segments_with(&(self.state.local_start()..i64::MAX));
+        segments
+            .iter()
+            .skip(1)
+            .map(|it| it.base_offset() - 1)
+            .collect()
+    }
+
     /// Verifies about `bytes_max` from the start of `offsets`, within one segment. Skips a
     /// [lost file](Self::lost_files).
     pub fn scrub(&self, offsets: &Range<i64>, bytes_max: u64) -> Result<Scrubbed, ReadError> {

@@ -2,7 +2,7 @@
 
 use std::{fs, os::unix::fs::FileExt, path::PathBuf};
 
-use odradek_tests::wait;
+use odradek_tests::{broker::Broker, wait};
 
 use super::{Cluster, NODES, followers::create_on};
 use crate::{
@@ -140,4 +140,36 @@ async fn damage_without_a_copy_is_reported_until_a_replica_returns() {
     cluster.broker_mut(2).start_again();
     cluster.broker_mut(3).start_again();
     wait_for_repair(&cluster, &sound).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_without_its_first_file_moves_no_log_start() {
+    let (mut cluster, sound) = start().await;
+    cluster.broker_mut(3).stop();
+    cluster.broker_mut(1).kill();
+    cluster.broker_mut(2).kill();
+    fs::remove_file(segment(&cluster, 1, 0)).unwrap();
+    cluster.broker_mut(1).allow_error("records are damaged");
+    // Broker 3 is not eligible, so broker 1 leads.
+    cluster.broker_mut(1).launch_again();
+    cluster.broker_mut(3).start_again();
+    cluster.broker_mut(1).wait_until_ready();
+    cluster.broker_mut(2).start_again();
+    wait_for_repair(&cluster, &sound).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn first_files_that_a_person_has_deleted_everywhere_stay_deleted() {
+    let (mut cluster, _) = start().await;
+    cluster.brokers.iter_mut().for_each(Broker::kill);
+    for node in NODES {
+        fs::remove_file(segment(&cluster, node, 0)).unwrap();
+    }
+    let rest = log(&cluster, 1);
+    cluster.brokers.iter_mut().for_each(Broker::launch_again);
+    cluster
+        .brokers
+        .iter_mut()
+        .for_each(Broker::wait_until_ready);
+    wait_for_repair(&cluster, &rest).await;
 }

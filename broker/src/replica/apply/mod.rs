@@ -537,6 +537,17 @@ fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recovery) {
                 partition
                     .update(|it| it.doubt_from(to_open.stored.recovery_point, partition.view()));
             }
+            if let Some(offset) = recovery.missing_from {
+                if to_open.assignment.others.is_empty() {
+                    tracing::warn!(
+                        partition = %to_open.identity,
+                        offset,
+                        "the first segment files are missing"
+                    );
+                } else {
+                    partition.update(|it| it.lacks_start_from(offset, partition.view()));
+                }
+            }
             if let Some(offset) = recovery.suspect_from {
                 partition.update(|it| it.suspect_from(offset, partition.view()));
                 let partition = &to_open.identity;

@@ -99,7 +99,9 @@ impl Partition {
 
     /// Whether the log has known damage.
     pub(crate) fn is_corrupt(&self) -> bool {
-        self.state(|it| it.health().damaged_from().is_some()) || !self.unrepaired.lock().is_empty()
+        self.state(|it| it.health().damaged_from().is_some())
+            || self.missing_start().is_some()
+            || !self.unrepaired.lock().is_empty()
     }
 
     /// Overwrites corrupt batches with those of another replica. Returns whether they fit. Blocks.

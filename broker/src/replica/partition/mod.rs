@@ -49,6 +49,7 @@ pub(super) mod writer;
 
 use std::{
     collections::BTreeSet,
+    ops::Range,
     sync::{
         Arc, Weak,
         atomic::{AtomicBool, AtomicI64, AtomicU64},
@@ -289,6 +290,17 @@ impl Partition {
         })
     }
 
+    /// See [`ReplicaState::missing_start`].
+    pub(crate) fn missing_start(&self) -> Option<Range<i64>> {
+        self.state(|it| it.missing_start(&self.view))
+    }
+
+    /// The local start, as far as retention or a request has moved it. Other copies may follow it.
+    pub(crate) fn decided_start(&self) -> i64 {
+        self.missing_start()
+            .map_or_else(|| self.local_start().0, |it| it.start)
+    }
+
     /// The end of the log without damaged records.
     pub(crate) fn sound_end(&self) -> i64 {
         self.state(|it| it.sound_end(&self.view))
@@ -357,7 +369,7 @@ impl Partition {
         StoredOffsets {
             recovery_point: self.view.recovery_point().min(cut),
             high_watermark: self.high_watermark().min(cut),
-            log_start: self.local_start().0.min(cut),
+            log_start: self.decided_start().min(cut),
             cleaned_to: self.cleaning.cleaned_to().min(cut),
         }
     }

@@ -39,7 +39,7 @@ pub(super) struct Due {
 /// The change that needs no store. `has_orphans` is true if an upload has failed since the last
 /// commit: the sweeper deletes its objects only after the sequence has grown.
 pub(super) fn change(led: &Led, has_store: bool, has_orphans: bool) -> Option<PointerChange> {
-    let (pointer, local_start) = (&*led.pointer, led.partition.local_start().0);
+    let (pointer, local_start) = (&*led.pointer, led.partition.decided_start());
     let has_tails = !pointer.tails.is_empty();
     let has_copy = !pointer.rules_log_start() && 0 < pointer.backup_end();
     let kind = if led.is_held {
@@ -100,7 +100,8 @@ pub(super) fn may_upload(led: &Led) -> bool {
         Uploads::Disabled => false,
     };
     let has_news = led.pointer.end < led.partition.high_watermark();
-    is_wanted && !led.is_held && (has_news || is_compacted_since(led))
+    let is_whole = !led.is_held && led.partition.missing_start().is_none();
+    is_wanted && is_whole && (has_news || is_compacted_since(led))
 }
 
 /// Whether compaction has removed records that the copy has.

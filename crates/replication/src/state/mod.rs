@@ -49,6 +49,8 @@ pub struct ReplicaState {
     in_bucket: InBucket,
     role: Role,
     health: LogHealth,
+    /// See [`Self::missing_start`].
+    missing_start: Range<i64>,
     failure: Option<Failure>,
     high_watermark: i64,
     /// The log end, without unfinished appends.
@@ -132,6 +134,7 @@ impl ReplicaState {
             in_bucket: assignment.in_bucket.clone(),
             role: Role::Closed,
             health: LogHealth::Sound,
+            missing_start: 0..0,
             failure: None,
             high_watermark: high_watermark.clamp(log.local_start(), log.end()),
             log_end: log.end(),
@@ -218,6 +221,29 @@ impl ReplicaState {
         if offset < log.end() {
             self.health.unsynced(offset);
         }
+    }
+
+    /// The log began at `offset` before this start, and its first files are missing.
+    pub fn lacks_start_from(&mut self, offset: i64, log: &impl LogFacts) {
+        // These records are deleted, or safe in the bucket.
+        let needed_from = self
+            .in_bucket
+            .pointer
+            .as_ref()
+            .map_or(0, |it| it.start.max(it.tiered_end));
+        self.missing_start = offset.max(needed_from)..log.local_start();
+    }
+
+    /// The records before the log start that nobody has decided to delete. Until they are back or
+    /// [given up](Self::give_up_start), no follower, checkpoint or bucket may take that start over.
+    pub fn missing_start(&self, log: &impl LogFacts) -> Option<Range<i64>> {
+        Some(self.missing_start.clone()).filter(|it| !it.is_empty() && it.end == log.local_start())
+    }
+
+    /// No other replica has the [missing start](Self::missing_start).
+    pub fn give_up_start(&mut self) {
+        self.missing_start = 0..0;
+        self.effects.push(Effect::WakeReaders);
     }
 
     /// The records from `offset` on count as damaged. Returns whether that is new.

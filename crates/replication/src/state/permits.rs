@@ -266,6 +266,7 @@ impl ReplicaState {
             Cut::From(_) => self.health.truncated_at(log_end),
             Cut::RestartAt(_) => {
                 self.health.truncated_at(i64::MIN);
+                self.missing_start = 0..0;
                 self.high_watermark = log_end;
             }
         }

@@ -2,13 +2,18 @@
 //! still have sound copies. [`repair`] replaces them.
 //!
 //! A pass over all records takes hours or days. Lost segment files are cheap to find, so a second
-//! loop looks for them every minute, and tries the failed repairs again.
+//! loop looks for them every minute, and tries the failed repairs again. Files that were
+//! lost before the start leave a gap between two segments, or a [`missing_start`].
 //!
-//! **Invariant:** both loops together read at most `log.scrub.max.bytes.per.second`.
+//! **Invariant:** all loops together read at most `log.scrub.max.bytes.per.second`.
 
+mod missing_start;
 mod repair;
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
 use odradek_metadata::MetadataImage;
 use odradek_storage::{error::ReadError, read::LogView, scrub::Scrubbed};
@@ -27,6 +32,9 @@ use crate::{
 /// The first pass leaves the disk to the replicas that catch up after a start.
 const FIRST_PASS_AFTER: Duration = Duration::from_mins(10);
 
+/// Gaps are looked for when the other replicas have told this one what is committed.
+const GAP_CHECK_AFTER: Duration = Duration::from_secs(2);
+
 const FILE_CHECK_INTERVAL: Duration = Duration::from_mins(1);
 
 /// A changed setting applies within this time.
@@ -42,7 +50,7 @@ struct Scrub<'a> {
     replicas: &'a Replicas,
     peers: &'a dyn LeaderEndpoint,
     images: &'a watch::Receiver<Arc<MetadataImage>>,
-    /// Held during a pause, so that the pauses of both loops add up.
+    /// Held during a pause, so that the pauses of all loops add up.
     throttle: Mutex<()>,
 }
 
@@ -58,21 +66,29 @@ pub(super) async fn run(
         images,
         throttle: Mutex::default(),
     };
-    // The simulation must be repeatable.
-    tokio::join!(biased; Box::pin(scrub.verify_records()), Box::pin(scrub.check_files()));
+    tokio::join!(
+        biased; // The simulation must be repeatable.
+        Box::pin(scrub.verify_records()),
+        Box::pin(scrub.check_files()),
+        Box::pin(scrub.check_starts()),
+    );
 }
 
 impl Scrub<'_> {
     async fn verify_records(&self) {
-        self.wait(Instant::now(), FIRST_PASS_AFTER).await;
+        let started = Instant::now();
+        self.check_gaps().await;
+        self.wait(started, FIRST_PASS_AFTER).await;
         loop {
-            let (began, mut partitions) = (Instant::now(), self.replicas.online());
+            let began = Instant::now();
+            let mut partitions: Vec<_> =
+                self.replicas.online().iter().map(Arc::downgrade).collect();
             // A broker that restarts often would never reach the last partitions.
             let first =
                 self.replicas.logs.random.uuid().as_u128() as usize % partitions.len().max(1);
             partitions.rotate_left(first);
             let mut is_complete = true;
-            for partition in partitions {
+            for partition in partitions.iter().filter_map(Weak::upgrade) {
                 is_complete &= self.verify(&partition).await;
             }
             self.replicas
@@ -89,6 +105,25 @@ impl Scrub<'_> {
                 },
             )
             .await;
+        }
+    }
+
+    /// Reads the last batch of each segment that was closed before the start.
+    async fn check_gaps(&self) {
+        let online = self.replicas.online().into_iter();
+        let ends: Vec<_> = online.map(|it| (it.view().segment_ends(), it)).collect();
+        self.wait(Instant::now(), GAP_CHECK_AFTER).await;
+        for (ends, partition) in ends {
+            for offset in ends {
+                if let Some(range) = self
+                    .step(&partition, offset)
+                    .await
+                    .and_then(|it| it.corrupt)
+                {
+                    self.repair(&partition, range.offsets().start, Some(range))
+                        .await;
+                }
+            }
         }
     }
 

@@ -10,7 +10,7 @@
 use std::sync::Arc;
 
 use odradek_protocol::{
-    BrokerId, Records,
+    BrokerId, ErrorCode, Records,
     messages::fetch::{FetchPartition, FetchRequest, FetchTopic, ReplicaState},
     records::{Batches, RecordBatch},
 };
@@ -62,13 +62,24 @@ impl Scrub<'_> {
         if let Some(range) = range
             && let Some(from) = self.patch(partition, range).await
         {
-            tracing::warn!(partition = %name, %from, "scrub: {problem}: repaired from another replica");
+            tracing::warn!(
+                partition = %name,
+                %from,
+                "scrub: {problem}: repaired from another replica"
+            );
         } else if let Some(broker) = self.find_complete_copy(partition, first).await {
-            tracing::warn!(partition = %name, %broker, "scrub: {problem}: another replica is intact");
+            tracing::warn!(
+                partition = %name,
+                %broker,
+                "scrub: {problem}: another replica is intact"
+            );
             partition.update(|it| it.found_damage(first, partition.view()));
         } else {
             if is_new && !partition.is_deleted() {
-                tracing::error!(partition = %name, "scrub: {problem}: no reachable replica can repair that");
+                tracing::error!(
+                    partition = %name,
+                    "scrub: {problem}: no reachable replica can repair that"
+                );
             }
             return;
         }
@@ -79,7 +90,7 @@ impl Scrub<'_> {
     /// Returns the broker that has completed the range.
     async fn patch(&self, partition: &Arc<Partition>, mut range: CorruptRange) -> Option<BrokerId> {
         for peer in self.peers_of(partition) {
-            while let Some(copies) = self.fetch(partition, peer, range.offsets().start).await {
+            while let Ok(copies) = self.fetch(partition, peer, range.offsets().start).await {
                 let target = Arc::clone(partition);
                 let job = move || (target.patch(&mut range, &copies), range);
                 let patched;
@@ -100,13 +111,17 @@ impl Scrub<'_> {
     }
 
     /// A broker that has all committed records from `first` on.
-    async fn find_complete_copy(&self, partition: &Partition, first: i64) -> Option<BrokerId> {
+    pub(super) async fn find_complete_copy(
+        &self,
+        partition: &Partition,
+        first: i64,
+    ) -> Option<BrokerId> {
         let has_gaps = partition.config().cleanup_compact || partition.was_compacted();
         let end = partition.high_watermark().max(first + 1);
         'peers: for peer in self.peers_of(partition) {
             let mut offset = first;
             while offset < end {
-                let Some(copies) = self.fetch(partition, peer, offset).await else {
+                let Ok(copies) = self.fetch(partition, peer, offset).await else {
                     continue 'peers;
                 };
                 for batch in copies {
@@ -125,23 +140,28 @@ impl Scrub<'_> {
     }
 
     /// The other replicas on live brokers.
-    fn peers_of(&self, partition: &Partition) -> Vec<BrokerId> {
+    pub(super) fn peers_of(&self, partition: &Partition) -> Vec<BrokerId> {
+        let mut peers = self.other_replicas(partition);
+        peers.retain(|id| self.images.borrow().is_active(*id));
+        peers
+    }
+
+    pub(super) fn other_replicas(&self, partition: &Partition) -> Vec<BrokerId> {
         let (image, me) = (self.images.borrow(), self.replicas.config.node_id);
         let topic = image.topic_by_id(partition.identity().topic_id);
         let state = topic.and_then(|it| it.partition(partition.index()));
         let replicas = state.into_iter().flat_map(|it| &it.replicas).copied();
-        replicas
-            .filter(|id| *id != me && image.is_active(*id))
-            .collect()
+        replicas.filter(|id| *id != me).collect()
     }
 
     /// At least one committed batch of `peer`, from `offset` on. The batches are not verified.
-    async fn fetch(
+    /// The error is that of the partition, if the peer has answered.
+    pub(super) async fn fetch(
         &self,
         partition: &Partition,
         peer: BrokerId,
         offset: i64,
-    ) -> Option<Vec<RecordBatch>> {
+    ) -> Result<Vec<RecordBatch>, Option<ErrorCode>> {
         let wanted = FetchPartition {
             partition: partition.index(),
             fetch_offset: offset,
@@ -169,16 +189,21 @@ impl Scrub<'_> {
             kind: FetcherKind::Scrub,
         };
         let records = {
-            let response = self.peers.fetch(route, request).await.ok()?;
-            let Records::Inline(records) = &response.responses.first()?.partitions.first()?.records
+            let response = self.peers.fetch(route, request).await.map_err(|_| None)?;
+            let data = response
+                .responses
+                .first()
+                .and_then(|it| it.partitions.first())
+                .ok_or(None)?;
+            let (ErrorCode::None, Records::Inline(records)) = (data.error_code, &data.records)
             else {
-                return None;
+                return Err(Some(data.error_code));
             };
             // The response holds memory that the replica fetchers need, and the pause may be long.
             bytes::Bytes::copy_from_slice(records)
         };
         self.pay(records.len() as u64).await;
         let batches: Vec<_> = Batches::new(records).map_while(Result::ok).collect();
-        Some(batches).filter(|it| !it.is_empty())
+        Some(batches).filter(|it| !it.is_empty()).ok_or(None)
     }
 }
