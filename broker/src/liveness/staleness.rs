@@ -7,15 +7,19 @@
 //! **Invariant:** silence alone refuses no client. Without a controller, all brokers go on serving.
 
 use std::{
+    pin::pin,
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering::Relaxed},
+        atomic::{AtomicBool, Ordering::Relaxed},
     },
     time::Duration,
 };
 
 use odradek_protocol::messages::peer_hello::PROBE;
-use tokio::time::{sleep, timeout};
+use tokio::{
+    sync::watch,
+    time::{sleep, timeout},
+};
 
 use super::heartbeats::Heartbeats;
 use crate::{
@@ -33,22 +37,32 @@ const ANSWER_TIME_MAX: Duration = Duration::from_secs(3);
 #[derive(Debug)]
 pub(crate) struct Staleness {
     metadata: MetadataHandle,
-    /// The metadata index that this broker must reach before it serves clients again.
-    fenced_at_index: AtomicU64,
+    refuses_connections: watch::Sender<bool>,
+    is_stale: AtomicBool,
 }
 
 impl Staleness {
     pub(crate) fn new(metadata: MetadataHandle) -> Arc<Self> {
         Arc::new(Self {
             metadata,
-            fenced_at_index: AtomicU64::new(0),
+            refuses_connections: watch::Sender::default(),
+            is_stale: AtomicBool::default(),
         })
     }
 
     /// Whether this broker is fenced, and its metadata does not show that.
     pub(crate) fn is_stale(&self) -> bool {
-        let index = self.fenced_at_index.load(Relaxed);
-        0 < index && self.metadata.image().applied_index < index
+        self.is_stale.load(Relaxed)
+    }
+
+    /// Waits until the listeners for clients should refuse connections, or accept them.
+    pub(crate) async fn refuses_connections(&self, refuses: bool) {
+        // Never fails: `self` has the sender.
+        let _ = self
+            .refuses_connections
+            .subscribe()
+            .wait_for(|it| *it == refuses)
+            .await;
     }
 
     /// Runs until it is dropped. Brokers reach each other at `listener`.
@@ -60,18 +74,31 @@ impl Staleness {
     ) {
         for turn in 0.. {
             sleep(PAUSE).await;
-            if self.is_stale() {
-                continue;
-            }
-            self.fenced_at_index.store(0, Relaxed);
             if heartbeats.has_session_expired()
                 && let Ok(Some(index)) =
                     timeout(ANSWER_TIME_MAX, self.ask(turn, &dialler, &listener)).await
             {
-                sleep(PAUSE).await;
-                self.fenced_at_index.store(index, Relaxed);
+                self.refuse_below(index).await;
             }
         }
+    }
+
+    /// Returns when this broker has the metadata with that index.
+    async fn refuse_below(&self, index: u64) {
+        let mut images = self.metadata.watch();
+        let mut arrived = pin!(async { _ = images.wait_for(|it| index <= it.applied_index).await });
+        if timeout(PAUSE, &mut arrived).await.is_ok() {
+            return;
+        }
+        self.refuses_connections.send_replace(true);
+        // A connection that has just been accepted still gets its first answer.
+        if timeout(PAUSE, &mut arrived).await.is_err() {
+            self.is_stale.store(true, Relaxed);
+            tracing::warn!("this broker is fenced, and its metadata is stale: it refuses clients");
+            arrived.await;
+        }
+        self.is_stale.store(false, Relaxed);
+        self.refuses_connections.send_replace(false);
     }
 
     /// Asks another broker in each turn.

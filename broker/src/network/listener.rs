@@ -8,12 +8,13 @@
 
 use std::{
     io,
-    net::SocketAddr,
+    net::{Shutdown, SocketAddr},
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 
 use rustix::io::Errno;
+use socket2::SockRef;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
@@ -31,15 +32,13 @@ use crate::{
 /// How long accepting pauses when the process or the machine is out of descriptors or memory.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// The longest wait of a client for a broker of a cluster that is starting.
-const START_WAIT_MAX: Duration = Duration::from_secs(1);
-
 /// A bound socket that does not accept connections yet.
 #[derive(Debug)]
 pub(crate) struct Listener {
     name: Arc<str>,
     pub(crate) gate: Arc<Gate>,
     socket: TcpListener,
+    backlog: u32,
     send_buffer_bytes: Option<u32>,
     receive_buffer_bytes: Option<u32>,
 }
@@ -67,6 +66,7 @@ impl Listener {
             name: name.into(),
             gate: Arc::clone(gate),
             socket: socket.listen(config.listen_backlog)?,
+            backlog: config.listen_backlog,
             send_buffer_bytes: config.send_buffer_bytes,
             receive_buffer_bytes: config.receive_buffer_bytes,
         })
@@ -83,21 +83,40 @@ impl Listener {
         self.socket.local_addr()
     }
 
-    /// Closes the connections of a long start, until it is dropped. A client that waits in the
-    /// backlog would not look for the new leaders of this broker's partitions.
-    pub(crate) async fn turn_away(&self) {
-        tokio::time::sleep(START_WAIT_MAX).await;
-        loop {
-            if self.socket.accept().await.is_err() {
-                tokio::time::sleep(PAUSE).await;
-            }
+    /// Lets the kernel refuse connections until `end`, as for a dead process. Only then does every
+    /// client look for other leaders: franz-go takes a connection that is closed at once for a
+    /// wrong configuration, and fails its records.
+    pub(crate) async fn refuse_until(&mut self, end: impl Future) {
+        let address = self.local_address();
+        let address = address.and_then(|it| {
+            SockRef::from(&self.socket)
+                .shutdown(Shutdown::Read)
+                .map(|()| it)
+        });
+        end.await;
+        let Ok(address) = address else { return };
+        while let Err(error) = self.listen_again(address) {
+            tracing::error!("cannot open the listener {} again: {error}", self.name);
+            tokio::time::sleep(10 * PAUSE).await;
         }
+    }
+
+    fn listen_again(&mut self, address: SocketAddr) -> io::Result<()> {
+        // The runtime remembers the old descriptor as closed.
+        let socket = SockRef::from(&self.socket).try_clone()?;
+        // Linux has released the port only if it had chosen that port itself.
+        match socket.bind(&address.into()) {
+            Err(error) if error.kind() != io::ErrorKind::InvalidInput => return Err(error),
+            _ => socket.listen(self.backlog.cast_signed())?,
+        }
+        self.socket = TcpListener::from_std(socket.into())?;
+        Ok(())
     }
 
     /// Accepts connections until `closing` is cancelled, which also ends them. Each is served by a
     /// task in `tasks`.
     pub(crate) async fn accept(
-        self,
+        mut self,
         network: Arc<Network>,
         tasks: TaskTracker,
         closing: CancellationToken,
@@ -110,16 +129,36 @@ impl Listener {
         ));
         let disk = Arc::clone(&network.services.disk);
         tasks.spawn(Arc::clone(&self.gate).follow_token_keys(disk, closing.clone()));
-        let next = || async {
-            let accepted = self.socket.accept().await?;
-            // The clients behind this one wait in the kernel's queue, where they cost nothing.
-            network.keep_creation_rate(&self.name).await;
-            io::Result::Ok(accepted)
+        let staleness = &network.services.staleness;
+        let is_for_clients = network.broker_threads.is_some();
+        let accepting = async {
+            loop {
+                tokio::select! {
+                    () = self.admit_all(&network, &tasks, &closing) => {}
+                    () = staleness.refuses_connections(true), if is_for_clients => {}
+                }
+                self.refuse_until(staleness.refuses_connections(false))
+                    .await;
+            }
         };
-        while let Some(accepted) = closing.run_until_cancelled(next()).await {
-            match accepted {
-                Ok(client) => self.admit(client, &network, &tasks, closing.clone()),
-                Err(error) => survive(&network, &error).await,
+        closing.run_until_cancelled(accepting).await;
+    }
+
+    /// Runs until it is dropped.
+    async fn admit_all(
+        &self,
+        network: &Arc<Network>,
+        tasks: &TaskTracker,
+        closing: &CancellationToken,
+    ) {
+        loop {
+            match self.socket.accept().await {
+                Ok(client) => {
+                    // The next clients wait in the kernel's queue, where they cost nothing.
+                    network.keep_creation_rate(&self.name).await;
+                    self.admit(client, network, tasks, closing.clone());
+                }
+                Err(error) => survive(network, &error).await,
             }
         }
     }

@@ -17,7 +17,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use futures_util::future::join_all;
+use futures_util::{FutureExt, future::join_all};
 use odradek_config::{Config, quorum::QuorumRole};
 use odradek_security::tls::server::ClientAuth;
 use odradek_storage::log_dir::LogDir;
@@ -29,6 +29,7 @@ use tokio::{
     sync::watch,
     time::{sleep, timeout},
 };
+use tokio_util::sync::CancellationToken;
 
 use super::{
     bootstrap, client_ports::ClientPorts, console::ConsoleService, heap, preflight,
@@ -52,6 +53,9 @@ const STOP_CONNECTIONS_MAX: Duration = Duration::from_secs(5);
 
 /// The time limit for the end of the runtime.
 const STOP_RUNTIME_MAX: Duration = Duration::from_secs(1);
+
+/// The longest wait of a client for a broker of a cluster that opens its logs.
+const CLIENT_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// A running broker.
 #[derive(Debug)]
@@ -101,7 +105,7 @@ impl Broker {
         let mut signals =
             StopSignals::listen().map_err(StartError::system("listen for signals"))?;
         let bound = preflight::check(&config)?;
-        let (listeners, controller, admin) = (bound.listeners, bound.controller, bound.admin);
+        let (mut listeners, controller, admin) = (bound.listeners, bound.controller, bound.admin);
         let (machine, mut registry) = (machine(&config, bound.store), Registry::default());
         let told = bootstrap::wait(&config, admin.as_ref(), &mut signals, &machine.random);
         let told = runtime.block_on(told);
@@ -130,14 +134,8 @@ impl Broker {
             .map_err(StartError::system("open the port for controllers"))?;
         let of_control = control.as_ref().map_or(&runtime, |it| &it.runtime);
         let apart = [of_control, &replication];
-        let joining = join(
-            &node,
-            &listeners,
-            &addresses,
-            &controller_address,
-            &readiness,
-            apart,
-        );
+        let own = &controller_address;
+        let joining = join(&node, &mut listeners, &addresses, own, &readiness, apart);
         let joined = node.unless_disk_fails(joining);
         runtime.block_on(unless_stopped(joined, &mut signals))?;
         let (open, entrances) = (ports.addresses.subscribe(), ports.entrances.subscribe());
@@ -386,9 +384,25 @@ fn warn_of_unnamed_voters(node: &Node, tasks: &Tasks, runtime: &Runtime) {
     tasks.tracker.spawn_on(warning, runtime.handle());
 }
 
+/// Runs a step of the start. If it takes long, the listeners refuse connections until its end: a
+/// client in the backlog would not look for the new leaders of this broker's partitions.
+async fn refusing_clients<T>(listeners: &mut [Listener], step: impl Future<Output = T>) -> T {
+    let mut step = Box::pin(step);
+    if let Ok(result) = timeout(CLIENT_WAIT_MAX, &mut step).await {
+        return result;
+    }
+    let done = CancellationToken::new();
+    let refusing = join_all(
+        listeners
+            .iter_mut()
+            .map(|it| it.refuse_until(done.cancelled())),
+    );
+    tokio::join!(step.inspect(|_| done.cancel()), refusing).0
+}
+
 async fn join(
     node: &Node,
-    listeners: &[Listener],
+    listeners: &mut [Listener],
     addresses: &[ListenerAddress],
     controller_address: &str,
     readiness: &Readiness,
@@ -412,11 +426,11 @@ async fn join(
         }
     }
     readiness.starting("opening the logs");
-    let is_alone = node.services.config.quorum == QuorumRole::Alone;
-    let turning_away = join_all(listeners.iter().map(Listener::turn_away));
-    tokio::select! {
-        joined = node.join(addresses, replication.handle()) => joined?,
-        _ = turning_away, if !is_alone && !listeners.is_empty() => {}
+    let joining = node.join(addresses, replication.handle());
+    if node.services.config.quorum == QuorumRole::Alone {
+        joining.await?;
+    } else {
+        refusing_clients(listeners, joining).await?;
     }
     // The operator takes the word "unfences" as the sign that this process has registered.
     readiness.starting("waiting until the controller unfences this broker");

@@ -7,7 +7,7 @@ use odradek_protocol::{
     messages::metadata::{MetadataRequest, MetadataResponse},
     uuid_text,
 };
-use odradek_tests::{broker::Broker, port, wait};
+use odradek_tests::{port, wait};
 
 use super::{
     Cluster, Plan, address,
@@ -180,23 +180,21 @@ async fn each_fetcher_copies_a_part_of_the_partitions() {
     assert!(3 <= proxied.peers[0].busy_connections());
 }
 
-/// Whether the broker answers a Metadata request, or else closes the connection.
-fn serves(broker: &Broker) -> bool {
-    let mut wire = Wire::connect(broker);
-    wire.send(12, &MetadataRequest::default());
-    wire.try_receive::<MetadataResponse>(12).is_ok()
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_broker_that_misses_its_own_fencing_sends_its_clients_away() {
     let proxied = Proxied::start().await;
     let blocked = proxied.controller_among(&[1, 2, 3]);
     let broker = proxied.cluster.broker(blocked);
+    let mut wire = Wire::connect(broker);
     proxied.controllers[place(blocked)].block(true);
-    wait::until("it refuses clients", || (!serves(broker)).then_some(()));
     broker.wait_for_line("its metadata is stale");
+    assert!(Wire::try_connect(broker).is_err());
+    wire.send(12, &MetadataRequest::default());
+    assert!(wire.is_closed());
     proxied.controllers[place(blocked)].block(false);
-    wait::until("it serves again", || serves(broker).then_some(()));
+    let mut wire = wait::until("it listens again", || Wire::try_connect(broker).ok());
+    let metadata: MetadataResponse = wire.call(12, &MetadataRequest::default());
+    assert!(!metadata.brokers.is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -208,8 +206,14 @@ async fn a_client_does_not_wait_for_a_broker_whose_start_takes_long() {
     }
     // Without a quorum, the start cannot end.
     cluster.broker_mut(1).launch_again();
-    let socket = wait::until("the port is bound", || {
-        TcpStream::connect(address(port)).ok()
+    let broker = cluster.broker(1);
+    wait::until("the ports are bound", || {
+        TcpStream::connect(address(broker.admin_port())).ok()
     });
-    assert!(Wire::over(socket).is_closed());
+    wait::until("it refuses clients", || {
+        TcpStream::connect(address(port)).err()
+    });
+    cluster.broker_mut(2).start_again();
+    cluster.broker_mut(1).wait_until_ready();
+    create_on(cluster.broker(1), "t", &[1]).await;
 }
