@@ -95,6 +95,10 @@ pub(crate) enum Event {
     TieredRetention,
     /// A backup was restored and compared.
     Restore,
+    /// A leader returned the earliest or the latest offset.
+    ListedOffset,
+    /// A leader returned the end offset of an earlier leader epoch.
+    EpochEnd,
     /// An accident of this kind struck.
     Accident(AccidentKind),
 }
@@ -118,6 +122,21 @@ pub(crate) enum AccidentKind {
     FlippedBit,
     /// A bit changes in a metadata log.
     FlippedMetadata,
+}
+
+impl AccidentKind {
+    const fn plural(self) -> &'static str {
+        match self {
+            Self::RestoredVolume => "volumes restored while the others ran",
+            Self::RestoredLeader => "volumes of leaders restored while all were down",
+            Self::ClonedFolder => "starts of copied folders",
+            Self::LongAbsence => "absences longer than retention",
+            Self::ClockJump => "jumps of a clock",
+            Self::ChangedAddress => "voters that got another address",
+            Self::FlippedBit => "flipped bits in partitions",
+            Self::FlippedMetadata => "flipped bits in metadata logs",
+        }
+    }
 }
 
 impl Event {
@@ -232,16 +251,9 @@ impl fmt::Display for Event {
             Self::Eviction => "checks of replicas with records only in the bucket",
             Self::TieredRetention => "checks of tiered replicas after retention by size",
             Self::Restore => "restored backups",
-            Self::Accident(kind) => match kind {
-                AccidentKind::RestoredVolume => "volumes restored while the others ran",
-                AccidentKind::RestoredLeader => "volumes of leaders restored while all were down",
-                AccidentKind::ClonedFolder => "starts of copied folders",
-                AccidentKind::LongAbsence => "absences longer than retention",
-                AccidentKind::ClockJump => "jumps of a clock",
-                AccidentKind::ChangedAddress => "voters that got another address",
-                AccidentKind::FlippedBit => "flipped bits in partitions",
-                AccidentKind::FlippedMetadata => "flipped bits in metadata logs",
-            },
+            Self::ListedOffset => "checked answers to ListOffsets",
+            Self::EpochEnd => "checked end offsets of earlier leader epochs",
+            Self::Accident(kind) => kind.plural(),
         })
     }
 }

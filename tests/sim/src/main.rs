@@ -8,6 +8,7 @@
 //! - [`simulation`], [`cluster`]: the main loop for one broker, and for several: clients, network,
 //!   brokers, checks.
 //! - [`clients`]: requests and the handling of responses; [`peer`]: the choice of the broker.
+//! - [`workloads`]: the clients that only some seeds have.
 //! - [`link`]: a client's connection, with delays.
 //! - [`host`]: one machine with its disk and its broker, which can die.
 //! - [`network`]: the connections between brokers.
@@ -39,6 +40,7 @@ mod read_committed;
 mod simulation;
 mod store;
 mod trace;
+mod workloads;
 
 use std::{
     collections::BTreeMap,
@@ -59,6 +61,7 @@ use faults::{AccidentKind, Event};
 use outcome::Outcome;
 use simulation::Simulation;
 use trace::Trace;
+use workloads::Workload;
 
 /// The limit for one seed, in real time. A seed needs a few seconds on an idle machine.
 const SEED_TIME_MAX: Duration = Duration::from_mins(15);
@@ -73,6 +76,10 @@ struct Arguments {
     /// Only these accidents happen in a cluster, separated by commas. Without a value none happens.
     #[arg(long, value_delimiter = ',', num_args = 0.., value_name = "KINDS")]
     accidents: Option<Vec<AccidentKind>>,
+    /// Every seed of a cluster has exactly these workloads, separated by commas. By default, each
+    /// workload runs in a share of the seeds.
+    #[arg(long, value_delimiter = ',', num_args = 0.., value_name = "KINDS")]
+    workloads: Option<Vec<Workload>>,
     /// Gives a cluster tiered topics, a backup, and a store with faults. Each seed also restores.
     #[arg(long)]
     bucket: bool,
@@ -111,6 +118,20 @@ impl Arguments {
             Some(kinds) => kinds,
             None => AccidentKind::value_variants(),
         }
+    }
+
+    /// The workloads that may run.
+    fn workloads(&self) -> &[Workload] {
+        match &self.workloads {
+            _ if self.brokers == 1 => &[],
+            Some(kinds) => kinds,
+            None => Workload::value_variants(),
+        }
+    }
+
+    fn workloads_of(&self, seed: u64) -> impl Iterator<Item = Workload> {
+        let all = self.workloads().iter().copied();
+        all.filter(move |it| self.workloads.is_some() || it.is_in(seed))
     }
 }
 
@@ -190,8 +211,10 @@ fn print_events(arguments: &Arguments, events: &BTreeMap<Event, u64>) -> Vec<Str
         .copied()
         .filter(|event| (*event, brokers) != (Event::Removal, 3));
     let accidents = arguments.accidents().iter().copied().map(Event::Accident);
+    let workloads = arguments.workloads().iter().flat_map(|it| it.events());
     let has_flips = arguments.accidents().contains(&AccidentKind::FlippedBit);
     let possible = possible
+        .chain(workloads.copied())
         .chain(accidents)
         .chain(
             Event::OF_BUCKET
@@ -231,6 +254,7 @@ fn live(arguments: &Arguments, seed: u64, trace: Trace) -> Outcome {
             seed,
             trace,
         )
+        .with_workloads(arguments.workloads_of(seed))
         .run(),
     }
 }
@@ -252,15 +276,20 @@ fn check_repetition(arguments: &Arguments) -> anyhow::Result<()> {
 /// The command that runs only this seed.
 fn replay(arguments: &Arguments, seed: u64) -> String {
     let brokers = arguments.brokers;
-    let accidents = arguments.accidents.as_ref().map(|kinds| {
-        let values = kinds.iter().filter_map(ValueEnum::to_possible_value);
-        let names: Vec<_> = values.map(|it| it.get_name().to_owned()).collect();
-        format!(" --accidents {}", names.join(","))
-    });
     format!(
         "  again: cargo xtask sim --brokers {brokers} --seeds 1 --seed {seed} \
-         --allow-missing-events --trace{}{}",
+         --allow-missing-events --trace{}{}{}",
         if arguments.bucket { " --bucket" } else { "" },
-        accidents.unwrap_or_default()
+        list_option("accidents", arguments.accidents.as_deref()),
+        list_option("workloads", arguments.workloads.as_deref())
     )
+}
+
+/// An option with a list of values, or nothing if it was not given.
+fn list_option(name: &str, kinds: Option<&[impl ValueEnum]>) -> String {
+    kinds.map_or_else(String::new, |kinds| {
+        let values = kinds.iter().filter_map(ValueEnum::to_possible_value);
+        let names: Vec<_> = values.map(|it| it.get_name().to_owned()).collect();
+        format!(" --{name} {}", names.join(","))
+    })
 }

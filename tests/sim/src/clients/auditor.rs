@@ -79,6 +79,7 @@ impl Client for Auditor {
                 let header = batch.header();
                 self.position = header.next_offset();
                 read_limits::check(self.position, partition.last_stable_offset)?;
+                world.positions.of(TOPIC, self.partition).note_read(header);
                 if consumer.shows(header) {
                     let number = number_in(&batch).ok_or("a record without a number")?;
                     world.ledger.check_read(number, self.partition)?;

@@ -14,6 +14,7 @@ pub(crate) mod operator;
 pub(crate) mod producer;
 pub(crate) mod reader;
 pub(crate) mod remover;
+pub(crate) mod surveyor;
 pub(crate) mod transactor;
 pub(crate) mod updater;
 
@@ -31,7 +32,7 @@ use crate::{
     damage::Damage,
     faults::Event,
     history::{History, Place},
-    invariants::{Start, transactions::Ledger},
+    invariants::{Start, positions::Positions, transactions::Ledger},
 };
 
 use odradek_broker::simulation::MetadataImage;
@@ -46,6 +47,7 @@ pub(crate) struct World {
     pub(crate) random: fastrand::Rng,
     pub(crate) history: History,
     pub(crate) ledger: Ledger,
+    pub(crate) positions: Positions,
     pub(crate) events: BTreeMap<Event, u64>,
     /// The hosts with a full disk. Requests to them are expected to fail.
     pub(crate) full_disks: BTreeSet<usize>,
@@ -95,6 +97,7 @@ impl World {
             random,
             history,
             ledger: Ledger::default(),
+            positions: Positions::default(),
             events: BTreeMap::new(),
             full_disks: BTreeSet::new(),
             processes: Vec::new(),
@@ -168,6 +171,16 @@ impl World {
     fn leader_of(&self, topic: &str, partition: i32) -> Option<usize> {
         let leader = self.metadata.topic(topic)?.partition(partition)?.leader?;
         Some(leader.0 as usize - 1)
+    }
+
+    /// The leader epoch in the newest metadata, if the current broker leads the partition there.
+    fn led_epoch(&self, topic: &str, partition: i32) -> Option<i32> {
+        let epoch = self
+            .metadata
+            .topic(topic)?
+            .partition(partition)?
+            .leader_epoch;
+        (self.leader_of(topic, partition)? == self.asked).then_some(epoch.0)
     }
 
     /// A random partition, usually one that the current broker may lead.

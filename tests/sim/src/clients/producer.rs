@@ -75,6 +75,10 @@ impl Client for Producer {
             return Ok(());
         }
         world.unwritten.remove(&place);
+        let known = world
+            .positions
+            .of(world.history.name(place), place.partition);
+        known.note_stable(partition.base_offset + numbers.len() as i64);
         for (offset, number) in (partition.base_offset..).zip(numbers) {
             world.history.seen(place, offset, number)?;
         }

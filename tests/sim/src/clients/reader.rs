@@ -102,6 +102,10 @@ impl Client for Reader {
                     let number = u64::from_be_bytes(*number.ok_or("a record without a number")?);
                     world.history.seen(place, record.offset, number)?;
                 }
+                let known = world
+                    .positions
+                    .of(world.history.name(place), place.partition);
+                known.note_read(batch.header());
                 *position = batch.header().next_offset();
             }
         }

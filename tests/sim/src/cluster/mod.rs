@@ -42,6 +42,7 @@ use crate::{
     panics,
     peer::{Interrupted, Peer},
     trace::Trace,
+    workloads::Workload,
 };
 use accidents::{Accidents, Scene};
 use bucket::Bucket;
@@ -98,8 +99,9 @@ pub(crate) struct Cluster {
     settings: Settings,
     network: Network,
     bucket: Option<Bucket>,
-    /// The [`LASTING_PEERS`] come first.
     peers: Vec<Peer>,
+    /// The number of first `peers` that stay during the final read.
+    lasting_peers: usize,
     trouble: Trouble,
     accidents: Accidents,
     checks: Checks,
@@ -165,12 +167,21 @@ impl Cluster {
             network,
             bucket,
             peers,
+            lasting_peers: LASTING_PEERS,
             trouble: Trouble::new(brokers, settings.is_synced),
             accidents,
             checks: Checks::default(),
             trace,
             stage: Stage::Trouble,
         }
+    }
+
+    pub(crate) fn with_workloads(mut self, workloads: impl Iterator<Item = Workload>) -> Self {
+        for peer in workloads.flat_map(|it| it.peers(&mut self.world)) {
+            self.peers.insert(self.lasting_peers, peer);
+            self.lasting_peers += 1;
+        }
+        self
     }
 
     /// Runs the seed to its end, or until a check fails.
@@ -375,7 +386,7 @@ impl Cluster {
             let name = format!("last reader at {}", network::name(host));
             Peer::of(host, name, Reader::of_everything())
         });
-        self.peers.truncate(LASTING_PEERS);
+        self.peers.truncate(self.lasting_peers);
         self.peers.extend(readers);
         self.stage = Stage::Reading {
             until_ms: now_ms + READING_MS_MAX,

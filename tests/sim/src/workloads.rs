@@ -1,0 +1,44 @@
+//! The clients that only some seeds of a cluster have, which keeps the average seed short.
+
+use crate::{
+    clients::{World, surveyor::Surveyor},
+    faults::Event,
+    peer::Peer,
+};
+
+/// See the module's documentation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum Workload {
+    /// ListOffsets and OffsetForLeaderEpoch.
+    Offsets,
+}
+
+impl Workload {
+    /// The choice is not random, so even a short range of seeds has every workload.
+    pub(crate) const fn is_in(self, seed: u64) -> bool {
+        match self {
+            Self::Offsets => seed % 8 < 4,
+        }
+    }
+
+    /// The events expected with this workload.
+    pub(crate) const fn events(self) -> &'static [Event] {
+        match self {
+            Self::Offsets => &[Event::ListedOffset, Event::EpochEnd],
+        }
+    }
+
+    /// The clients. They stay during the final read.
+    pub(crate) fn peers(self, world: &mut World) -> Vec<Peer> {
+        let mut peers = Vec::new();
+        match self {
+            Self::Offsets => {
+                for host in 0..world.host_names.len() {
+                    let name = format!("surveyor {}", host + 1);
+                    peers.push(Peer::of(host, name, Surveyor::default()));
+                }
+            }
+        }
+        peers
+    }
+}
