@@ -99,6 +99,12 @@ pub(crate) enum Event {
     ListedOffset,
     /// A leader returned the end offset of an earlier leader epoch.
     EpochEnd,
+    /// A partition went from one member of a consumer group to another.
+    HandOver,
+    /// A member of a consumer group came back after the end of its session.
+    FencedMember,
+    /// A member of a consumer group fetched a committed offset.
+    FetchedOffset,
     /// An accident of this kind struck.
     Accident(AccidentKind),
 }
@@ -253,6 +259,9 @@ impl fmt::Display for Event {
             Self::Restore => "restored backups",
             Self::ListedOffset => "checked answers to ListOffsets",
             Self::EpochEnd => "checked end offsets of earlier leader epochs",
+            Self::HandOver => "partitions that went to another member of a consumer group",
+            Self::FencedMember => "members that came back after their session",
+            Self::FetchedOffset => "committed offsets that a consumer group returned",
             Self::Accident(kind) => kind.plural(),
         })
     }

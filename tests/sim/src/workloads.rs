@@ -1,7 +1,11 @@
 //! The clients that only some seeds of a cluster have, which keeps the average seed short.
 
 use crate::{
-    clients::{World, surveyor::Surveyor},
+    clients::{
+        World,
+        consumer::{self, Consumer},
+        surveyor::Surveyor,
+    },
     faults::Event,
     peer::Peer,
 };
@@ -11,6 +15,8 @@ use crate::{
 pub(crate) enum Workload {
     /// ListOffsets and OffsetForLeaderEpoch.
     Offsets,
+    /// A consumer group (KIP-848) whose members join, leave and die.
+    ConsumerGroup,
 }
 
 impl Workload {
@@ -18,6 +24,7 @@ impl Workload {
     pub(crate) const fn is_in(self, seed: u64) -> bool {
         match self {
             Self::Offsets => seed % 8 < 4,
+            Self::ConsumerGroup => seed % 4 == 1,
         }
     }
 
@@ -25,6 +32,7 @@ impl Workload {
     pub(crate) const fn events(self) -> &'static [Event] {
         match self {
             Self::Offsets => &[Event::ListedOffset, Event::EpochEnd],
+            Self::ConsumerGroup => &[Event::HandOver, Event::FencedMember, Event::FetchedOffset],
         }
     }
 
@@ -36,6 +44,15 @@ impl Workload {
                 for host in 0..world.host_names.len() {
                     let name = format!("surveyor {}", host + 1);
                     peers.push(Peer::of(host, name, Surveyor::default()));
+                }
+            }
+            Self::ConsumerGroup => {
+                world.group.expect(consumer::MEMBERS);
+                for number in 0..consumer::MEMBERS {
+                    peers.push(Peer::of_any(
+                        format!("consumer {number}"),
+                        Consumer::new(number),
+                    ));
                 }
             }
         }

@@ -8,6 +8,7 @@ pub(crate) mod archivist;
 pub(crate) mod attendant;
 pub(crate) mod auditor;
 pub(crate) mod committer;
+pub(crate) mod consumer;
 pub(crate) mod member;
 pub(crate) mod mover;
 pub(crate) mod operator;
@@ -32,7 +33,9 @@ use crate::{
     damage::Damage,
     faults::Event,
     history::{History, Place},
-    invariants::{Start, positions::Positions, transactions::Ledger},
+    invariants::{
+        Start, consumer_group::ConsumerGroup, positions::Positions, transactions::Ledger,
+    },
 };
 
 use odradek_broker::simulation::MetadataImage;
@@ -48,6 +51,7 @@ pub(crate) struct World {
     pub(crate) history: History,
     pub(crate) ledger: Ledger,
     pub(crate) positions: Positions,
+    pub(crate) group: ConsumerGroup,
     pub(crate) events: BTreeMap<Event, u64>,
     /// The hosts with a full disk. Requests to them are expected to fail.
     pub(crate) full_disks: BTreeSet<usize>,
@@ -98,6 +102,7 @@ impl World {
             history,
             ledger: Ledger::default(),
             positions: Positions::default(),
+            group: ConsumerGroup::default(),
             events: BTreeMap::new(),
             full_disks: BTreeSet::new(),
             processes: Vec::new(),
@@ -181,6 +186,16 @@ impl World {
             .partition(partition)?
             .leader_epoch;
         (self.leader_of(topic, partition)? == self.asked).then_some(epoch.0)
+    }
+
+    /// The host of a group's coordinator in the newest metadata, and its leader epoch.
+    fn coordinator_of(&self, group: &str) -> Option<(usize, i32)> {
+        let topic = self.metadata.topic("__consumer_offsets")?;
+        // Java's `String.hashCode`.
+        let add = |hash: i32, byte: u8| hash.wrapping_mul(31).wrapping_add(byte.into());
+        let hash = group.bytes().fold(0, add);
+        let partition = topic.partition((hash % topic.partitions.len() as i32).abs())?;
+        Some((partition.leader?.0 as usize - 1, partition.leader_epoch.0))
     }
 
     /// A random partition, usually one that the current broker may lead.

@@ -212,6 +212,9 @@ impl Cluster {
     /// This must succeed some time after the final read has begun.
     fn check_end(&self) -> Result<(), String> {
         self.world.ledger.check_end()?;
+        self.world
+            .group
+            .check_end(&self.world.history, self.world.now_ms)?;
         self.bucket
             .iter()
             .try_for_each(|it| it.check_orphans(self.world.now_ms))?;

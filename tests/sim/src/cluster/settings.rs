@@ -13,6 +13,11 @@ use crate::{
 /// Lines that all brokers of all seeds have.
 const COMMON: &[&str] = &[
     "group.initial.rebalance.delay.ms=0",
+    "group.consumer.heartbeat.interval.ms=200",
+    "group.consumer.min.heartbeat.interval.ms=200",
+    "group.consumer.session.timeout.ms=2500",
+    "group.consumer.min.session.timeout.ms=2500",
+    "group.consumer.assignment.interval.ms=100",
     "transaction.state.log.num.partitions=2",
     "transaction.abort.timed.out.transaction.cleanup.interval.ms=500",
     "transaction.remove.expired.transaction.cleanup.interval.ms=1000",

@@ -2,6 +2,7 @@
 
 pub(crate) mod acknowledged_records;
 pub(crate) mod committed_logs;
+pub(crate) mod consumer_group;
 pub(crate) mod enough_in_sync;
 pub(crate) mod error_lines;
 pub(crate) mod high_watermarks;
