@@ -105,6 +105,10 @@ pub(crate) enum Event {
     FencedMember,
     /// A member of a consumer group fetched a committed offset.
     FetchedOffset,
+    /// The acknowledgements of a share consumer were confirmed.
+    Acknowledgement,
+    /// A share group got a record for the last permitted time.
+    LastDelivery,
     /// An accident of this kind struck.
     Accident(AccidentKind),
 }
@@ -262,6 +266,8 @@ impl fmt::Display for Event {
             Self::HandOver => "partitions that went to another member of a consumer group",
             Self::FencedMember => "members that came back after their session",
             Self::FetchedOffset => "committed offsets that a consumer group returned",
+            Self::Acknowledgement => "confirmed acknowledgements of share consumers",
+            Self::LastDelivery => "records that reached the delivery limit",
             Self::Accident(kind) => kind.plural(),
         })
     }

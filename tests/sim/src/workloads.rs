@@ -4,7 +4,9 @@ use crate::{
     clients::{
         World,
         consumer::{self, Consumer},
+        share_member::{self, ShareMember},
         surveyor::Surveyor,
+        worker::Worker,
     },
     faults::Event,
     peer::Peer,
@@ -17,6 +19,8 @@ pub(crate) enum Workload {
     Offsets,
     /// A consumer group (KIP-848) whose members join, leave and die.
     ConsumerGroup,
+    /// A share group that accepts, releases, rejects and abandons records.
+    ShareGroup,
 }
 
 impl Workload {
@@ -25,6 +29,7 @@ impl Workload {
         match self {
             Self::Offsets => seed % 8 < 4,
             Self::ConsumerGroup => seed % 4 == 1,
+            Self::ShareGroup => seed % 4 == 2,
         }
     }
 
@@ -33,6 +38,7 @@ impl Workload {
         match self {
             Self::Offsets => &[Event::ListedOffset, Event::EpochEnd],
             Self::ConsumerGroup => &[Event::HandOver, Event::FencedMember, Event::FetchedOffset],
+            Self::ShareGroup => &[Event::Acknowledgement, Event::LastDelivery],
         }
     }
 
@@ -53,6 +59,15 @@ impl Workload {
                         format!("consumer {number}"),
                         Consumer::new(number),
                     ));
+                }
+            }
+            Self::ShareGroup => {
+                world.queue.expect(share_member::MEMBERS);
+                for number in 0..share_member::MEMBERS {
+                    peers.extend([
+                        Peer::of_any(format!("share member {number}"), ShareMember::new(number)),
+                        Peer::of_any(format!("worker {number}"), Worker::new(number)),
+                    ]);
                 }
             }
         }

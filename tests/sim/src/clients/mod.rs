@@ -15,9 +15,11 @@ pub(crate) mod operator;
 pub(crate) mod producer;
 pub(crate) mod reader;
 pub(crate) mod remover;
+pub(crate) mod share_member;
 pub(crate) mod surveyor;
 pub(crate) mod transactor;
 pub(crate) mod updater;
+pub(crate) mod worker;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -34,7 +36,8 @@ use crate::{
     faults::Event,
     history::{History, Place},
     invariants::{
-        Start, consumer_group::ConsumerGroup, positions::Positions, transactions::Ledger,
+        Start, consumer_group::ConsumerGroup, positions::Positions, queue::Queue,
+        transactions::Ledger,
     },
 };
 
@@ -52,6 +55,7 @@ pub(crate) struct World {
     pub(crate) ledger: Ledger,
     pub(crate) positions: Positions,
     pub(crate) group: ConsumerGroup,
+    pub(crate) queue: Queue,
     pub(crate) events: BTreeMap<Event, u64>,
     /// The hosts with a full disk. Requests to them are expected to fail.
     pub(crate) full_disks: BTreeSet<usize>,
@@ -103,6 +107,7 @@ impl World {
             ledger: Ledger::default(),
             positions: Positions::default(),
             group: ConsumerGroup::default(),
+            queue: Queue::default(),
             events: BTreeMap::new(),
             full_disks: BTreeSet::new(),
             processes: Vec::new(),

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use odradek_protocol::{
     ErrorCode, Records,
     messages::fetch::{FetchPartition, FetchRequest, FetchTopic},
-    records::{BatchRecords, Batches},
+    records::{BatchRecords, Batches, RecordBatch},
 };
 
 use super::{Client, World, decode, encode};
@@ -91,21 +91,8 @@ impl Client for Reader {
         if let Records::Inline(records) = &partition.records {
             for batch in Batches::new(world.damage.sound_part(world.asked, records)) {
                 let batch = batch.map_err(|error| format!("read a batch: {error}"))?;
-                batch
-                    .verify_crc()
-                    .map_err(|error| format!("read a batch: {error}"))?;
+                note_batch(place, &batch, world)?;
                 read_limits::check(batch.header().next_offset(), partition.high_watermark)?;
-                let records = BatchRecords::read(&batch).map_err(|error| error.to_string())?;
-                for record in &records {
-                    let record = record.map_err(|error| format!("read a record: {error}"))?;
-                    let number = record.value.and_then(|value| value.first_chunk());
-                    let number = u64::from_be_bytes(*number.ok_or("a record without a number")?);
-                    world.history.seen(place, record.offset, number)?;
-                }
-                let known = world
-                    .positions
-                    .of(world.history.name(place), place.partition);
-                known.note_read(batch.header());
                 *position = batch.header().next_offset();
             }
         }
@@ -130,4 +117,27 @@ impl Client for Reader {
     fn lose_connection(&mut self, _world: &mut World) {
         self.asked = None;
     }
+}
+
+/// Compares a fetched batch with the history, and adds it.
+pub(super) fn note_batch(
+    place: Place,
+    batch: &RecordBatch,
+    world: &mut World,
+) -> Result<(), String> {
+    batch
+        .verify_crc()
+        .map_err(|error| format!("read a batch: {error}"))?;
+    let records = BatchRecords::read(batch).map_err(|error| error.to_string())?;
+    for record in &records {
+        let record = record.map_err(|error| format!("read a record: {error}"))?;
+        let number = record.value.and_then(|value| value.first_chunk());
+        let number = u64::from_be_bytes(*number.ok_or("a record without a number")?);
+        world.history.seen(place, record.offset, number)?;
+    }
+    let known = world
+        .positions
+        .of(world.history.name(place), place.partition);
+    known.note_read(batch.header());
+    Ok(())
 }

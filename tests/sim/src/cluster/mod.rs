@@ -212,6 +212,7 @@ impl Cluster {
     /// This must succeed some time after the final read has begun.
     fn check_end(&self) -> Result<(), String> {
         self.world.ledger.check_end()?;
+        self.world.queue.check_end(&self.world.history)?;
         self.world
             .group
             .check_end(&self.world.history, self.world.now_ms)?;

@@ -11,6 +11,7 @@ pub(crate) mod named_objects;
 pub(crate) mod offset_order;
 pub(crate) mod one_leader;
 pub(crate) mod positions;
+pub(crate) mod queue;
 pub(crate) mod quorum_majority;
 pub(crate) mod read_limits;
 pub(crate) mod safe_leaders;
