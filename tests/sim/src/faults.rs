@@ -109,6 +109,10 @@ pub(crate) enum Event {
     Acknowledgement,
     /// A share group got a record for the last permitted time.
     LastDelivery,
+    /// A replica became the leader although it may lack committed records.
+    UncleanElection,
+    /// A partition lost committed records in an unclean election.
+    UncleanLoss,
     /// An accident of this kind struck.
     Accident(AccidentKind),
 }
@@ -268,6 +272,8 @@ impl fmt::Display for Event {
             Self::FetchedOffset => "committed offsets that a consumer group returned",
             Self::Acknowledgement => "confirmed acknowledgements of share consumers",
             Self::LastDelivery => "records that reached the delivery limit",
+            Self::UncleanElection => "unclean elections",
+            Self::UncleanLoss => "partitions that lost records in an unclean election",
             Self::Accident(kind) => kind.plural(),
         })
     }

@@ -4,6 +4,7 @@ use crate::{
     clients::{
         World,
         consumer::{self, Consumer},
+        gambler::Gambler,
         share_member::{self, ShareMember},
         surveyor::Surveyor,
         worker::Worker,
@@ -21,6 +22,8 @@ pub(crate) enum Workload {
     ConsumerGroup,
     /// A share group that accepts, releases, rejects and abandons records.
     ShareGroup,
+    /// A topic with unclean leader elections.
+    UncleanElections,
 }
 
 impl Workload {
@@ -30,6 +33,7 @@ impl Workload {
             Self::Offsets => seed % 8 < 4,
             Self::ConsumerGroup => seed % 4 == 1,
             Self::ShareGroup => seed % 4 == 2,
+            Self::UncleanElections => seed % 4 == 3,
         }
     }
 
@@ -39,6 +43,7 @@ impl Workload {
             Self::Offsets => &[Event::ListedOffset, Event::EpochEnd],
             Self::ConsumerGroup => &[Event::HandOver, Event::FencedMember, Event::FetchedOffset],
             Self::ShareGroup => &[Event::Acknowledgement, Event::LastDelivery],
+            Self::UncleanElections => &[Event::UncleanElection, Event::UncleanLoss],
         }
     }
 
@@ -69,6 +74,9 @@ impl Workload {
                         Peer::of_any(format!("worker {number}"), Worker::new(number)),
                     ]);
                 }
+            }
+            Self::UncleanElections => {
+                peers.push(Peer::of_any("gambler", Gambler::new(world.random.bool())));
             }
         }
         peers

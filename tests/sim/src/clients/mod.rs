@@ -9,6 +9,7 @@ pub(crate) mod attendant;
 pub(crate) mod auditor;
 pub(crate) mod committer;
 pub(crate) mod consumer;
+pub(crate) mod gambler;
 pub(crate) mod member;
 pub(crate) mod mover;
 pub(crate) mod operator;
@@ -37,7 +38,7 @@ use crate::{
     history::{History, Place},
     invariants::{
         Start, consumer_group::ConsumerGroup, positions::Positions, queue::Queue,
-        transactions::Ledger,
+        transactions::Ledger, unclean_elections::UncleanElections,
     },
 };
 
@@ -56,6 +57,7 @@ pub(crate) struct World {
     pub(crate) positions: Positions,
     pub(crate) group: ConsumerGroup,
     pub(crate) queue: Queue,
+    pub(crate) unclean: UncleanElections,
     pub(crate) events: BTreeMap<Event, u64>,
     /// The hosts with a full disk. Requests to them are expected to fail.
     pub(crate) full_disks: BTreeSet<usize>,
@@ -108,6 +110,7 @@ impl World {
             positions: Positions::default(),
             group: ConsumerGroup::default(),
             queue: Queue::default(),
+            unclean: UncleanElections::default(),
             events: BTreeMap::new(),
             full_disks: BTreeSet::new(),
             processes: Vec::new(),

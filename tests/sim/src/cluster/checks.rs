@@ -13,7 +13,7 @@ use crate::{
         PartitionId, RestoredLog, Start, committed_logs::CommittedLogs, enough_in_sync,
         high_watermarks::HighWatermarks, metadata_images::MetadataImages, offset_order,
         one_leader::OneLeader, quorum_majority::QuorumMajority, safe_leaders,
-        same_state::SameState, tiered_records::TieredRecords, transactions,
+        same_state::SameState, tiered_records::TieredRecords, transactions, unclean_elections,
     },
     network::{self, Network},
 };
@@ -73,6 +73,9 @@ impl Checks {
                 safe_leaders::check(&now)?;
                 enough_in_sync::check(&before, &now)?;
                 count_changes(&before, &now, world);
+                for _ in 0..world.unclean.follow(&before, &now)? {
+                    world.count(Event::UncleanElection);
+                }
             }
             self.images.check(index, &image)?;
             for replica in partitions.iter().filter(|_| image.tier.bucket().is_some()) {
@@ -126,6 +129,9 @@ impl Checks {
             self.logs.forget(start, replica);
             return Ok(());
         }
+        if &*replica.topic == unclean_elections::TOPIC {
+            return world.unclean.note_commits(broker, replica);
+        }
         if is_append_only(&replica.topic, world) {
             return self.logs.check(start, broker, replica);
         }
@@ -151,6 +157,7 @@ impl Checks {
             let start = Start { host, number };
             let waits = |it: &PartitionOffsets| {
                 !is_append_only(&it.topic, world)
+                    && &*it.topic != unclean_elections::TOPIC
                     && !world.damage.is_on_disk(host, &it.topic, it.partition)
                     && !self.states.has_compared(start, it)
             };

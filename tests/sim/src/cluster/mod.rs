@@ -203,6 +203,9 @@ impl Cluster {
             }
         }
         acknowledged_records::check_end(&self.world.history)?;
+        for _ in 0..self.world.unclean.check_end(&self.hosts)? {
+            self.world.count(Event::UncleanLoss);
+        }
         let (checks, world, trace) = (&self.checks, &mut self.world, &mut self.trace);
         self.bucket
             .iter_mut()
@@ -221,7 +224,8 @@ impl Cluster {
             .try_for_each(|it| it.check_orphans(self.world.now_ms))?;
         self.checks
             .uncompared(&self.hosts, &self.world)
-            .map_or(Ok(()), Err)
+            .map_or(Ok(()), Err)?;
+        self.world.unclean.check_end(&self.hosts).map(drop)
     }
 
     fn step(&mut self) -> Result<(), String> {

@@ -3,6 +3,7 @@
 
 use odradek_broker::simulation::MetadataImage;
 
+use super::unclean_elections;
 use crate::cluster::MIN_IN_SYNC;
 
 /// `now` is the metadata after the entry that follows `before`.
@@ -13,11 +14,15 @@ pub(crate) fn check(before: &MetadataImage, now: &MetadataImage) -> Result<(), S
         let Some(earlier) = before.topic_by_id(topic.id) else {
             continue;
         };
+        let minimum = match &*topic.name {
+            unclean_elections::TOPIC => unclean_elections::MIN_IN_SYNC,
+            _ => MIN_IN_SYNC,
+        };
         let partitions = earlier.partitions.iter().zip(&topic.partitions);
         for (index, (was, is)) in partitions.enumerate() {
             let has_moved = was.replicas != is.replicas || was.moving != is.moving;
             // A partition that lacked replicas before may lack them still.
-            let enough = MIN_IN_SYNC.min(is.replicas.len()).min(was.isr.len());
+            let enough = minimum.min(is.replicas.len()).min(was.isr.len());
             if (has_moved || is_configured) && is.isr.len() < enough {
                 let (name, at) = (&topic.name, now.applied_index);
                 return Err(format!(

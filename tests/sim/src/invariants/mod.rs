@@ -18,6 +18,7 @@ pub(crate) mod safe_leaders;
 pub(crate) mod same_state;
 pub(crate) mod tiered_records;
 pub(crate) mod transactions;
+pub(crate) mod unclean_elections;
 
 use std::{fmt, ops::Range};
 

@@ -11,6 +11,7 @@ use super::{Accident, Progress, Scene};
 use crate::{
     damage::{self, Flip},
     faults::AccidentKind,
+    invariants::unclean_elections,
 };
 
 /// The positions of the fields of a batch that its checksum does not cover.
@@ -70,7 +71,9 @@ impl Accident for FlippedBit {
 /// Flips a bit in a random partition, if all its replicas are in sync and sound. Returns the host.
 fn flip(scene: &mut Scene<'_>) -> Option<usize> {
     let world = &mut *scene.world;
-    let topics: Vec<_> = world.metadata.topics.iter().collect();
+    let mut topics: Vec<_> = world.metadata.topics.iter().collect();
+    // A damaged leader that commits alone would leave no replica with all records.
+    topics.retain(|it| &*it.name != unclean_elections::TOPIC);
     let topic = world.random.choice(topics)?;
     let partition = world.random.i32(0..topic.partitions.len() as i32);
     let state = topic.partition(partition)?;

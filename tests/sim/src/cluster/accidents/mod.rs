@@ -2,7 +2,8 @@
 //! addresses and flipped bits. One accident happens at a time, and each kind has its own file.
 //!
 //! **Invariant:** an accident destroys records only while another replica has them. So no invariant
-//! of the cluster has an exception for an accident.
+//! of the cluster has an exception for an accident, except that of the topic with unclean
+//! elections, whose leader commits alone.
 
 mod changed_address;
 mod clock_jump;

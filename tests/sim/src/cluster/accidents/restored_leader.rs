@@ -21,6 +21,8 @@ impl Accident for RestoredLeader {
             return Ok(progress);
         }
         if let Some(snapshot) = self.0.take() {
+            let world = &mut *scene.world;
+            world.unclean.note_restore(snapshot.host, &world.metadata);
             scene.strike(AccidentKind::RestoredLeader, || {
                 format!("broker {}", snapshot.host + 1)
             });
