@@ -201,8 +201,10 @@ impl Queue {
     /// The batches from `from` on; `None` if there are none. Cancellation safe.
     pub(super) async fn scan(&self, from: i64) -> Result<Option<Arc<Scan>>, ShareError> {
         let hides_aborted = self.inner.lock().hides_aborted;
-        let serves =
-            |it: &Option<Arc<Scan>>| it.as_ref().is_some_and(|it| it.serves(from, hides_aborted));
+        let serves = |it: &Option<Arc<Scan>>| {
+            it.as_ref()
+                .is_some_and(|it| it.serves(&self.partition, from, hides_aborted))
+        };
         let [last, other] = &mut *self.scans.lock().await;
         if !serves(last) {
             std::mem::swap(last, other);

@@ -41,6 +41,8 @@ pub(super) struct Scan {
     /// The log has no record between this offset and the first batch.
     from: i64,
     hides_aborted: bool,
+    /// Whether the batches are a copy from the bucket.
+    is_cold: bool,
     slice: LogSlice,
     batches: Vec<Batch>,
     /// The number of first batches that have a record for each of their offsets.
@@ -126,7 +128,9 @@ impl Scan {
                 Cold::Batches(slice, aborted) => {
                     let slice = cold_cache::detached(&slice);
                     let scan = slice.and_then(|it| Self::of(it, from, hides_aborted, |_| aborted));
-                    return scan.map(Some).map_err(|_| ShareError::Unreadable);
+                    let mut scan = scan.map_err(|_| ShareError::Unreadable)?;
+                    scan.is_cold = true;
+                    return Ok(Some(scan));
                 }
                 Cold::Empty | Cold::Pending => return Ok(None),
                 Cold::Lost => return Err(ShareError::Unreadable),
@@ -208,6 +212,7 @@ impl Scan {
             dense: headers.iter().take_while(|(_, it)| is_dense(it)).count(),
             from,
             hides_aborted,
+            is_cold: false,
             slice,
             batches: batches.collect(),
         })
@@ -232,9 +237,12 @@ impl Scan {
             || batches.any(|it| std::mem::replace(&mut next, it.offsets.end) != it.offsets.start)
     }
 
-    /// Whether this scan can replace a new one with these arguments.
-    pub(super) fn serves(&self, from: i64, hides_aborted: bool) -> bool {
-        (self.from..self.end()).contains(&from) && self.hides_aborted == hides_aborted
+    /// Whether this scan can replace a new one with these arguments. The file of an evicted segment
+    /// may be gone, and each response that fails on it would use up a delivery.
+    pub(super) fn serves(&self, partition: &Partition, from: i64, hides_aborted: bool) -> bool {
+        (self.from..self.end()).contains(&from)
+            && self.hides_aborted == hides_aborted
+            && (self.is_cold || !partition.is_cold(from))
     }
 
     /// The batches that end after `offset`.
