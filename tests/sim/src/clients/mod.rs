@@ -76,9 +76,6 @@ pub(crate) struct World {
     leaders: BTreeMap<Place, usize>,
     /// Whether the faults have ended, and all brokers should return to service.
     pub(crate) is_healing: bool,
-    /// A restored leader may seem complete. With a new replica it would commit records on its old
-    /// log (docs/limits.md), so no move begins.
-    pub(crate) has_restored_leader: bool,
     /// A voter of the metadata quorum that has to be replaced.
     pub(crate) lost_disk: Option<LostDisk>,
     /// A broker that is being removed from the cluster.
@@ -121,7 +118,6 @@ impl World {
             asked: 0,
             leaders: BTreeMap::new(),
             is_healing: false,
-            has_restored_leader: false,
             lost_disk: None,
             leaving: None,
             is_removing: false,

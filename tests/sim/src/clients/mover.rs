@@ -36,9 +36,6 @@ impl Client for Mover {
         if self.has_asked || world.is_healing || world.random.u32(..700) > 0 {
             return None;
         }
-        if world.has_restored_leader {
-            return None;
-        }
         let places = world.history.places();
         let place = world.random.choice(places)?;
         let is_called_off = world.random.u32(..5) == 0;

@@ -58,6 +58,8 @@ pub(super) struct Settings {
     has_bucket: bool,
     pub(super) budgets: Budgets,
     fetchers: u32,
+    /// Without a scrub, readers find the damage.
+    scrub_interval_ms: Option<u32>,
 }
 
 impl Settings {
@@ -68,6 +70,7 @@ impl Settings {
             has_bucket,
             budgets: Budgets::draw(random),
             fetchers: if random.u32(..4) == 0 { 2 } else { 1 },
+            scrub_interval_ms: (random.u32(..3) == 0).then_some(3000),
         }
     }
 
@@ -90,6 +93,10 @@ impl Settings {
                 .iter()
                 .filter(|_| self.has_bucket)
                 .map(|&it| it.to_owned()),
+        );
+        lines.extend(
+            self.scrub_interval_ms
+                .map(|it| format!("log.scrub.interval.ms={it}")),
         );
         if self.is_synced {
             lines.push("log.flush.interval.messages=1".to_owned());

@@ -26,7 +26,6 @@ impl Accident for RestoredLeader {
             scene.strike(AccidentKind::RestoredLeader, || {
                 format!("broker {}", snapshot.host + 1)
             });
-            scene.world.has_restored_leader = !snapshot.reboots;
             for (at, host) in scene.hosts.iter_mut().enumerate() {
                 let disk = if at == snapshot.host {
                     snapshot.disk.clone()
@@ -36,8 +35,6 @@ impl Accident for RestoredLeader {
                 host.restore(scene.world.now_ms, disk);
             }
         }
-        let progress = scene.recover();
-        scene.world.has_restored_leader &= progress != Progress::Over;
-        Ok(progress)
+        Ok(scene.recover())
     }
 }
