@@ -326,3 +326,14 @@ async fn a_thousand_partitions_are_created_and_opened_again() {
     assert_eq!(broker.replicas().online().len(), 1000);
     assert_eq!(append(&broker, "t", 999, "y").await, 1);
 }
+
+#[tokio::test]
+async fn the_fetchers_of_all_leaders_together_stay_within_the_descriptors() {
+    let broker = TestBroker::with_config("num.replica.fetchers=2").await;
+    let replicas = broker.replicas();
+    let most = replicas.logs.fetchers_max;
+    for (leaders, fetchers) in [(1, 2), (most / 2, 2), (most, 1), (2 * most, 1)] {
+        *replicas.brokers.lock() = leaders + 1;
+        assert_eq!(replicas.fetchers(), fetchers, "{leaders} leaders");
+    }
+}
