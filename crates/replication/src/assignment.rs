@@ -22,6 +22,8 @@ pub struct Assignment {
     pub partition_epoch: PartitionEpoch,
     /// Whether this replica is in sync or eligible (ELR).
     pub is_electable: bool,
+    /// The size of the ISR.
+    pub in_sync: usize,
     /// Whether this replica may drop records that the leader lacks.
     pub trust: Trust,
     /// The replicas on other brokers.
@@ -65,6 +67,7 @@ impl Assignment {
             leader_epoch: partition.leader_epoch,
             partition_epoch: partition.partition_epoch,
             is_electable: partition.isr.contains(&me) || partition.elr.contains(&me),
+            in_sync: partition.isr.len(),
             trust: Trust::of(partition, me),
             in_bucket: InBucket::of(image, topic_id, index),
             others: others.collect(),

@@ -283,8 +283,8 @@ impl ReplicaState {
                 diverges || data.high_watermark < committed
             } else {
                 // After a restart the high watermark is some seconds old, so later records give way
-                // only to committed ones. The last leader knows better. It must not dispute, or it
-                // would be elected again although its followers cannot reach it.
+                // only to committed ones. A needless dispute would elect the longest log again,
+                // even if its followers cannot reach it.
                 diverges && data.high_watermark <= offset && !knows_commits
             };
             if is_risky {

@@ -47,6 +47,9 @@ pub struct ReplicaState {
     /// Whether this replica is in sync or eligible (ELR).
     is_electable: bool,
     in_bucket: InBucket,
+    /// The processes that were seen in an ISR which could commit, and have been electable since.
+    /// No snapshot can have replaced their logs.
+    complete: SmallVec<[(BrokerId, u64); 2]>,
     role: Role,
     health: LogHealth,
     /// See [`Self::missing_start`].
@@ -66,7 +69,8 @@ enum Role {
     /// Also while the partition has no leader.
     Follower {
         trust: Trust,
-        /// Whether this process led just before, with a high watermark that covers all commits.
+        /// Whether the records above the high watermark that the leader lacks are uncommitted: the
+        /// leader is known to be complete, or this process has just led and knows all commits.
         knows_commits: bool,
     },
     /// The log stays as it is, until the controller has compared the logs.
@@ -132,6 +136,7 @@ impl ReplicaState {
             partition_epoch: assignment.partition_epoch,
             is_electable: assignment.is_electable,
             in_bucket: assignment.in_bucket.clone(),
+            complete: SmallVec::new(),
             role: Role::Closed,
             health: LogHealth::Sound,
             missing_start: 0..0,
@@ -163,6 +168,7 @@ impl ReplicaState {
         }
         let waited_for = self.leading().and_then(Leader::reassignment_waits_for);
         self.in_bucket.clone_from(&assignment.in_bucket);
+        self.note_complete(assignment);
         if self.leader_epoch < assignment.leader_epoch {
             self.take_role(assignment, log, now);
             self.effects.push(Effect::BeginEpoch(self.leader_epoch));
@@ -306,15 +312,39 @@ impl ReplicaState {
         self.high_watermark..self.log_end
     }
 
+    fn note_complete(&mut self, assignment: &Assignment) {
+        let can_commit = assignment.min_in_sync.max(2) <= assignment.in_sync;
+        let electable = assignment
+            .others
+            .iter()
+            .filter(|it| it.in_sync || it.is_electable);
+        let complete = electable.filter_map(|other| {
+            let known = self
+                .complete
+                .iter()
+                .find(|it| it.0 == other.broker)
+                .copied();
+            match other.live_epoch {
+                Some(epoch) if other.in_sync && can_commit => Some((other.broker, epoch)),
+                live => known.filter(|it| live.is_none_or(|epoch| epoch == it.1)),
+            }
+        });
+        self.complete = complete.collect();
+    }
+
     fn take_role(&mut self, assignment: &Assignment, log: &impl LogFacts, now: Instant) {
         let leader = || Leader::new(&assignment.others, assignment.min_in_sync, now);
         self.role = if assignment.leader != Some(self.me) {
             Role::Follower {
                 trust: assignment.trust,
-                knows_commits: self.leader_epoch.next() == assignment.leader_epoch
-                    && self
-                        .leading()
-                        .is_some_and(|it| it.has_caught_up(self.uncommitted())),
+                knows_commits: self
+                    .complete
+                    .iter()
+                    .any(|it| Some(it.0) == assignment.leader)
+                    || self.leader_epoch.next() == assignment.leader_epoch
+                        && self
+                            .leading()
+                            .is_some_and(|it| it.has_caught_up(self.uncommitted())),
             }
         } else if self.in_bucket.holds(log) {
             Role::Restoring(leader())

@@ -67,6 +67,7 @@ fn led_by(leader: i32) -> Assignment {
         leader_epoch: EPOCH,
         partition_epoch: PartitionEpoch(0),
         is_electable: leader == 1,
+        in_sync: 1,
         trust: Trust::Unverified,
         others: [other(2), other(3)].into(),
         min_in_sync: 2,
@@ -217,5 +218,27 @@ fn only_a_leader_that_lacks_records_of_the_bucket_may_drop_its_own() {
             restores
         );
         assert!(!state.restored(EPOCH, &Log));
+    }
+}
+
+#[test]
+fn a_deposed_leader_yields_to_a_process_that_was_in_sync_but_not_to_a_restarted_one() {
+    for (live_epoch, yields) in [(1, true), (2, false)] {
+        let mut assignment = Assignment {
+            in_sync: 2,
+            ..led_by(1)
+        };
+        assignment.others[0].in_sync = true;
+        let mut state = replica(&assignment);
+        state.assign(&assignment, &Log, Instant::now());
+        (assignment.leader, assignment.leader_epoch) = (Some(BrokerId(2)), EPOCH.next());
+        (assignment.in_sync, assignment.others[0].live_epoch) = (1, Some(live_epoch));
+        state.assign(&assignment, &Log, Instant::now());
+        assert_eq!(
+            state
+                .leader_answered(EPOCH.next(), &diverging(110, 100), &Log)
+                .is_ok(),
+            yields
+        );
     }
 }
