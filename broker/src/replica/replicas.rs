@@ -115,7 +115,6 @@ impl Replicas {
                 disputes: Arc::default(),
                 file_errors: Arc::default(),
                 cold: Arc::new(ColdCache::new(config.tier.cache_bytes)),
-                may_evict: Arc::default(),
             },
             config,
             logs,
@@ -232,16 +231,20 @@ impl Replicas {
         &self.services.cold
     }
 
-    /// Says whether uploaded records may leave the disk. They may not at the start.
-    pub(crate) fn allow_eviction(&self, is_allowed: bool) {
-        let may_evict = &self.services.may_evict;
-        may_evict.store(is_allowed, std::sync::atomic::Ordering::Release);
-    }
-
     /// Applies retention to one partition.
     pub(crate) async fn clean_up(&self, partition: Arc<Partition>) {
+        self.evict(partition, 0).await;
+    }
+
+    /// The same, and the local retention up to `seen_end`. See [`Partition::clean_up`].
+    pub(crate) async fn evict(&self, partition: Arc<Partition>, seen_end: i64) {
         let cleaned = Arc::clone(&partition);
-        match self.services.pool.upkeep(move || cleaned.clean_up()).await {
+        match self
+            .services
+            .pool
+            .upkeep(move || cleaned.clean_up(seen_end))
+            .await
+        {
             Ok(Ok(Some(deletion))) => self.deletions.add(deletion),
             // The failure of the log directory was logged when it happened.
             Ok(Ok(None) | Err(LogError::Offline)) | Err(_) => {}

@@ -39,10 +39,6 @@ pub(super) async fn run(tier: &Tier) {
             let began = Instant::now();
             let looked = look(tier, claim, began).await;
             tier.note(Work::Access, &looked);
-            // A store that fails may be gone, and then the disks have the last copies.
-            tier.replicas.allow_eviction(
-                looked.is_ok() && tier.bucket.is_some() && claim.phase() == Phase::Owner,
-            );
             // Only a store that fails is asked again soon.
             let is_settled = looked.map_or_else(|it| !it.stops_all(), |()| true);
             last = (is_settled && claim.phase() != Phase::Claiming).then_some((state, began));

@@ -5,6 +5,7 @@
 //!
 //! On every broker:
 //! - [`upload`]: copies the records of the led partitions, and measures the age of the backup
+//! - [`audit`]: finds lost objects; [`eviction`]: deletes local segments whose objects exist
 //! - [`expiry`]: retention over both tiers
 //! - [`reads`], [`search`]: fetches and searches by time below the local start
 //! - [`catch_up`]: a leader gets back the records that its log lacks, as after a restore
@@ -19,8 +20,10 @@
 //! - [`start`]: the part of a broker's start that waits for a restore
 
 mod access;
+mod audit;
 mod catch_up;
 mod control;
+mod eviction;
 mod expiry;
 mod led;
 mod problems;
@@ -74,6 +77,8 @@ pub(crate) struct Tier {
     /// The claim that was last seen to own the prefix, and when that look began.
     owned: Mutex<Option<(Uuid, Instant)>>,
     problems: Problems,
+    /// The partitions with lost objects.
+    losses: Mutex<audit::Losses>,
     freshness: Mutex<Freshness>,
     counters: Counters,
     /// Asks for a look at the held partitions before the next tick.
@@ -109,6 +114,7 @@ impl Tier {
             bucket,
             owned: Mutex::default(),
             problems: Problems::default(),
+            losses: Mutex::default(),
             freshness: Mutex::default(),
             has_held: Notify::new(),
             searches,
@@ -144,6 +150,8 @@ impl Tier {
             catch_up::run(self),
             upload::run(self),
             expiry::run(self),
+            audit::run(self),
+            eviction::run(self),
         );
     }
 

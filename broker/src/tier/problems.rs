@@ -106,6 +106,8 @@ pub(super) enum Work {
     Uploads,
     Tails,
     Reads,
+    Audit,
+    Eviction,
     Expiry,
     Sweep,
 }
@@ -119,6 +121,8 @@ impl Work {
             Self::Uploads => "Segments are not uploaded",
             Self::Tails => "The newest records are not backed up",
             Self::Reads => "Tiered records cannot be read",
+            Self::Audit => "The backup may be incomplete",
+            Self::Eviction => "Uploaded segments stay on the disk",
             Self::Expiry => "Tiered records do not expire",
             Self::Sweep => "Unused objects are not deleted",
         }

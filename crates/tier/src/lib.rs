@@ -9,10 +9,12 @@
 //! - [`bucket`]: reads and writes whole objects, and finds the object with an offset
 //! - [`owners`]: which cluster may write
 //! - [`sweep`]: deletes the objects that no checkpoint needs
+//! - [`audit`]: compares listings with the objects that the metadata names
 //! - [`verify`]: checks that a checkpoint can be restored
 //!
 //! **Invariant:** no object is overwritten. Each name is new, or is written create-only.
 
+pub mod audit;
 pub mod bucket;
 #[cfg(feature = "cloud")]
 pub mod cloud;

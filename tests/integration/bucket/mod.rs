@@ -7,6 +7,7 @@
 //! - [`tool`](mod@tool): `odradek backup`
 
 mod deletion;
+mod losses;
 mod owners;
 mod restore;
 mod tiering;

@@ -124,6 +124,13 @@ async fn everywhere(
     log_start: i64,
     deadline: Instant,
 ) -> Result<i64, ErrorCode> {
+    // In a tiered partition, every replica takes the start from the metadata.
+    if partition
+        .pointer()
+        .is_some_and(|it| it.rules_log_start() && log_start <= it.start)
+    {
+        return Ok(log_start);
+    }
     let news = Arc::new(Interest::default());
     let _watching = Watching {
         partition,

@@ -134,8 +134,6 @@ pub(crate) struct PartitionServices {
     pub(crate) file_errors: Arc<LogLimiter>,
     /// Tiered records in memory.
     pub(crate) cold: Arc<ColdCache>,
-    /// False while the bucket may lack the objects that the pointers name.
-    pub(crate) may_evict: Arc<AtomicBool>,
 }
 
 impl PartitionServices {

@@ -1,12 +1,16 @@
 //! A partition and its records in the bucket: the pointer, and reads of the history.
 //!
-//! Replication knows only the local start. The leader evicts segments, and the followers follow.
+//! Replication knows only the local start. Each replica evicts its own segments.
 
-use std::sync::{Arc, atomic::Ordering};
+use std::sync::Arc;
 
 use odradek_metadata::tier_records::Pointer;
-use odradek_replication::{bucket::InBucket, state::permits::Eviction};
-use odradek_storage::{history::LocalStart, read::ReadRequest};
+use odradek_protocol::Offset;
+use odradek_replication::{
+    bucket::InBucket,
+    state::permits::{Eviction, RetentionPermit},
+};
+use odradek_storage::{config::LogConfig, error::IoError, history::LocalStart, read::ReadRequest};
 
 use super::Partition;
 use crate::replica::cold_cache::Cold;
@@ -72,14 +76,23 @@ impl Partition {
         self.state(|it| it.leading().is_some_and(|it| it.in_sync_have(end)))
     }
 
-    /// The uploaded segments that this broker wants to delete now.
-    pub(super) fn eviction(&self) -> Eviction {
-        if !self.services.may_evict.load(Ordering::Acquire) {
-            Eviction::Paused
-        } else if self.services.space.is_low() {
-            Eviction::All
-        } else {
-            Eviction::ByRetention
-        }
+    /// The end of the segments that this replica would evict, if it saw their objects. Blocks.
+    pub(crate) fn evictable_end(&self) -> Result<i64, IoError> {
+        let (limits, below) = self.permit_retention(&self.config(), i64::MAX).expired();
+        self.view
+            .expired_end(limits, Offset(below), self.services.clock.now_for_expiry())
+    }
+
+    pub(super) fn permit_retention(&self, config: &LogConfig, seen_end: i64) -> RetentionPermit {
+        let is_disk_full = self.services.space.is_low();
+        self.state(|it| {
+            it.permit_retention(
+                config,
+                Eviction {
+                    seen_end,
+                    is_disk_full,
+                },
+            )
+        })
     }
 }

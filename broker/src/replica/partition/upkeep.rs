@@ -131,7 +131,8 @@ impl Partition {
     }
 
     /// Deletes segments whose retention is over, and forgets inactive producers.
-    pub(crate) fn clean_up(&self) -> Result<Option<PendingDeletion>, LogError> {
+    /// Uploaded segments go only below `seen_end`, up to which their objects were just seen.
+    pub(crate) fn clean_up(&self, seen_end: i64) -> Result<Option<PendingDeletion>, LogError> {
         let expiry_ms = self.services.clock.now_for_expiry();
         let start = self.local_start();
         let deletion = {
@@ -144,8 +145,7 @@ impl Partition {
             // This call frees the memory of ended transactions. A leader makes the call during
             // fetches, but a follower may get no fetches.
             self.view.first_unstable_offset(self.high_watermark());
-            let eviction = self.eviction();
-            let permit = self.state(|it| it.permit_retention(log.config(), eviction));
+            let permit = self.permit_retention(log.config(), seen_end);
             let deletion = log.delete_segments(&permit, &self.services.clock)?;
             self.assert_offsets_in_order();
             deletion

@@ -31,17 +31,20 @@ const READ_BYTES: usize = 1 << 20;
 
 /// Uploads the records that are due, or their first part.
 pub(super) async fn upload(tier: &Tier, led: &Led, due: Due) -> Result<(), TierError> {
-    let (bucket, pointer, view) = (tier.bucket()?, &*led.pointer, led.partition.view());
-    let previous = match due.is_rewrite {
-        true => None,
-        // The local log can replace a lost copy, but not a lost history.
-        false if pointer.rules_log_start() => Some(bucket.manifest(pointer).await?),
-        false => tier.unless_lost(|| bucket.manifest(pointer)).await?,
+    let (pointer, view) = (&*led.pointer, led.partition.view());
+    let previous = if due.is_rewrite {
+        None
+    } else {
+        kept_objects(tier, led).await?
     };
     let is_new = previous.is_none();
     // A tiered log is no longer compacted, and has no other source than this one.
     let copied_from = (is_new || pointer.rules_log_start()).then(|| view.purge_point());
-    let from = if is_new { pointer.start } else { pointer.end };
+    let from = if is_new {
+        pointer.start
+    } else {
+        led.lost_from.unwrap_or(pointer.end)
+    };
     let mut manifest = previous.map_or_else(Manifest::default, Arc::unwrap_or_clone);
     manifest.trim(pointer.start);
     if let Some(PurgePoint { offset, id }) = copied_from {
@@ -49,6 +52,10 @@ pub(super) async fn upload(tier: &Tier, led: &Led, due: Due) -> Result<(), TierE
     }
     let (mut next, mut bytes, mut last) = (from.max(view.local_start().0), 0, None);
     if from < next && pointer.rules_log_start() {
+        if from < pointer.end {
+            // The new manifest would lack objects that have the only copy.
+            return Err(TierError::Outdated);
+        }
         let partition = led.partition.identity();
         tracing::warn!(%partition, from, to = next, "records were removed before their upload");
     }
@@ -59,7 +66,7 @@ pub(super) async fn upload(tier: &Tier, led: &Led, due: Due) -> Result<(), TierE
     let replaces_copy = is_compacted && due.is_rewrite && 0 < pointer.backup_end();
     let check_source = || check_sound(led, if replaces_copy { cleanable_end() } else { 0 });
     check_source()?;
-    while next < end() && (is_new || bytes < OBJECT_BYTES_MAX) {
+    while next < end() && (is_new || next < pointer.end || bytes < OBJECT_BYTES_MAX) {
         let Some(entry) = write_object(tier, led, next..end(), copied_from).await? else {
             break;
         };
@@ -90,6 +97,26 @@ pub(super) async fn upload(tier: &Tier, led: &Led, due: Due) -> Result<(), TierE
         ..led.change(UPLOAD, next)
     };
     tier.commit_changes(&[change]).await
+}
+
+/// The objects that an upload continues; `None` if it must replace all.
+async fn kept_objects(tier: &Tier, led: &Led) -> Result<Option<Arc<Manifest>>, TierError> {
+    let (bucket, pointer) = (tier.bucket()?, &*led.pointer);
+    if let Some(from) = led.lost_from.filter(|it| *it < pointer.end) {
+        let mut objects = bucket.named(pointer).await?.objects;
+        objects.retain(|it| it.end <= from);
+        let manifest = Arc::unwrap_or_clone(bucket.manifest(pointer).await?);
+        return Ok(Some(Arc::new(Manifest {
+            pages: Vec::new(),
+            objects,
+            ..manifest
+        })));
+    }
+    // The local log can replace a lost copy, but not a lost history.
+    if pointer.rules_log_start() {
+        return Ok(Some(bucket.manifest(pointer).await?));
+    }
+    tier.unless_lost(|| bucket.manifest(pointer)).await
 }
 
 /// Fails if the log is damaged below `end`. A copy ends at the damage, so it would lack each key

@@ -101,7 +101,7 @@ pub(super) fn may_upload(led: &Led) -> bool {
     };
     let has_news = led.pointer.end < led.partition.high_watermark();
     let is_whole = !led.is_held && led.partition.missing_start().is_none();
-    is_wanted && is_whole && (has_news || is_compacted_since(led))
+    is_wanted && is_whole && (has_news || led.lost_from.is_some() || is_compacted_since(led))
 }
 
 /// Whether compaction has removed records that the copy has.
@@ -124,6 +124,9 @@ pub(super) fn upload(tier: &Tier, led: &Led, copy_age: Duration) -> Result<Optio
         return Ok(None);
     }
     let due = |end, is_rewrite| Ok(Some(Due { end, is_rewrite }));
+    if let Some(from) = led.lost_from.filter(|it| *it < stable) {
+        return due(stable, from <= pointer.start || is_copy && from < purged_to);
+    }
     let is_large = 2 * view.size_bytes() + REWRITE_SLACK_BYTES < pointer.bytes as u64;
     let is_old = fold_after.saturating_mul(REWRITE_AFTER_FOLDS) <= copy_age;
     if is_copy

@@ -160,9 +160,6 @@ impl Queue {
             {
                 running.push(async move {
                     let uploaded = objects::upload(tier, &led, due).await;
-                    if uploaded.is_ok() && led.pointer.is_tiered {
-                        tier.replicas.clean_up(Arc::clone(&led.partition)).await;
-                    }
                     self.end(tier, &led, due, uploaded);
                 });
             }

@@ -175,7 +175,11 @@ impl ReplicaState {
             }
         }
         self.commit();
-        self.permit_log_start(told.log_start)
+        let pointer = self.in_bucket.pointer.as_ref();
+        let deleted = pointer
+            .filter(|it| it.rules_log_start())
+            .map_or(i64::MAX, |it| it.start);
+        self.permit_log_start(told.log_start.min(deleted))
     }
 
     fn demand(&mut self, data: &PartitionData, log: &impl LogFacts) -> Result<Demand, Unusable> {

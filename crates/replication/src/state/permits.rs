@@ -10,9 +10,9 @@
 //!
 //! **Invariants:**
 //! - A log start never passes the high watermark.
-//! - Only the leader applies retention. A follower's own clock and configuration delete no record.
-//! - While the pointer rules the log start, a segment goes only below the *committed* tiered end,
-//!   or below the committed start.
+//! - Only the leader applies retention. A follower's own clock and configuration expire no record.
+//! - While the pointer rules the log start, a segment goes only below the committed start, or if
+//!   this broker has just seen its committed objects. A leader's local start proves neither.
 
 use std::ops::Range;
 
@@ -104,15 +104,14 @@ impl RetentionPermit {
     }
 }
 
-/// The uploaded segments that a broker wants to delete from its disk.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Eviction {
-    /// None: the bucket may lack the objects that the pointers name.
-    Paused,
-    /// The segments beyond the local retention.
-    ByRetention,
-    /// All: the disk is nearly full.
-    All,
+/// The evidence with which a broker may delete uploaded segments from its disk. By default there
+/// is none.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Eviction {
+    /// The broker has just seen the objects from its local start up to this offset.
+    pub seen_end: i64,
+    /// Then the local retention does not count.
+    pub is_disk_full: bool,
 }
 
 /// Allows a leader to give up damaged records that no other replica has.
@@ -160,21 +159,24 @@ impl ReplicaState {
         let (limits, below) = match pointer.filter(|it| it.rules_log_start()) {
             Some(pointer) => {
                 let evicts = pointer.is_tiered && tiering.is_enabled && !tiering.is_copy_disabled;
-                let limits = match eviction {
-                    Eviction::All if evicts => Retention {
+                let limits = match (evicts, eviction.is_disk_full) {
+                    (true, true) => Retention {
                         ms: None,
                         bytes: Some(0),
                     },
-                    Eviction::ByRetention if evicts && leads => tiering.local_retention,
-                    _ => Retention::default(),
+                    (true, false) => tiering.local_retention,
+                    (false, _) => Retention::default(),
                 };
-                (limits, pointer.tiered_end.min(committed))
+                let uploaded = pointer.tiered_end.min(eviction.seen_end);
+                (limits, uploaded.min(committed))
             }
             None if leads => (config.retention(), committed),
             None => (Retention::default(), 0),
         };
         // The last leader may have committed a start that it did not pass on.
-        let start = pointer.filter(|_| leads).map_or(0, |it| it.start);
+        let start = pointer
+            .filter(|it| leads || it.rules_log_start())
+            .map_or(0, |it| it.start);
         RetentionPermit {
             log_start: self.permit_log_start(start),
             limits,

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use odradek_metadata::tier_records::Pointer;
 use odradek_protocol::{ErrorCode, messages::fetch::PartitionData};
 use odradek_storage::{
-    leader_epoch::EpochEnd, producer_state::ProducerSummary, purge_point::PurgePoint,
+    config::LogConfig, leader_epoch::EpochEnd, producer_state::ProducerSummary,
+    purge_point::PurgePoint,
 };
 
 use super::{
-    follow::{Demand, Unusable},
-    permits::Cut,
+    follow::{Demand, LeaderOffsets, Unusable},
+    permits::{Cut, Eviction},
     *,
 };
 use crate::{
@@ -240,5 +241,36 @@ fn a_deposed_leader_yields_to_a_process_that_was_in_sync_but_not_to_a_restarted_
                 .is_ok(),
             yields
         );
+    }
+}
+
+#[test]
+fn a_tiered_follower_evicts_only_what_it_has_seen_in_the_bucket() {
+    let mut assignment = led_by(2);
+    let pointer = Pointer {
+        is_tiered: true,
+        start: 10,
+        tiered_end: 90,
+        end: 90,
+        ..Pointer::default()
+    };
+    assignment.in_bucket.pointer = Some(Arc::new(pointer));
+    let mut state = replica(&assignment);
+    let told = LeaderOffsets {
+        high_watermark: 100,
+        log_start: 90,
+    };
+    assert_eq!(state.copied(EPOCH, told, 120).offset(), 10);
+    let mut config = LogConfig::default();
+    config.tiering.is_enabled = true;
+    for (seen_end, end) in [(0, 0), (50, 50), (120, 90)] {
+        let permit = state.permit_retention(
+            &config,
+            Eviction {
+                seen_end,
+                is_disk_full: true,
+            },
+        );
+        assert_eq!((permit.log_start().offset(), permit.expired().1), (10, end));
     }
 }

@@ -1,0 +1,115 @@
+//! Deletes uploaded segments from the disk, on leaders and followers alike.
+//!
+//! **Invariant:** a replica evicts by its own local retention, and only after this broker has just
+//! read from each object that replaces the segments, and from the manifest that lists them.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use futures_util::{StreamExt, stream};
+use odradek_metadata::tier_records::Pointer;
+use odradek_tier::{bucket::folder_of, names::Kind, store::StoreError};
+use tokio::time::{Instant, sleep};
+
+use super::{
+    Tier,
+    problems::{TierError, Work},
+};
+use crate::replica::Partition;
+
+/// The most partitions that evict at the same time.
+const EVICTIONS_MAX: usize = 4;
+
+/// A partition waits this many ticks after a failure.
+const TICKS_AFTER_FAILURE: u32 = 5;
+
+pub(super) async fn run(tier: &Tier) {
+    let mut failed = BTreeMap::<_, (Instant, TierError)>::new();
+    loop {
+        sleep(tier.tick()).await;
+        failed.retain(|_, (at, _)| at.elapsed() < TICKS_AFTER_FAILURE * tier.tick());
+        let mut due = find_due(tier).await;
+        due.retain(|(_, pointer, _)| !failed.contains_key(&folder_of(pointer)));
+        let evictions: Vec<_> = due
+            .into_iter()
+            .map(|(partition, pointer, end)| async move {
+                let mut seen_end = partition.local_start().0.max(pointer.start);
+                let seen = see(tier, &pointer, &mut seen_end, end).await;
+                tier.replicas.evict(partition, seen_end).await;
+                (folder_of(&pointer), seen)
+            })
+            .collect();
+        let mut results = stream::iter(evictions).buffered(EVICTIONS_MAX);
+        while let Some((folder, seen)) = results.next().await {
+            if matches!(&seen, Err(TierError::Store(it)) if it.is_loss()) {
+                tier.losses.lock().entry(folder).or_default();
+            }
+            failed.extend(seen.err().map(|it| (folder, (Instant::now(), it))));
+        }
+        let first = failed.values().next();
+        tier.note(
+            Work::Eviction,
+            &first.map_or(Ok(()), |it| Err(it.1.clone())),
+        );
+    }
+}
+
+/// The replicas with segments to delete, and the end of those that need evidence.
+async fn find_due(tier: &Tier) -> Vec<(Arc<Partition>, Arc<Pointer>, i64)> {
+    let online = tier.replicas.online().into_iter();
+    let mut tiered: Vec<_> = online.filter_map(|it| Some((it.pointer()?, it))).collect();
+    tiered.retain(|(pointer, it)| {
+        pointer.rules_log_start() && it.local_start().0 < pointer.start.max(pointer.tiered_end)
+    });
+    if tiered.is_empty() {
+        return Vec::new();
+    }
+    let find = move || {
+        let each = tiered.into_iter().filter_map(|(pointer, partition)| {
+            // The regular check of retention reports a log that cannot be read.
+            let end = partition
+                .evictable_end()
+                .unwrap_or(0)
+                .min(pointer.tiered_end);
+            let deleted = pointer.start.min(partition.high_watermark());
+            (partition.local_start().0 < end.max(deleted)).then_some((partition, pointer, end))
+        });
+        each.collect()
+    };
+    tier.disk.upkeep(find).await.unwrap_or_default()
+}
+
+/// Moves `seen_end` over the objects that exist, until it reaches `end`.
+async fn see(
+    tier: &Tier,
+    pointer: &Pointer,
+    seen_end: &mut i64,
+    end: i64,
+) -> Result<(), TierError> {
+    // Another owner may delete the objects.
+    let is_owner = tier
+        .metadata
+        .image()
+        .tier
+        .bucket()
+        .is_some_and(|it| tier.may_write(it));
+    let Some(manifest) = pointer
+        .manifest
+        .as_ref()
+        .filter(|_| is_owner && *seen_end < end)
+    else {
+        return Ok(());
+    };
+    let (bucket, folder) = (tier.bucket()?, folder_of(pointer));
+    let key = folder.key(manifest, Kind::Manifest);
+    bucket.store().read(&key, Some(0..1)).await?;
+    while *seen_end < end {
+        let object = bucket.find(pointer, *seen_end, i64::MIN).await?;
+        let object = object
+            .filter(|it| it.start <= *seen_end)
+            .ok_or_else(|| StoreError::Damaged(key.clone()))?;
+        // The state has a checksum, and is at the end of the object.
+        bucket.state(folder, &object).await?;
+        *seen_end = object.end;
+    }
+    Ok(())
+}
