@@ -204,3 +204,13 @@ async fn the_status_shows_until_when_a_topic_that_was_tiered_needs_the_bucket() 
     broker.start_again();
     tier_when(&broker, "no bucket", serde_json::Value::is_null);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_expired_owner_object_is_written_again() {
+    let bucket = Bucket::new();
+    let broker = original(&bucket).await;
+    std::fs::remove_dir_all(bucket.path().join("owners")).unwrap();
+    append(&broker, "t", 10..12);
+    wait_until_tiered(&broker, "t", 12);
+    assert_eq!(read_to_end(&broker, "t", 0, &[]), numbers(0..12));
+}

@@ -18,7 +18,7 @@ use odradek_tier::{
         seal,
     },
     names::CheckpointName,
-    owners::Standing,
+    owners::{self, Standing},
     store::StoreError,
 };
 use tokio::time::Instant;
@@ -68,14 +68,43 @@ impl Checkpoints {
             match standing(tier, claim).await? {
                 Standing::Owner => {}
                 Standing::Superseded(_) => return fence(tier, claim, Phase::Superseded).await,
-                // The look at the owners reports this.
-                Standing::Stranger => return Ok(()),
+                Standing::Stranger => return renew_owner(tier, image, claim).await,
             }
         }
         write(tier, image, claim).await?;
         self.last = Some((now, now + config.interval));
         Ok(())
     }
+}
+
+/// Writes an expired owner object again, if the prefix has no owner and its newest checkpoint is
+/// ours. The look at the owners reports any other prefix.
+async fn renew_owner(
+    tier: &Tier,
+    image: &MetadataImage,
+    claim: &BucketRecord,
+) -> Result<(), TierError> {
+    let bucket = tier.bucket()?;
+    let newest = bucket.checkpoints().await?.pop().map(|it| it.0);
+    let Some(name) =
+        newest.filter(|it| it.generation == claim.generation && claim.checkpoint <= it.sequence)
+    else {
+        return Ok(());
+    };
+    let (_, written) = bucket.checkpoint(name).await?;
+    let owner = owners::newest(&**bucket.store()).await?;
+    if written
+        .tier
+        .bucket()
+        .is_some_and(|it| it.claim == claim.claim)
+        && owner.is_none_or(|it| it.0 < claim.generation)
+    {
+        super::claim::create(tier, image, claim, claim.generation).await?;
+        tracing::warn!(
+            "the bucket had lost this cluster's object in owners/: check its lifecycle rules"
+        );
+    }
+    Ok(())
 }
 
 async fn write(tier: &Tier, image: &MetadataImage, claim: &BucketRecord) -> Result<(), TierError> {
