@@ -143,6 +143,8 @@ impl Site<'_> {
     fn restore_with(&self, id: &str, is_rehearsal: bool) -> anyhow::Result<Cluster> {
         let cluster = self.start_with(&[
             &format!("tier.restore.cluster.id={id}"),
+            // The wait for the old owner is no part of a measurement.
+            "tier.restore.force=true",
             &format!("tier.restore.rehearsal={is_rehearsal}"),
         ])?;
         for status in statuses(&cluster)? {

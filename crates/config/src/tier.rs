@@ -42,6 +42,8 @@ pub struct RestoreConfig {
     pub cluster_id: String,
     /// `tier.restore.rehearsal`.
     pub is_rehearsal: bool,
+    /// `tier.restore.force`.
+    pub is_forced: bool,
     /// `tier.restore.checkpoint`.
     pub checkpoint: Option<i64>,
     /// `tier.restore.brokers`.
@@ -62,6 +64,7 @@ impl TierConfig {
         let restore = settings.text(CLUSTER_ID).map(|cluster_id| RestoreConfig {
             cluster_id: cluster_id.trim().to_owned(),
             is_rehearsal: settings.boolean(REHEARSAL),
+            is_forced: settings.boolean("tier.restore.force"),
             checkpoint: settings.optional_number(CHECKPOINT),
             brokers: settings.optional_number("tier.restore.brokers"),
         });

@@ -3,6 +3,8 @@
 //! A cluster creates the owner object with the next number, create-only. That number is its
 //! *generation*. The cluster with the highest generation owns the prefix.
 
+use std::time::Duration;
+
 use futures_util::future::join_all;
 use odradek_protocol::message;
 use uuid::Uuid;
@@ -80,6 +82,19 @@ pub async fn standing(
         Ok(_) | Err(StoreError::Missing(_)) => Ok(Standing::Stranger),
         Err(error) => Err(error),
     }
+}
+
+/// How long a prefix must be without a new checkpoint before its owner counts as stopped.
+/// `written_ms` has the times of its checkpoints, oldest first. An idle owner writes every three
+/// intervals, and its interval may be longer than ours.
+pub fn silence_needed(written_ms: &[i64], own_interval: Duration) -> Duration {
+    let gaps = written_ms
+        .windows(2)
+        .rev()
+        .take(10)
+        .map(|it| it[1].abs_diff(it[0]));
+    let shortest = Duration::from_millis(gaps.min().unwrap_or(0));
+    (6 * own_interval).max(shortest.saturating_mul(7) / 2)
 }
 
 /// Creates the owner object of `generation`. Returns whether that object is ours.
@@ -177,6 +192,14 @@ mod tests {
         fn delete<'a>(&'a self, key: &'a str) -> Call<'a, ()> {
             self.0.delete(key)
         }
+    }
+
+    #[test]
+    fn the_needed_silence_covers_the_longer_interval_but_no_outage() {
+        let seconds = |times: &[i64]| silence_needed(times, Duration::from_secs(10)).as_secs();
+        assert_eq!(seconds(&[]), 60);
+        assert_eq!(seconds(&[0, 10_000, 9_000_000]), 60);
+        assert_eq!(seconds(&[0, 100_000, 200_000]), 350);
     }
 
     #[tokio::test]

@@ -63,7 +63,10 @@ async fn a_rehearsal_reads_everything_and_changes_nothing() {
 async fn a_forgotten_cluster_deletes_nothing_of_its_successor() {
     let bucket = Bucket::new();
     let mut forgotten = original(&bucket).await;
-    let successor = bucket.restoring(&cluster_id(&forgotten)).start();
+    let successor = bucket
+        .restoring(&cluster_id(&forgotten))
+        .set("tier.restore.force", "true")
+        .start();
     forgotten.expect_error("another cluster writes to the bucket");
     delete_topic(&forgotten, "t").await;
     assert!(problem(&forgotten, "Superseded").contains(&cluster_id(&successor)));
@@ -213,4 +216,20 @@ async fn an_expired_owner_object_is_written_again() {
     append(&broker, "t", 10..12);
     wait_until_tiered(&broker, "t", 12);
     assert_eq!(read_to_end(&broker, "t", 0, &[]), numbers(0..12));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_waits_until_the_original_has_stopped() {
+    let bucket = Bucket::new();
+    let mut original = original(&bucket).await;
+    let setup = bucket
+        .restoring(&cluster_id(&original))
+        .set("tier.backup.interval.ms", "1000");
+    let mut restored = setup.launch_on(|_| {});
+    restored.wait_for_line("OwnerActive");
+    append(&original, "t", 10..12);
+    wait_for_backup(&original);
+    original.kill();
+    restored.wait_until_ready();
+    assert_eq!(read_to_end(&restored, "t", 0, &[]), numbers(0..12));
 }

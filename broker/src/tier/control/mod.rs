@@ -24,7 +24,7 @@ use odradek_metadata::{
 use odradek_tier::owners::{self, Standing};
 use tokio::time::sleep;
 
-use self::checkpoints::Checkpoints;
+use self::{checkpoints::Checkpoints, restore::Silence};
 use super::{
     Tier,
     problems::{TierError, Work},
@@ -38,11 +38,11 @@ pub(super) async fn run(tier: &Tier) {
         return;
     }
     let stepping = async {
-        let mut checkpoints = Checkpoints::default();
+        let (mut checkpoints, mut silence) = (Checkpoints::default(), Silence::default());
         loop {
             let mut stepped = Ok(());
             if tier.metadata.is_active_controller() {
-                stepped = step(tier, &mut checkpoints).await;
+                stepped = step(tier, &mut checkpoints, &mut silence).await;
             }
             tier.note(Work::Control, &stepped);
             let phase = tier.metadata.image().tier.phase();
@@ -60,7 +60,11 @@ pub(super) async fn run(tier: &Tier) {
     tokio::join!(biased; stepping, sweeps::run(tier));
 }
 
-async fn step(tier: &Tier, checkpoints: &mut Checkpoints) -> Result<(), TierError> {
+async fn step(
+    tier: &Tier,
+    checkpoints: &mut Checkpoints,
+    silence: &mut Silence,
+) -> Result<(), TierError> {
     let image = tier.metadata.image();
     if image.metadata_version() < TIERING {
         let message = format!(
@@ -84,7 +88,9 @@ async fn step(tier: &Tier, checkpoints: &mut Checkpoints) -> Result<(), TierErro
             .map(drop);
     }
     match claim.phase() {
-        Phase::Claiming if tier.wants_restore() => restore::begin(tier, &image, claim).await,
+        Phase::Claiming if tier.wants_restore() => {
+            restore::begin(tier, &image, claim, silence).await
+        }
         Phase::Claiming => claim::take_empty(tier, &image, claim).await,
         Phase::Restoring => restore::finish(tier, claim).await,
         Phase::Owner => checkpoints.write_if_due(tier, &image, claim).await,

@@ -4,7 +4,7 @@
 //! the checkpoint afterwards. So the old cluster either sees the new owner, or has swept only for
 //! that checkpoint or an older one.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use odradek_config::tier::RestoreConfig;
 use odradek_metadata::{
@@ -16,7 +16,7 @@ use odradek_metadata::{
     tier_records::{BucketRecord, Restore},
 };
 use odradek_tier::{names::CheckpointName, owners, store::StoreError};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::{claim, commit};
 use crate::{
@@ -24,11 +24,47 @@ use crate::{
     tier::{Tier, access::REREAD_PAUSE, problems::TierError},
 };
 
+/// The clocks of this broker and of the store may differ by this much. S3 allows no more.
+const SKEW_MS_MAX: i64 = 15 * 60 * 1000;
+
+/// The newest checkpoint of the prefix, and when this controller first saw it.
+#[derive(Debug, Default)]
+pub(super) struct Silence(Option<(CheckpointName, Instant)>);
+
+impl Silence {
+    /// Fails while the owner of the prefix may still run.
+    async fn check(&mut self, tier: &Tier) -> Result<(), TierError> {
+        let checkpoints = tier.bucket()?.checkpoints().await?;
+        let (name, newest) = checkpoints.last().ok_or(TierError::Outdated)?;
+        self.0.take_if(|(known, _)| known != name);
+        let watched = self
+            .0
+            .get_or_insert_with(|| (*name, Instant::now()))
+            .1
+            .elapsed();
+        let age_ms =
+            u64::try_from(tier.clock.now_ms() - newest.modified_ms - SKEW_MS_MAX).unwrap_or(0);
+        let times: Vec<_> = checkpoints.iter().map(|it| it.1.modified_ms).collect();
+        let needed = owners::silence_needed(&times, tier.config.tier.interval);
+        if needed <= watched.max(Duration::from_millis(age_ms)) {
+            return Ok(());
+        }
+        let message = format!(
+            "the restore waits until the original cluster has written nothing for {} s. Stop that \
+             cluster. For a test beside it, set tier.restore.rehearsal=true. tier.restore.force=true \
+             ends its backup at once",
+            needed.as_secs().max(1)
+        );
+        Err(TierError::Refused("OwnerActive", message))
+    }
+}
+
 /// Chooses the checkpoint, and takes the prefix over unless this is a rehearsal.
 pub(super) async fn begin(
     tier: &Tier,
     image: &MetadataImage,
     claim: &BucketRecord,
+    silence: &mut Silence,
 ) -> Result<(), TierError> {
     let wanted = tier
         .config
@@ -52,6 +88,9 @@ pub(super) async fn begin(
         generation = match owners::newest(&**tier.bucket()?.store()).await? {
             Some((newest, owner)) if owner.claim == claim.claim => newest,
             newest => {
+                if !wanted.is_forced {
+                    silence.check(tier).await?;
+                }
                 let highest = newest.map_or(0, |(newest, _)| newest).max(generation);
                 claim::create(tier, image, claim, highest + 1).await?
             }

@@ -121,6 +121,13 @@ pub(super) const KEYS: &[Key] = &[
         "Odradek only: the restored cluster only reads the bucket, so the original goes on.",
     ),
     key(
+        "tier.restore.force",
+        Kind::Boolean,
+        Some("false"),
+        "Odradek only: a restore takes the prefix over at once, even if the original cluster \
+         still writes there. That cluster loses its backup, and can lose its tiered records.",
+    ),
+    key(
         "tier.restore.checkpoint",
         Kind::Long(1, i64::MAX),
         None,
