@@ -11,7 +11,7 @@ use odradek_metadata::{
     MetadataImage, Phase,
     decide::tier::{
         claim::Step,
-        restore::{Backup, notes},
+        restore::{Backup, keeps_old_default, notes},
     },
     tier_records::{BucketRecord, Restore},
 };
@@ -51,8 +51,8 @@ impl Silence {
         }
         let message = format!(
             "the restore waits until the original cluster has written nothing for {} s. Stop that \
-             cluster. For a test beside it, set tier.restore.rehearsal=true. tier.restore.force=true \
-             ends its backup at once",
+             cluster. For a test beside it, set tier.restore.rehearsal=true. \
+             tier.restore.force=true ends its backup at once",
             needed.as_secs().max(1)
         );
         Err(TierError::Refused("OwnerActive", message))
@@ -169,7 +169,9 @@ pub(super) async fn finish(tier: &Tier, claim: &BucketRecord) -> Result<(), Tier
         .await?;
     let new_defaults = tier.config.overlaid(&image.configs).topic_defaults;
     let old_defaults = checkpoint.defaults.into_iter().map(|it| (it.key, it.value));
-    let old_defaults = old_defaults.filter(|(key, old)| new_defaults.get(key) != Some(old));
+    let old_defaults = old_defaults.filter(|(key, old)| {
+        keeps_old_default(key, old, new_defaults.get(key).unwrap_or_default())
+    });
     let backup = Arc::new(Backup {
         old_defaults: old_defaults.collect(),
         is_complete: checkpoint.is_complete,

@@ -44,6 +44,17 @@ pub struct Backup {
     pub old_defaults: Vec<(String, String)>,
 }
 
+/// Whether restored topics keep the old default of `key`. It is only that of the old controller, so
+/// it may keep records that the `new` default would delete, and never the other way round.
+pub fn keeps_old_default(key: &str, old: &str, new: &str) -> bool {
+    let limit = |text: &str| text.parse::<u64>().unwrap_or(u64::MAX);
+    if key == "cleanup.policy" {
+        old != new
+    } else {
+        limit(new) < limit(old)
+    }
+}
+
 /// The records of a checkpoint. They lack the single brokers, whose settings may hold passwords.
 pub fn checkpoint_records(image: &MetadataImage) -> Vec<Record> {
     let mut records = image.to_records();

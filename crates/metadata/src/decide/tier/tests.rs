@@ -327,3 +327,18 @@ fn a_restore_keeps_ids_and_pointers_and_limits_old_positions() {
     };
     assert_eq!([limit(2), limit(3)], [Some(12), None]);
 }
+
+#[test]
+fn a_restore_takes_the_longer_of_two_default_retentions() {
+    for (old, new, keeps) in [
+        ("-1", "5", true),
+        ("10", "5", true),
+        ("5", "-1", false),
+        ("5", "5", false),
+    ] {
+        assert_eq!(
+            super::restore::keeps_old_default("retention.ms", old, new),
+            keeps
+        );
+    }
+}
