@@ -42,7 +42,7 @@ impl MetadataHandle {
 
     /// Adds sentences to the report of the restore, if this cluster has one. They are only advice,
     /// and the caller has logged them, so a failure is ignored.
-    pub(crate) async fn report_losses(&self, notes: Vec<String>) {
+    pub(crate) async fn report_losses(&self, notes: Vec<String>) -> Result<(), ChangeError> {
         let image = self.image();
         if let Some(bucket) = image.tier.bucket().filter(|it| it.restore.is_some()) {
             let claim = bucket.claim;
@@ -51,8 +51,9 @@ impl MetadataHandle {
                 notes,
                 ..Default::default()
             };
-            let _ = self.report_to_tier(request).await;
+            self.report_to_tier(request).await?;
         }
+        Ok(())
     }
 
     /// Commits the changes of a leader, if this broker is the active controller.

@@ -65,6 +65,7 @@ impl Bucket {
     pub(crate) fn new() -> Self {
         let folder = TempDir::new().unwrap();
         fs::write(folder.path().join("token"), TOKEN).unwrap();
+        fs::create_dir(folder.path().join("share")).unwrap();
         Self(folder)
     }
 

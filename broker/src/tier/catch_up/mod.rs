@@ -19,7 +19,7 @@ use odradek_tier::names::Folder;
 use parking_lot::Mutex;
 use tokio::{
     sync::Notify,
-    time::{MissedTickBehavior, interval},
+    time::{MissedTickBehavior, interval, sleep},
 };
 
 use self::refill::Refill;
@@ -109,8 +109,8 @@ impl Stages {
                 notes.append(&mut refill.notes);
                 self.end(tier, refill.led.folder(), &finished);
             }
-            if !notes.is_empty() {
-                tier.metadata.report_losses(notes).await;
+            while !notes.is_empty() && tier.metadata.report_losses(notes.clone()).await.is_err() {
+                sleep(tier.tick()).await;
             }
         }
     }

@@ -267,7 +267,7 @@ impl Refill {
 
     /// Fills the offsets up to `end`, whose records are lost. The markers of open transactions may
     /// be among them, so these transactions are aborted.
-    async fn fill(&mut self, tier: &Tier, end: i64, epoch: i32) -> Result<(), TierError> {
+    async fn fill(&self, tier: &Tier, end: i64, epoch: i32) -> Result<(), TierError> {
         let (from, view) = (self.log_end(), self.led.partition.view());
         if end <= from {
             return Ok(());
@@ -281,15 +281,15 @@ impl Refill {
         for start in (from + open.len() as i64..end).step_by(1 << 30) {
             batches.extend(empty_batch(start, end.min(start + (1 << 30)), epoch));
         }
-        self.append(tier, batches.freeze()).await?;
         let (partition, last) = (self.led.partition.identity(), end - 1);
         let note = format!(
             "The offsets {from} to {last} of {partition} are lost: their object is missing or \
              damaged."
         );
+        // The next attempt would not see a gap that is filled, so the report comes first.
+        tier.metadata.report_losses(vec![note.clone()]).await?;
         tracing::error!("{note}");
-        self.notes.push(note);
-        Ok(())
+        self.append(tier, batches.freeze()).await
     }
 
     /// Ends the transactions that no coordinator knows, and lets the replica lead.

@@ -95,6 +95,19 @@ impl CloudStore {
         Arc::clone(&client.store)
     }
 
+    /// A claim creates only the last part of a folder's path. More would hide a missing mount.
+    fn check_mounted(&self) -> Result<(), StoreError> {
+        match std::path::Path::new(&self.settings.bucket).parent() {
+            Some(parent) if self.settings.provider == Provider::Folder && !parent.is_dir() => {
+                Err(StoreError::Failed(format!(
+                    "{} is no directory: mount or create it",
+                    parent.display()
+                )))
+            }
+            _ => Ok(()),
+        }
+    }
+
     fn path(&self, key: &str) -> Path {
         self.prefix
             .parts()
@@ -120,6 +133,7 @@ impl fmt::Debug for CloudStore {
 impl Store for CloudStore {
     fn create<'a>(&'a self, key: &'a str, bytes: Bytes) -> Call<'a, ()> {
         Box::pin(async move {
+            self.check_mounted()?;
             let (client, path) = (self.client(), self.path(key));
             let created = client
                 .put_opts(&path, bytes.into(), PutMode::Create.into())

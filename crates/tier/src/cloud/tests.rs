@@ -106,3 +106,15 @@ async fn only_a_missing_key_is_a_loss_and_no_message_repeats_the_request() {
     let denied = StoreError::Denied("403 Forbidden: InvalidToken: No.".to_owned());
     assert_eq!(error_of("403 Forbidden", "InvalidToken").await, denied);
 }
+
+#[tokio::test]
+async fn a_share_that_is_not_mounted_gets_no_owner() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = open(&[(
+        URL,
+        &format!("file://{}/backups/kafka", folder.path().display()),
+    )]);
+    assert!(store.create("owners/1", Bytes::new()).await.is_err());
+    std::fs::create_dir(folder.path().join("backups")).unwrap();
+    store.create("owners/1", Bytes::new()).await.unwrap();
+}

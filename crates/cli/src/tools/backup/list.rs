@@ -7,6 +7,7 @@ use odradek_tier::{
     names::{self, CheckpointName, OWNERS},
     owners,
     store::{Listed, StoreError},
+    verify::late_partitions,
 };
 
 use super::{
@@ -29,6 +30,7 @@ struct Summary {
     topics: usize,
     partitions: usize,
     is_complete: bool,
+    is_late: bool,
 }
 
 pub(super) async fn run(bucket: &Bucket, limit: usize) -> Result<(), Failure> {
@@ -116,6 +118,7 @@ async fn summary(bucket: &Bucket, name: CheckpointName) -> Result<Summary, Store
         topics: image.topics.len(),
         partitions: image.topics.iter().map(|it| it.partitions.len()).sum(),
         is_complete: checkpoint.is_complete,
+        is_late: !late_partitions(&image).is_empty(),
     })
 }
 
@@ -134,10 +137,10 @@ fn checkpoint_table() -> Table {
 }
 
 fn row(name: CheckpointName, summary: &Summary) -> Vec<String> {
-    let content = if summary.is_complete {
-        "complete"
-    } else {
-        "tiered-only"
+    let content = match (summary.is_complete, summary.is_late) {
+        (true, false) => "complete",
+        (true, true) => "incomplete",
+        (false, _) => "tiered-only",
     };
     vec![
         name.sequence.to_string(),

@@ -12,7 +12,7 @@ use odradek_tier::{
     bucket::Bucket,
     names::{CheckpointName, OWNERS},
     store::StoreError,
-    verify::{Depth, Verified, verify_further},
+    verify::{Depth, Verified, late_partitions, verify_further},
 };
 
 use super::{
@@ -95,7 +95,11 @@ async fn check(
         output::line(TIERED_ONLY);
     }
     output::flush();
-    verify_further(bucket, &image, depth, sound).await
+    let mut verified = verify_further(bucket, &image, depth, sound).await?;
+    if checkpoint.is_complete {
+        verified.problems.extend(late_partitions(&image));
+    }
+    Ok(verified)
 }
 
 fn report(name: CheckpointName, depth: Depth, verified: &Verified) -> Result<(), Failure> {
