@@ -39,6 +39,12 @@ pub(super) async fn run(tier: &Tier) {
             let began = Instant::now();
             let looked = look(tier, claim, began).await;
             tier.note(Work::Access, &looked);
+            let error = tier
+                .bucket
+                .as_ref()
+                .and_then(|it| it.store().credentials_error());
+            let error = error.map(|it| TierError::Refused("BadCredentials", it));
+            tier.note(Work::Credentials, &error.map_or(Ok(()), Err));
             // Only a store that fails is asked again soon.
             let is_settled = looked.map_or_else(|it| !it.stops_all(), |()| true);
             last = (is_settled && claim.phase() != Phase::Claiming).then_some((state, began));

@@ -43,7 +43,10 @@ impl TierError {
     pub(super) const fn stops_all(&self) -> bool {
         matches!(
             self,
-            Self::NoUrl | Self::Store(StoreError::Denied(_) | StoreError::Failed(_))
+            Self::NoUrl
+                | Self::Store(
+                    StoreError::Denied(_) | StoreError::Unsupported(_) | StoreError::Failed(_)
+                )
         )
     }
 
@@ -54,6 +57,8 @@ impl TierError {
             Self::Store(StoreError::Failed(_) | StoreError::Exists(_)) => "Unreachable",
             Self::Store(StoreError::Missing(_) | StoreError::Damaged(_)) => "ObjectLost",
             Self::Store(StoreError::TooNew(_)) => "TooNew",
+            Self::Store(StoreError::Archived(_)) => "ObjectArchived",
+            Self::Store(StoreError::Unsupported(_)) => "NotSupported",
             Self::NoUrl => "NotConfigured",
             Self::Log(_) => "LogFailed",
             Self::Refused(reason, _) => reason,
@@ -110,6 +115,7 @@ pub(super) enum Work {
     Eviction,
     Expiry,
     Sweep,
+    Credentials,
 }
 
 impl Work {
@@ -124,6 +130,9 @@ impl Work {
             Self::Audit => "The backup may be incomplete",
             Self::Eviction => "Uploaded segments stay on the disk",
             Self::Expiry => "Tiered records do not expire",
+            Self::Credentials => {
+                "The broker keeps its old credentials, and its next start would fail"
+            }
             Self::Sweep => "Unused objects are not deleted",
         }
     }

@@ -115,6 +115,15 @@ pub async fn has_create_only(store: &dyn Store, unique: Uuid) -> Result<bool, St
     if results.contains(&Ok(false)) {
         return Ok(false);
     }
+    if results
+        .iter()
+        .any(|it| matches!(it, Err(StoreError::Unsupported(_))))
+    {
+        // A write without the condition shows whether the store lacks another feature.
+        let key = format!("{OWNERS}/{}", test_name(unique));
+        store.upload(key.clone()).finish().await?;
+        return store.delete(&key).await.map(|()| false);
+    }
     results
         .into_iter()
         .reduce(Result::or)

@@ -104,6 +104,45 @@ pub struct StoreSettings {
     pub ca_file: Option<PathBuf>,
     /// The way to log in.
     pub credentials: Credentials,
+    /// The keys that only S3 has.
+    pub s3: S3Settings,
+}
+
+/// The `tier.s3.*` keys.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct S3Settings {
+    /// `tier.s3.checksum.enable`.
+    pub has_checksums: bool,
+    /// `tier.s3.virtual.hosted.enable`.
+    pub is_virtual_hosted: bool,
+    /// `tier.s3.sse.kms.key.id`.
+    pub kms_key: Option<String>,
+    /// `tier.s3.sts.endpoint`.
+    pub sts_endpoint: Option<String>,
+}
+
+impl S3Settings {
+    fn read(key: Lookup<'_>) -> Result<Self, SettingError> {
+        const STS: &str = "tier.s3.sts.endpoint";
+        let is = |name, value| key(name).is_some_and(|it| it.eq_ignore_ascii_case(value));
+        let sts_endpoint = key(STS);
+        if sts_endpoint
+            .as_ref()
+            .is_some_and(|it| !is_endpoint(it) || !it.starts_with("https://"))
+        {
+            return Err(SettingError::new(
+                STS,
+                "this is not the URL of a server with TLS",
+                "write it as https://host",
+            ));
+        }
+        Ok(Self {
+            has_checksums: !is("tier.s3.checksum.enable", "false"),
+            is_virtual_hosted: is("tier.s3.virtual.hosted.enable", "true"),
+            kms_key: key("tier.s3.sse.kms.key.id"),
+            sts_endpoint,
+        })
+    }
 }
 
 /// A setting that cannot work.
@@ -162,6 +201,7 @@ impl StoreSettings {
                     _ => Err(error),
                 }
             })?,
+            s3: S3Settings::read(&key)?,
             region: key("tier.region").or_else(|| variable("AWS_REGION")),
             ca_file: key(CA_FILE).map(PathBuf::from),
             endpoint: endpoint.map(|it| it.trim_end_matches('/').to_owned()),

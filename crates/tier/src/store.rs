@@ -26,6 +26,12 @@ pub enum StoreError {
     /// The store does not accept the credentials, or they lack a right.
     #[error("the store refuses the credentials: {0}")]
     Denied(String),
+    /// The object with this key is in a storage class that cannot be read.
+    #[error("the object {0} is archived: restore it in the store, and remove the lifecycle rule")]
+    Archived(String),
+    /// The store lacks a feature of the request.
+    #[error("the store does not support a request: {0}")]
+    Unsupported(String),
     /// Any other failure. A later attempt may succeed.
     #[error("the store fails: {0}")]
     Failed(String),
@@ -63,6 +69,11 @@ pub struct Listed {
 
 /// An object store. All calls may be cancelled.
 pub trait Store: fmt::Debug + Send + Sync {
+    /// Why the credentials on the disk cannot replace those in use.
+    fn credentials_error(&self) -> Option<String> {
+        None
+    }
+
     /// Writes an object, unless the key is taken.
     fn create<'a>(&'a self, key: &'a str, bytes: Bytes) -> Call<'a, ()>;
 

@@ -109,7 +109,7 @@ impl Verified {
     ) -> Result<(), StoreError> {
         let objects = match bucket.named(pointer).await {
             Ok(named) => named.objects,
-            Err(error) if error.is_loss() => {
+            Err(error) if error.is_loss() || matches!(error, StoreError::Archived(_)) => {
                 self.problems.push(format!("{name}: {error}"));
                 Vec::new()
             }
@@ -149,7 +149,9 @@ impl Verified {
         self.objects += 1;
         self.bytes += bytes as u64;
         match checked {
-            Err(error) if error.is_loss() => self.problems.push(format!("{owner}: {error}")),
+            Err(error) if error.is_loss() || matches!(error, StoreError::Archived(_)) => {
+                self.problems.push(format!("{owner}: {error}"));
+            }
             checked => return checked.map(|()| true),
         }
         Ok(false)

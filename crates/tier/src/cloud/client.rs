@@ -6,7 +6,7 @@ use std::{fs, sync::Arc, time::Duration};
 
 use object_store::{
     BackoffConfig, Certificate, ClientOptions, ObjectStore, RetryConfig,
-    aws::{AmazonS3Builder, AmazonS3ConfigKey},
+    aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum},
     azure::MicrosoftAzureBuilder,
     gcp::GoogleCloudStorageBuilder,
     local::LocalFileSystem,
@@ -108,20 +108,41 @@ fn s3(settings: &StoreSettings, keys: Option<Keys>, options: ClientOptions) -> B
         }
         _ => (None, Vec::new()),
     };
+    let own = &settings.s3;
+    // With an endpoint, the crate expects the bucket in the host name already.
+    let host = if own.is_virtual_hosted {
+        format!("://{}.", settings.bucket)
+    } else {
+        "://".to_owned()
+    };
     let optional = [
+        (Key::StsEndpoint, own.sts_endpoint.clone()),
         (Key::Token, token),
-        (Key::Endpoint, settings.endpoint.clone()),
+        (
+            Key::Endpoint,
+            settings
+                .endpoint
+                .as_ref()
+                .map(|it| it.replacen("://", &host, 1)),
+        ),
         (Key::Region, settings.region.clone()),
     ];
     let optional = optional
         .into_iter()
         .filter_map(|(key, value)| Some((key, value?)));
-    let builder = AmazonS3Builder::new()
+    let mut builder = AmazonS3Builder::new()
+        .with_virtual_hosted_style_request(own.is_virtual_hosted)
         .with_bucket_name(&settings.bucket)
         .with_client_options(options)
         .with_retry(RETRIES)
         // Not every server has the request that deletes many objects.
         .with_disable_bulk_delete(true);
+    if own.has_checksums {
+        builder = builder.with_checksum_algorithm(Checksum::SHA256);
+    }
+    if let Some(key) = &own.kms_key {
+        builder = builder.with_sse_kms_encryption(key);
+    }
     let all = login.into_iter().chain(optional);
     let builder = all.fold(builder, |builder, (key, value)| {
         builder.with_config(key, value)

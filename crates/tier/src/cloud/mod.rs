@@ -23,6 +23,7 @@ use parking_lot::Mutex;
 
 use self::keys::Keys;
 use crate::{
+    names::CHECKPOINTS,
     settings::{Credentials, Provider, SettingError, StoreSettings, URL},
     store::{Call, Listed, Listing, Store, StoreError, Upload},
 };
@@ -32,6 +33,10 @@ const PART_BYTES: usize = 8 << 20;
 
 /// The parts of one object that are in flight.
 const PARTS_IN_FLIGHT: usize = 2;
+
+/// The time limit of a request without a body, and the rate at which its body may move.
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(20);
+const BYTES_PER_SECOND_MIN: u64 = 128 << 10;
 
 /// How often the files with the keys are read, while the store is used.
 const KEYS_INTERVAL: Duration = Duration::from_secs(2);
@@ -50,6 +55,7 @@ struct Client {
     store: Arc<dyn ObjectStore>,
     keys: Option<Keys>,
     keys_read: Instant,
+    keys_error: Option<SettingError>,
 }
 
 impl CloudStore {
@@ -71,6 +77,7 @@ impl CloudStore {
             store: client::build(settings, keys.clone())?,
             keys,
             keys_read: Instant::now(),
+            keys_error: None,
         });
         let settings = settings.clone();
         Ok(Self {
@@ -85,12 +92,14 @@ impl CloudStore {
         let client = &mut *self.client.lock();
         if KEYS_INTERVAL <= client.keys_read.elapsed() {
             client.keys_read = Instant::now();
-            if let Ok(keys) = read_keys(&self.settings)
-                && keys != client.keys
-                && let Ok(store) = client::build(&self.settings, keys.clone())
-            {
-                (client.store, client.keys) = (store, keys);
-            }
+            let renewed = read_keys(&self.settings).and_then(|keys| {
+                if keys != client.keys {
+                    (client.store, client.keys) =
+                        (client::build(&self.settings, keys.clone())?, keys);
+                }
+                Ok(())
+            });
+            client.keys_error = renewed.err();
         }
         Arc::clone(&client.store)
     }
@@ -116,6 +125,18 @@ impl CloudStore {
     }
 }
 
+/// Limits a request by its size, so that one dead connection does not make the backup late.
+fn limited<'a, T>(
+    bytes: u64,
+    call: impl Future<Output = Result<T, StoreError>> + Send + 'a,
+) -> Call<'a, T> {
+    let limit = ANSWER_TIME_MAX + Duration::from_secs(bytes / BYTES_PER_SECOND_MIN);
+    Box::pin(async move {
+        let answer = tokio::time::timeout(limit, call).await;
+        answer.map_err(|_| StoreError::Failed(format!("no answer within {} s", limit.as_secs())))?
+    })
+}
+
 fn read_keys(settings: &StoreSettings) -> Result<Option<Keys>, SettingError> {
     match &settings.credentials {
         Credentials::File(path) => Keys::read(settings.provider, path).map(Some),
@@ -131,8 +152,16 @@ impl fmt::Debug for CloudStore {
 }
 
 impl Store for CloudStore {
+    fn credentials_error(&self) -> Option<String> {
+        self.client
+            .lock()
+            .keys_error
+            .as_ref()
+            .map(ToString::to_string)
+    }
+
     fn create<'a>(&'a self, key: &'a str, bytes: Bytes) -> Call<'a, ()> {
-        Box::pin(async move {
+        limited(bytes.len() as u64, async move {
             self.check_mounted()?;
             let (client, path) = (self.client(), self.path(key));
             let created = client
@@ -152,26 +181,36 @@ impl Store for CloudStore {
     }
 
     fn read<'a>(&'a self, key: &'a str, range: Option<Range<u64>>) -> Call<'a, Bytes> {
-        Box::pin(async move {
-            let (client, path) = (self.client(), self.path(key));
-            let options = GetOptions::new().with_range(range.clone());
-            let end = range.map_or(0, |range| range.end);
-            let read = match client.get_opts(&path, options).await {
-                Ok(found) if found.meta.size < end => {
-                    return Err(StoreError::Damaged(key.to_owned()));
+        // Of the objects that are read whole, only a checkpoint can be large.
+        let whole = if key.starts_with(CHECKPOINTS) {
+            PART_BYTES as u64
+        } else {
+            0
+        };
+        limited(
+            range.as_ref().map_or(whole, |it| it.end - it.start),
+            async move {
+                let (client, path) = (self.client(), self.path(key));
+                let options = GetOptions::new().with_range(range.clone());
+                let end = range.map_or(0, |range| range.end);
+                let read = match client.get_opts(&path, options).await {
+                    Ok(found) if found.meta.size < end => {
+                        return Err(StoreError::Damaged(key.to_owned()));
+                    }
+                    Ok(found) => found.bytes().await,
+                    Err(error) => Err(error),
+                };
+                match read.map_err(|error| of_error(key, &error)) {
+                    // Each store has its own error for a range behind the end.
+                    Err(error @ StoreError::Failed(_)) if 0 < end => match client.head(&path).await
+                    {
+                        Ok(found) if found.size < end => Err(StoreError::Damaged(key.to_owned())),
+                        _ => Err(error),
+                    },
+                    read => read,
                 }
-                Ok(found) => found.bytes().await,
-                Err(error) => Err(error),
-            };
-            match read.map_err(|error| of_error(key, &error)) {
-                // Each store has its own error for a range behind the end.
-                Err(error @ StoreError::Failed(_)) if 0 < end => match client.head(&path).await {
-                    Ok(found) if found.size < end => Err(StoreError::Damaged(key.to_owned())),
-                    _ => Err(error),
-                },
-                read => read,
-            }
-        })
+            },
+        )
     }
 
     fn list<'a>(&'a self, folder: &'a str) -> Call<'a, Listing> {
@@ -195,7 +234,7 @@ impl Store for CloudStore {
     }
 
     fn delete<'a>(&'a self, key: &'a str) -> Call<'a, ()> {
-        Box::pin(async move {
+        limited(0, async move {
             let deleted = self.client().delete(&self.path(key)).await;
             if self.settings.provider == Provider::Folder {
                 remove_empty_folders(&self.settings.bucket, key);
@@ -258,7 +297,11 @@ impl Upload for CloudUpload {
     }
 
     fn finish(mut self: Box<Self>) -> Call<'static, ()> {
-        Box::pin(async move { self.complete().await.map_err(|error| of_failure(&error)) })
+        let in_parts = usize::from(self.parts.is_some()) * (PARTS_IN_FLIGHT + 1) * PART_BYTES;
+        let bytes = in_parts + self.first.iter().map(Bytes::len).sum::<usize>();
+        limited(bytes as u64, async move {
+            self.complete().await.map_err(|error| of_failure(&error))
+        })
     }
 }
 
@@ -279,6 +322,12 @@ fn of_error(key: &str, error: &object_store::Error) -> StoreError {
         NotFound { .. } if !describe(error).contains("NoSuchBucket") => {
             StoreError::Missing(key.to_owned())
         }
+        _ if ["InvalidObjectState", "BlobArchived"]
+            .iter()
+            .any(|it| describe(error).contains(it)) =>
+        {
+            StoreError::Archived(key.to_owned())
+        }
         AlreadyExists { .. } | Precondition { .. } => StoreError::Exists(key.to_owned()),
         _ => of_failure(error),
     }
@@ -289,11 +338,19 @@ fn of_failure(error: &object_store::Error) -> StoreError {
     let text = describe(error);
     // The errors of a listing have their status only in their text.
     let is_denied = matches!(error, PermissionDenied { .. } | Unauthenticated { .. })
-        || ["403 Forbidden", "401 Unauthorized"]
-            .iter()
-            .any(|it| text.contains(it));
+        || [
+            "403 Forbidden",
+            "401 Unauthorized",
+            "ExpiredToken",
+            "InvalidToken",
+            "TokenRefreshRequired",
+        ]
+        .iter()
+        .any(|it| text.contains(it));
     if is_denied {
         StoreError::Denied(text)
+    } else if text.contains("501 Not Implemented") {
+        StoreError::Unsupported(text)
     } else {
         StoreError::Failed(text)
     }

@@ -59,8 +59,16 @@ async fn a_folder_behaves_like_a_bucket() {
     assert_eq!(store.list("a").await, Ok(Listing::default()));
 }
 
-/// The error of a read from a server that gives this answer once.
-async fn error_of(status: &'static str, code: &'static str) -> StoreError {
+/// A store whose server gives this answer once, and returns the head of the request.
+fn answering(
+    status: &'static str,
+    code: &'static str,
+    keys: &[(&str, &str)],
+) -> (
+    CloudStore,
+    std::thread::JoinHandle<String>,
+    tempfile::TempDir,
+) {
     let server = TcpListener::bind("127.0.0.1:0").unwrap();
     let (endpoint, folder) = (
         format!("http://{}", server.local_addr().unwrap()),
@@ -68,10 +76,10 @@ async fn error_of(status: &'static str, code: &'static str) -> StoreError {
     );
     let serving = std::thread::spawn(move || {
         let (mut stream, _) = server.accept().unwrap();
-        BufReader::new(&stream)
+        let head: std::io::Result<String> = BufReader::new(&stream)
             .lines()
             .take_while(|it| !it.as_ref().unwrap().is_empty())
-            .for_each(drop);
+            .collect();
         let body =
             format!("<Error><Code>{code}</Code><Message>No.</Message><Token>t0ken</Token></Error>");
         write!(
@@ -80,6 +88,7 @@ async fn error_of(status: &'static str, code: &'static str) -> StoreError {
             body.len()
         )
         .unwrap();
+        head.unwrap()
     });
     let path = folder.path().join("keys");
     std::fs::write(
@@ -87,12 +96,17 @@ async fn error_of(status: &'static str, code: &'static str) -> StoreError {
         "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=secret\n",
     )
     .unwrap();
-    let store = open(&[
+    let common = [
         (URL, "s3://bucket/prefix"),
         ("tier.endpoint", &endpoint),
         ("tier.credentials", "file"),
         ("tier.credentials.path", path.to_str().unwrap()),
-    ]);
+    ];
+    (open(&[&common, keys].concat()), serving, folder)
+}
+
+async fn error_of(status: &'static str, code: &'static str) -> StoreError {
+    let (store, serving, _folder) = answering(status, code, &[]);
     let error = store.read("k", None).await.unwrap_err();
     serving.join().unwrap();
     error
@@ -117,4 +131,26 @@ async fn a_share_that_is_not_mounted_gets_no_owner() {
     assert!(store.create("owners/1", Bytes::new()).await.is_err());
     std::fs::create_dir(folder.path().join("backups")).unwrap();
     store.create("owners/1", Bytes::new()).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_refusal_that_never_ends_by_itself_names_its_cause() {
+    assert!(matches!(
+        error_of("400 Bad Request", "ExpiredToken").await,
+        StoreError::Denied(_)
+    ));
+    assert_eq!(
+        error_of("403 Forbidden", "InvalidObjectState").await,
+        StoreError::Archived("k".to_owned())
+    );
+}
+
+#[tokio::test]
+async fn an_upload_has_the_headers_for_object_lock_and_sse_kms() {
+    let keys = [("tier.s3.sse.kms.key.id", "alias/kafka")];
+    let (store, serving, _folder) = answering("403 Forbidden", "AccessDenied", &keys);
+    store.create("k", Bytes::new()).await.unwrap_err();
+    let head = serving.join().unwrap();
+    assert!(head.contains("x-amz-checksum-sha256: "), "{head}");
+    assert!(head.contains("aws-kms-key-id: alias/kafka"), "{head}");
 }

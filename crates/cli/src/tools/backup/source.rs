@@ -23,11 +23,15 @@ use crate::{
 };
 
 /// The keys that [`StoreSettings`] reads.
-const KEYS: [&str; 7] = [
+const KEYS: [&str; 11] = [
     URL,
     "tier.endpoint",
     "tier.region",
     "tier.account",
+    "tier.s3.checksum.enable",
+    "tier.s3.virtual.hosted.enable",
+    "tier.s3.sse.kms.key.id",
+    "tier.s3.sts.endpoint",
     "tier.credentials",
     CREDENTIALS_PATH,
     CA_FILE,

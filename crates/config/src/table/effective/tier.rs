@@ -45,6 +45,34 @@ pub(super) const KEYS: &[Key] = &[
          `us-east-1`.",
     ),
     key(
+        "tier.s3.checksum.enable",
+        Kind::Boolean,
+        Some("true"),
+        "Odradek only: whether uploads to S3 have a SHA-256 checksum, which Object Lock requires. \
+         Set `false` for a server that refuses it.",
+    ),
+    key(
+        "tier.s3.virtual.hosted.enable",
+        Kind::Boolean,
+        Some("false"),
+        "Odradek only: whether the name of the bucket goes before the host name of the S3 server, \
+         and not into the path.",
+    ),
+    key(
+        "tier.s3.sse.kms.key.id",
+        Kind::Text,
+        None,
+        "Odradek only: the id or ARN of the key for SSE-KMS. If unset, the bucket's default \
+         encryption applies.",
+    ),
+    key(
+        "tier.s3.sts.endpoint",
+        Kind::Text,
+        None,
+        "Odradek only: the STS server for `aws-web-identity`, as in China or a VPC. If unset, \
+         `https://sts.REGION.amazonaws.com`.",
+    ),
+    key(
         "tier.account",
         Kind::Text,
         None,
