@@ -12,6 +12,7 @@
 //! | 27 | 4.1-IV1 | the state of a partition that has no complete replica |
 //! | 28 | 4.2-IV0 | the configuration of a group |
 //! | 29 | 4.2-IV1 | the claim on a bucket, and the objects in it |
+//! | 30 | 4.3-IV0 | restored topics, and holds on retention and on restore points |
 //!
 //! `transaction.version` selects the protocol of transactional clients. From level 2 on, each
 //! transaction has its own epoch, and partitions are added by their leaders (KIP-890).
@@ -33,7 +34,7 @@ pub const METADATA_VERSION: &str = "metadata.version";
 
 /// The levels of [`METADATA_VERSION`] that this program can work with. New clusters begin with the
 /// highest one.
-pub const METADATA_VERSIONS: RangeInclusive<i16> = FIRST..=TIERING;
+pub const METADATA_VERSIONS: RangeInclusive<i16> = FIRST..=RESTORE_POINTS;
 
 /// The protocol of transactions.
 pub const TRANSACTION_VERSION: &str = "transaction.version";
@@ -76,6 +77,9 @@ pub const GROUPS: i16 = 28;
 
 /// The first level at which a cluster can have a bucket.
 pub const TIERING: i16 = 29;
+
+/// The first level at which a topic can be restored, and deletion can be put on hold.
+pub const RESTORE_POINTS: i16 = 30;
 
 /// The number that the first versions of this program gave to the first level. It is still in their
 /// logs.
