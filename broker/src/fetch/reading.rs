@@ -87,14 +87,15 @@ pub(crate) struct Reading {
 }
 
 impl Reading {
-    /// A result without records. For a follower, the log starts at the local start.
+    /// A result without records. A follower deletes everything below the log start that it is told,
+    /// and its metadata may not show the history yet. So neither eviction nor a lost file counts.
     fn of(partition: &Partition, reader: Reader) -> Self {
         let high_watermark = partition.high_watermark();
         Self {
             high_watermark,
             last_stable: partition.last_stable_below(high_watermark),
             log_start: match reader {
-                Reader::Follower(_) => partition.decided_start(),
+                Reader::Follower(_) => partition.decided_start().min(partition.log_start()),
                 _ => partition.log_start(),
             },
             ..Self::error(ErrorCode::None)
