@@ -5,7 +5,7 @@
 
 use std::{path::Path, time::Duration};
 
-use anyhow::ensure;
+use anyhow::{Context, ensure};
 
 use super::overlap;
 use crate::{
@@ -14,6 +14,7 @@ use crate::{
     load::Load,
     s3::{Fault, Outage, Proxy, Request, Server},
     tiering::{self, Digest, Evicted, Site},
+    wait,
 };
 
 /// A partition keeps the records of a few seconds on the disks. So a broker that was away often
@@ -49,6 +50,9 @@ const FAULTS_PERCENT: u32 = 5;
 const STRIKES_PER_OUTAGE: usize = 3;
 const OUTAGES: [Outage; 2] = [Outage::Closed, Outage::Silent];
 const OUTAGE_MS: std::ops::Range<u64> = 1000..6000;
+
+/// The sweeper deletes a tail some checkpoints after its last use.
+const EVENTS_LIMIT: Duration = Duration::from_secs(90);
 
 /// The store of a run, and the tiered topic.
 pub(super) struct Bucket {
@@ -114,8 +118,13 @@ impl Bucket {
     }
 
     /// Waits until a read from offset 0 needs the bucket, for each partition and on each broker.
+    /// The clients still write, so the sweeper gets its work also after a few quick kills.
     pub(super) fn before_last_read(&mut self, cluster: &mut Cluster) -> anyhow::Result<()> {
         self.proxy.end_outage();
+        wait::until("the store has seen every event", EVENTS_LIMIT, || {
+            Ok(self.missing_requests().is_empty())
+        })
+        .with_context(|| format!("missing: {:?}", self.missing_requests()))?;
         self.compare_replicas(cluster)?;
         tiering::wait_for_eviction(cluster, self.topic, self.partitions, Evicted::Start)
     }
@@ -150,6 +159,18 @@ impl Bucket {
         Ok(records)
     }
 
+    /// The faults and the deletions that no request has had yet.
+    fn missing_requests(&self) -> Vec<String> {
+        let (counts, mut missing) = (self.proxy.counts(), Vec::new());
+        for fault in Fault::ALL {
+            missing.extend((!counts.faults.contains_key(&fault)).then(|| format!("{fault:?}")));
+        }
+        for request in [Request::DeleteManifest, Request::DeleteTail] {
+            missing.extend((!counts.done.contains_key(&request)).then(|| format!("{request:?}")));
+        }
+        missing
+    }
+
     /// Fails if the run has proved too little.
     fn check_events(&self) -> anyhow::Result<()> {
         let counts = self.proxy.counts();
@@ -158,12 +179,6 @@ impl Bucket {
         println!("its outages have stopped {:?}", counts.outages);
         println!("the store has done {:?}", counts.done);
         let mut missing = Vec::new();
-        for fault in Fault::ALL {
-            missing.extend((!counts.faults.contains_key(&fault)).then(|| format!("{fault:?}")));
-        }
-        for request in [Request::DeleteManifest, Request::DeleteTail] {
-            missing.extend((!counts.done.contains_key(&request)).then(|| format!("{request:?}")));
-        }
         missing.extend(counts.outages.is_empty().then(|| "an outage".to_owned()));
         missing.extend((self.compared_bytes == 0).then(|| "an overlap of replicas".to_owned()));
         ensure!(
