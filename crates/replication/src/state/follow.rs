@@ -190,6 +190,7 @@ impl ReplicaState {
             }
             // Both logs agree below `end`, where the damage begins.
             ErrorCode::None if end < log.end() => Cut::From(end),
+            ErrorCode::None if end == start && self.may_diverge_unseen(log) => Cut::RestartAt(end),
             ErrorCode::None => return self.continuation(data, log),
             // The log starts again only if it is empty, or if the leader has deleted all records
             // that it has. In other cases the leader was just elected and is not ready.
@@ -218,6 +219,17 @@ impl ReplicaState {
             code => return Err(Unusable::Error(code)),
         };
         self.obey(cut, data, log).map(Demand::Truncate)
+    }
+
+    /// Whether the log may have other records than those that the leader has deleted, together with
+    /// their epochs. They would leave a wrong producer state, such as a transaction without an end.
+    fn may_diverge_unseen(&self, log: &impl LogFacts) -> bool {
+        self.high_watermark.max(log.local_start()) < log.end()
+            && log.epoch_below(log.end()) != Some(self.leader_epoch)
+            && self
+                .in_bucket
+                .history_start()
+                .is_none_or(|it| log.end() <= it)
     }
 
     /// The demand of a leader that agrees with the whole log.

@@ -108,6 +108,22 @@ fn disputes(data: &PartitionData) -> bool {
 }
 
 #[test]
+fn uncommitted_records_that_the_leader_cannot_compare_leave_no_state() {
+    for (committed, log_start_offset, restarts) in
+        [(100, 120, true), (120, 120, false), (100, 119, false)]
+    {
+        let mut state = ReplicaState::new(ME, &led_by(2), &Log, committed, Instant::now());
+        let data = PartitionData {
+            log_start_offset,
+            ..diverging(-1, 120)
+        };
+        let demand = state.leader_answered(EPOCH, &data, &Log).unwrap();
+        let is_restart = matches!(demand, Demand::Truncate(it) if it.cut() == Cut::RestartAt(120));
+        assert_eq!(is_restart, restarts);
+    }
+}
+
+#[test]
 fn committed_records_never_give_way_to_other_records() {
     assert!(disputes(&diverging(99, 0)));
     assert!(disputes(&diverging(99, 5000)));
