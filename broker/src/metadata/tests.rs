@@ -17,7 +17,7 @@ use odradek_protocol::{BrokerId, ErrorCode};
 use uuid::Uuid;
 
 use super::{
-    handle::Registering,
+    handle::joining::Registering,
     request::{LifeChange, TopicSettings},
     test_support::start_alone,
     *,
