@@ -247,6 +247,25 @@ async fn producer_ids_are_unique_across_blocks_and_askers() {
 }
 
 #[tokio::test]
+async fn a_registration_that_never_reaches_the_image_is_sent_again() {
+    let directory = tempfile::tempdir().unwrap();
+    let metadata = start_alone(directory.path(), VOTER).await.unwrap();
+    let (handle, replaced) = (metadata.handle(), std::sync::OnceLock::new());
+    let register = |it| -> Registering<'_> {
+        match replaced.set(()) {
+            Ok(()) => Box::pin(async { Ok(()) }),
+            Err(()) => Box::pin(handle.register(it)),
+        }
+    };
+    let epoch = handle
+        .join_cluster(registration("cluster"), register)
+        .await
+        .unwrap();
+    assert_eq!(handle.image().brokers[&BrokerId(1)].broker_epoch, epoch);
+    metadata.stop().await;
+}
+
+#[tokio::test]
 async fn a_directory_of_another_cluster_is_refused() {
     let _errors = ErrorCheck::begin();
     let directory = tempfile::tempdir().unwrap();

@@ -7,7 +7,7 @@ use odradek_metadata::{
     decide::{Refusal, registration::Registration},
 };
 use odradek_protocol::{BrokerId, ErrorCode};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::MetadataHandle;
 use crate::metadata::request::ChangeError;
@@ -66,7 +66,14 @@ impl MetadataHandle {
         let mut last = None;
         let mut hint_at = Some(Instant::now() + CONTROLLER_EXPECTED_WITHIN);
         let joining = async {
-            while let Some(refusal) = self.try_to_join(&registration, &register).await? {
+            loop {
+                let Some(refusal) = self.try_to_join(&registration, &register).await? else {
+                    // A late request of this broker's dead process may replace the registration.
+                    match timeout(CONTROLLER_EXPECTED_WITHIN, self.epoch_of(&registration)).await {
+                        Ok(epoch) => return epoch,
+                        Err(_) => continue,
+                    }
+                };
                 let is_new = last.as_ref() != Some(&refusal);
                 if refusal.code != ErrorCode::NotController {
                     if is_new {
@@ -91,20 +98,24 @@ impl MetadataHandle {
                 last = Some(refusal);
                 self.remote.wait_for_another().await;
             }
-            let broker = &registration.broker;
-            let mut images = self.images.clone();
-            let is_in = |image: &Arc<MetadataImage>| {
-                let known = image.brokers.get(&BrokerId(broker.broker_id));
-                known.is_some_and(|known| known.incarnation_id == broker.incarnation_id)
-            };
-            let image = images.wait_for(is_in).await;
-            let image = image.map_err(|_| ChangeError::Stopped)?;
-            Ok(image.brokers[&BrokerId(broker.broker_id)].broker_epoch)
         };
-        match tokio::time::timeout(REGISTRATION_TIME_MAX, joining).await {
+        match timeout(REGISTRATION_TIME_MAX, joining).await {
             Ok(joined) => joined,
             Err(_) => Err(RegisterError::timed_out(last)),
         }
+    }
+
+    /// Waits until the local image has the registration.
+    async fn epoch_of(&self, registration: &Registration) -> Result<u64, RegisterError> {
+        let broker = &registration.broker;
+        let mut images = self.images.clone();
+        let is_in = |image: &Arc<MetadataImage>| {
+            let known = image.brokers.get(&BrokerId(broker.broker_id));
+            known.is_some_and(|known| known.incarnation_id == broker.incarnation_id)
+        };
+        let image = images.wait_for(is_in).await;
+        let image = image.map_err(|_| ChangeError::Stopped)?;
+        Ok(image.brokers[&BrokerId(broker.broker_id)].broker_epoch)
     }
 
     /// Sends the registration once, to this or another broker. Returns `None` on success. A refusal
