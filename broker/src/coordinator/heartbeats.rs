@@ -68,6 +68,10 @@ impl Coordinator {
             (answer, shard.barrier(&mut state, group))
         };
         barrier.passed().await?;
+        // The next coordinator may lack the loaded assignment. The session is renewed all the same.
+        if shard.log().has_uncommitted_past() {
+            return Err(GroupError::Loading);
+        }
         answer
     }
 
