@@ -79,6 +79,11 @@ impl UnknownKey {
             };
         }
         let meant = Key::nearest(&name);
+        if name.starts_with("tier.") {
+            let meant = meant.or_else(|| tier_key_with_words_of(&name));
+            let is_risky = meant.is_some();
+            return Self { meant, is_risky };
+        }
         let is_risky = meant.is_some_and(|meant| {
             let is_guarded = is_guarded(meant) || meant == "log.dir";
             is_guarded && strsim::damerau_levenshtein(&name, meant) <= EDITS_MAX
@@ -107,6 +112,22 @@ fn mistyped_prefix(name: &str) -> Option<&'static str> {
     (is_near && is_of_security).then_some("listener.name.NAME.KEY")
 }
 
+/// Finds `tier.rehearsal`, `tier.restore.timestamp` and the like. Ignoring one would turn a test
+/// into a takeover, or restore another time.
+fn tier_key_with_words_of(name: &str) -> Option<&'static str> {
+    let shared = |key: &str| {
+        let words = key
+            .split('.')
+            .skip(1)
+            .filter(|it| !["ms", "enable", "bytes"].contains(it));
+        let words = words.filter(|word| name.split('.').any(|it| it.starts_with(word)));
+        words.map(str::len).sum::<usize>()
+    };
+    let keys = Key::all().map(|key| key.name);
+    keys.filter(|key| key.starts_with("tier.") && 0 < shared(key))
+        .max_by_key(|key| shared(key))
+}
+
 /// Finds `authorizer.class` and the like.
 fn without_last_word(name: &str) -> Option<&'static str> {
     let mut names = Key::all().map(|key| key.name);
@@ -127,6 +148,9 @@ mod tests {
             ("SSL_CLIENT_AUTH", "ssl.client.auth"),
             ("authorizer.class", "authorizer.class.name"),
             ("tier.restore.rehersal", "tier.restore.rehearsal"),
+            ("tier.rehearsal", "tier.restore.rehearsal"),
+            ("tier.restore.rehearsal.enabled", "tier.restore.rehearsal"),
+            ("tier.restore.timestamp", "tier.restore.time"),
             ("super.user", "super.users"),
             ("min.insync.replica", "min.insync.replicas"),
             ("min.in.sync.replicas", "min.insync.replicas"),
@@ -142,6 +166,7 @@ mod tests {
     fn keys_of_clients_topics_and_other_programs_are_harmless() {
         for name in [
             "acks",
+            "tier.feature",
             "max.request.size",
             "security.protocol",
             "sasl.mechanism",
