@@ -84,7 +84,7 @@ async fn check(
         retention: led.partition.config().retention(),
         now_ms: tier.clock.now_for_expiry(),
     };
-    if limits.retention == Retention::default() {
+    if limits.retention == Retention::default() || led.partition.in_bucket().is_retention_held {
         return (None, Ok(()));
     }
     let of_local = led.clone();
@@ -161,7 +161,7 @@ async fn check_objects(
     let (mut start, mut bytes) = (pointer.start, live().map(|(_, it)| it.bytes).sum::<i64>());
     for (index, entry) in live() {
         let page = match manifest.pages.get(index) {
-            Some(page) => Some(bucket.page(folder, &page.id).await?),
+            Some(page) => Some(bucket.objects_in(pointer, page).await?),
             None => None,
         };
         for object in page

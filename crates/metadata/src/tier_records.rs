@@ -4,10 +4,12 @@
 
 use odradek_protocol::{
     message,
-    messages::alter_tier::{ObjectId, TailChunk, TailObject},
+    messages::alter_tier::{BrokerReport, ObjectId, TailChunk, TailObject},
     primitives::Nullable,
 };
 use uuid::Uuid;
+
+use crate::origin::Origin;
 
 message! {
     /// The whole state of the cluster's claim on its bucket.
@@ -32,6 +34,30 @@ message! {
         pub first_tail: i64;
         /// The last restore, if the cluster came from a backup.
         pub restore: Option<Restore>;
+        /// The cluster's default for `tier.delete.delay.ms`; 0 for a claim from before level 30.
+        pub default_delay_ms: i64, tag 0 in 0..;
+        /// Sweeps may have deleted the objects of the checkpoints before this one of ours.
+        pub swept_to: i64, tag 1 in 0..;
+        /// The holds of recent restores.
+        pub holds: Vec<Hold>, tag 2 in 0..;
+        /// The last report of each broker, oldest first. From level 30 on, like the next fields.
+        pub reports: Vec<BrokerReport>, tag 5 in 0..;
+        /// The newest checkpoint is complete up to this time on the cluster clock; 0 if none was.
+        pub complete_ms: i64, tag 6 in 0..;
+        /// The number of the next tail at that checkpoint. The unneeded tails before it are gone.
+        pub next_tail: i64, tag 7 in 0..;
+    }
+
+    /// Keeps the checkpoint of a restore, and suspends retention for what came back.
+    pub struct Hold {
+        /// The restored topic; nil for the whole cluster.
+        pub topic_id: Uuid;
+        /// The generation that wrote the checkpoint.
+        pub generation: i32;
+        /// The sequence of the checkpoint.
+        pub checkpoint: i64;
+        /// When the restore ended, in milliseconds since 1970; 0 until then.
+        pub since_ms: i64;
     }
 
     /// The report of a restore.
@@ -56,6 +82,10 @@ message! {
         pub first_producer_id: i64;
         /// Sentences about the things that were lost or changed.
         pub notes: Vec<String>;
+        /// The highest sequence in the prefix. The new cluster counts on from there.
+        pub newest_checkpoint: i64, tag 0 in 0..;
+        /// The backup had everything from before this time; 0 if no such time is known.
+        pub complete_ms: i64, tag 5 in 0..;
     }
 
     /// The whole state of one partition in the bucket. `start <= end`, and `tiered_end <= end`.
@@ -94,6 +124,10 @@ message! {
         pub late_ms: i64;
         /// The ends with which the partition was restored, oldest first.
         pub restored_ends: Vec<RestoredEnd>;
+        /// From level 30 on: up to when the bucket has all records.
+        pub progress: Progress, tag 0 in 0..;
+        /// From level 30 on: the source, if the topic was restored into the running cluster.
+        pub origin: Option<Origin>, tag 10 in 0..;
     }
 
     /// The tails from a number on have a partition's records up to an offset.
@@ -112,6 +146,34 @@ message! {
         pub restore: i32;
         /// The offsets from here on were given out again.
         pub end: i64;
+        /// The transactions that the restore aborted, whatever the objects say.
+        pub aborted: Vec<AbortedRange>, tag 0 in 0..;
+        /// The restore dropped the offset commits outside of transactions from here on, unless -1.
+        pub commits_from: i64 = -1, tag 1 in 0..;
+    }
+
+    /// Consecutive transactions of one producer in one partition.
+    pub struct AbortedRange {
+        /// The producer.
+        pub producer_id: i64;
+        /// The offset of the first record.
+        pub first: i64;
+        /// The offset of the last marker, or the last one of the backup.
+        pub last: i64;
+    }
+
+    /// The state of one partition for [`completeness`](crate::completeness).
+    pub struct Progress {
+        /// Such as [`Progress::CURRENT`].
+        pub state: i8;
+        /// For [`Progress::BEHIND`], on the cluster clock.
+        pub complete_ms: i64;
+        /// The last leader that reported the partition.
+        pub broker_id: i32 = -1;
+        /// Its leader epoch.
+        pub leader_epoch: i32 = -1;
+        /// That epoch began before this time on the cluster clock.
+        pub elected_ms: i64;
     }
 
     /// A tail object was written.

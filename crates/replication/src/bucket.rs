@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use odradek_metadata::{MetadataImage, tier_records::Pointer};
+use odradek_metadata::{MetadataImage, decide::tier::holds, tier_records::Pointer};
 use odradek_protocol::LeaderEpoch;
 use odradek_storage::producer_state::ProducerSummary;
 use uuid::Uuid;
@@ -20,6 +20,8 @@ pub struct InBucket {
     /// Lower producer ids belong to the cluster before a restore. No coordinator ends their
     /// transactions.
     pub first_producer_id: i64,
+    /// Whether retention and compaction wait, because a restore has just brought records back.
+    pub is_retention_held: bool,
 }
 
 impl Hash for InBucket {
@@ -34,6 +36,7 @@ impl InBucket {
         let restore = image.tier.bucket().and_then(|it| it.restore.as_ref());
         Self {
             pointer: image.tier.pointer(topic_id, index).cloned(),
+            is_retention_held: holds::covers_partition(image, topic_id, index),
             first_producer_id: restore.map_or(0, |it| it.first_producer_id),
         }
     }
@@ -50,16 +53,25 @@ impl InBucket {
 
     /// Whether a replica with this log must not lead yet.
     pub(crate) fn holds(&self, log: &impl LogFacts) -> bool {
-        self.is_ahead_of(log) || !self.inherited_transactions(log).is_empty()
+        let is_copying = self.pointer.as_ref().is_some_and(|it| it.is_copying());
+        is_copying || self.is_ahead_of(log) || !self.inherited_transactions(log).is_empty()
+    }
+
+    /// The records below this offset were produced to the source of a restored topic.
+    pub fn inherited_end(&self) -> i64 {
+        self.pointer.as_ref().map_or(0, |it| it.inherited_end())
     }
 
     /// The producers from before a restore that have an open transaction in this log.
     pub fn inherited_transactions(&self, log: &impl LogFacts) -> Vec<ProducerSummary> {
-        if self.first_producer_id == 0 {
+        let end = self.inherited_end();
+        if self.first_producer_id == 0 && end == 0 {
             return Vec::new();
         }
         let mut open = log.open_transactions();
-        open.retain(|producer| producer.producer_id < self.first_producer_id);
+        open.retain(|it| {
+            it.producer_id < self.first_producer_id || it.transaction_start < Some(end)
+        });
         open
     }
 }

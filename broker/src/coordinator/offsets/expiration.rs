@@ -8,6 +8,7 @@
 use std::{sync::Arc, time::Duration};
 
 use odradek_coordinator::{consumer_group::Kind, group::OffsetsAge, kind::AnyGroup};
+use odradek_metadata::{MetadataImage, decide::tier::holds};
 use odradek_protocol::{TopicPartition, group_records::StateKey};
 use tokio_util::sync::CancellationToken;
 
@@ -44,7 +45,7 @@ impl Coordinator {
             };
             let expiry = Expiry::new(now_ms, config.retention);
             for shard in self.shards() {
-                expire(&shard, expiry);
+                expire(&shard, expiry, &self.metadata.image());
                 // Other tasks of this thread get their turn.
                 tokio::task::yield_now().await;
             }
@@ -80,7 +81,7 @@ impl Expiry {
 
 /// Starts to delete a shard's expired offsets and groups. If an append fails, the next check finds
 /// them again.
-fn expire(shard: &Arc<Shard>, expiry: Expiry) {
+fn expire(shard: &Arc<Shard>, expiry: Expiry, image: &MetadataImage) {
     let groups: Vec<_> = match shard.active() {
         Ok(state) => state.groups.keys().cloned().collect(),
         Err(_) => return,
@@ -98,7 +99,7 @@ fn expire(shard: &Arc<Shard>, expiry: Expiry) {
             {
                 drop(shard.delete_consumer_group(&mut state, group));
             }
-            forgotten.extend(Forgotten::find(&state, group, expiry));
+            forgotten.extend(Forgotten::find(&state, group, expiry, image));
             if TOMBSTONES_MAX <= forgotten.iter().map(Forgotten::len).sum() {
                 append(shard, std::mem::take(&mut forgotten));
             }
@@ -122,10 +123,15 @@ struct Forgotten {
 }
 
 impl Forgotten {
-    fn find(state: &ShardState, name: &Arc<str>, expiry: Expiry) -> Option<Self> {
+    fn find(
+        state: &ShardState,
+        name: &Arc<str>,
+        expiry: Expiry,
+        image: &MetadataImage,
+    ) -> Option<Self> {
         let Entry { group, offsets } = state.groups.get(name)?;
         let mut positions = select(state, name, |topic, committed| {
-            expiry.has_expired(group, topic, committed)
+            expiry.has_expired(group, topic, committed) && !holds::covers_offsets(image, topic)
         });
         let is_deserted = matches!(group, AnyGroup::Classic(it) if it.is_deserted());
         let whole = is_deserted && positions.len() == offsets.entries();

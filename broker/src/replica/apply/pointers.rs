@@ -1,6 +1,6 @@
 //! Tells open partitions about their records in the bucket.
 
-use odradek_metadata::MetadataImage;
+use odradek_metadata::{MetadataImage, decide::tier::holds};
 use odradek_replication::bucket::InBucket;
 use uuid::Uuid;
 
@@ -9,7 +9,8 @@ use crate::replica::Replicas;
 /// Call this before the roles change.
 pub(super) fn update(replicas: &Replicas, before: &MetadataImage, image: &MetadataImage) {
     let first_producer_id = |image| InBucket::of(image, Uuid::nil(), 0).first_producer_id;
-    let partitions = if first_producer_id(before) == first_producer_id(image) {
+    let has_same_holds = holds::of(before) == holds::of(image);
+    let partitions = if has_same_holds && first_producer_id(before) == first_producer_id(image) {
         let changed = image.tier.changed_since(&before.tier);
         let each = changed.map(|(topic_id, index)| replicas.replica_by_id(topic_id, index));
         each.flatten().collect()

@@ -21,7 +21,6 @@ use odradek_storage::{
         plan::{Cleanable, Standing},
     },
     config::LogConfig,
-    error::ReadError,
     retention::PendingDeletion,
 };
 use tokio::{
@@ -157,7 +156,9 @@ fn look(replicas: &Arc<Replicas>, partition: Arc<Partition>, now_ms: i64) -> Opt
     let cleaning = partition.cleaning();
     let config = cleaning.config();
     // The bucket may have the values of the tombstones that would go.
-    let compacts = config.cleanup_compact && !partition.is_tiered();
+    let compacts = config.cleanup_compact
+        && !partition.is_tiered()
+        && !partition.in_bucket().is_retention_held;
     if !compacts || partition.failure().is_some() || !cleaning.take() {
         return None;
     }
@@ -230,7 +231,7 @@ fn failed(replicas: &Arc<Replicas>, partition: &Arc<Partition>, error: &CleanErr
     let reason = ErrorChain(error).to_string();
     // Count first, so that the counter includes every attempt that the admin port shows.
     metrics(replicas).cleaner_failures.inc();
-    let is_damage = matches!(error, CleanError::Read(ReadError::Corrupt { .. }));
+    let is_damage = matches!(error, CleanError::Read(it) if it.is_damage());
     let is_repaired = is_damage && partition.examine_all();
     let failure = partition.cleaning().failed(reason, backoff, now_ms);
     if is_repaired {

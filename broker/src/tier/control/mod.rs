@@ -1,8 +1,10 @@
 //! The active controller's work on the bucket.
 //!
 //! - [`claim`]: makes the prefix ours
-//! - [`restore`]: or takes it over, and copies the metadata of its newest checkpoint
+//! - [`restore`]: or takes it over, and copies the metadata of a checkpoint
+//! - [`cut`]: reads the newest records of that checkpoint, for a consistent cut
 //! - [`checkpoints`]: writes the metadata to the bucket, and notices a twin
+//! - [`holds`]: ends the time in which restored records are exempt from retention
 //! - [`sweeps`]: deletes the objects that no checkpoint needs
 //!
 //! Each step is committed against the state that it was based on. So a deposed controller changes
@@ -10,6 +12,8 @@
 
 mod checkpoints;
 mod claim;
+pub(super) mod cut;
+mod holds;
 mod restore;
 mod sweeps;
 
@@ -33,9 +37,12 @@ use super::{
 /// The pause between the steps for which a start may wait.
 const START_PAUSE: Duration = Duration::from_millis(20);
 
+/// The test of conditional writes costs many requests, so it pauses this long after a failure.
+const UNFIT_STORE_INTERVALS: u32 = 30;
+
 pub(super) async fn run(tier: &Tier) {
     if tier.bucket.is_none() {
-        return;
+        return holds::run(tier).await;
     }
     let stepping = async {
         let (mut checkpoints, mut silence) = (Checkpoints::default(), Silence::default());
@@ -50,6 +57,8 @@ pub(super) async fn run(tier: &Tier) {
             let is_awaited = is_starting && stepped.is_ok() && tier.metadata.is_active_controller();
             sleep(if is_awaited {
                 START_PAUSE
+            } else if matches!(stepped, Err(TierError::Refused("NoCreateOnly", _))) {
+                UNFIT_STORE_INTERVALS * tier.config.tier.interval
             } else {
                 tier.tick().min(checkpoints.pause())
             })
@@ -57,7 +66,7 @@ pub(super) async fn run(tier: &Tier) {
         }
     };
     // The simulation must be repeatable.
-    tokio::join!(biased; stepping, sweeps::run(tier));
+    tokio::join!(biased; stepping, sweeps::run(tier), holds::run(tier));
 }
 
 async fn step(

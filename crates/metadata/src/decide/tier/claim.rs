@@ -6,18 +6,21 @@
 use odradek_protocol::ErrorCode;
 use uuid::Uuid;
 
-use super::pointers::forget;
+use super::{holds, pointers::forget};
 use crate::{
     decide::Refusal,
-    features::TIERING,
+    features::{RESTORE_POINTS, TIERING},
     image::{MetadataImage, Phase},
     records::Record,
-    tier_records::{BucketRecord, Pointer, Restore},
+    tier_records::{BucketRecord, Hold, Pointer, Restore},
 };
 
 /// The claim remembers this many attempts to write one checkpoint. Each attempt first looks
 /// whether an earlier one has arrived.
 const ATTEMPTS_MAX: usize = 64;
+
+/// A new claim keeps restore points for a day, unless the configuration has a time.
+const DEFAULT_DELAY_MS: i64 = 24 * 60 * 60 * 1000;
 
 /// One step.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,6 +39,17 @@ pub enum Step {
         revision: i64,
         /// When it was made, in milliseconds since 1970.
         created_ms: i64,
+        /// Up to when it is complete, on the cluster clock; 0 if that is not known.
+        complete_ms: i64,
+    },
+    /// The controller is about to delete the checkpoints before this one, and their objects.
+    Sweep(i64),
+    /// Starts the time of the holds whose restore has ended, and drops the expired holds.
+    AgeHolds {
+        /// The controller's time.
+        now_ms: i64,
+        /// `tier.restore.hold.ms`.
+        hold_ms: i64,
     },
     /// Another cluster writes to the bucket.
     Fence(Phase),
@@ -61,16 +75,12 @@ pub fn change_claim(image: &MetadataImage, change: ClaimChange) -> Result<Vec<Re
         if change.step != Step::Begin || image.metadata_version() < TIERING {
             return Err(outdated());
         }
-        let claim = change.claim;
-        return Ok(vec![
-            BucketRecord {
-                claim,
-                ..Default::default()
-            }
-            .into(),
-        ]);
+        return Ok(vec![begin(image, change.claim).into()]);
     };
-    if (bucket.claim, bucket.checkpoint) != (change.claim, change.checkpoint) {
+    // These steps run beside the checkpoints, and hold whichever is the newest.
+    let is_current = matches!(change.step, Step::Sweep(_) | Step::AgeHolds { .. })
+        || bucket.checkpoint == change.checkpoint;
+    if bucket.claim != change.claim || !is_current {
         return Err(outdated());
     }
     match (change.step, bucket.phase()) {
@@ -79,7 +89,12 @@ pub fn change_claim(image: &MetadataImage, change: ClaimChange) -> Result<Vec<Re
         }
         (Step::Restore(generation, restore), Phase::Claiming) if image.topics.is_empty() => {
             (bucket.phase, bucket.generation) = (Phase::Restoring as i8, generation);
-            bucket.checkpoint = restore.checkpoint;
+            bucket.checkpoint = restore.checkpoint.max(restore.newest_checkpoint);
+            bucket.holds.push(Hold {
+                generation: restore.generation,
+                checkpoint: restore.checkpoint,
+                ..Hold::default()
+            });
             bucket.restore = Some(restore);
         }
         (Step::Attempt(id), Phase::Owner) => {
@@ -92,15 +107,19 @@ pub fn change_claim(image: &MetadataImage, change: ClaimChange) -> Result<Vec<Re
             Step::Written {
                 revision,
                 created_ms,
+                complete_ms,
             },
             Phase::Owner,
         ) => {
-            bucket.checkpoint += 1;
             (bucket.checkpoint_revision, bucket.checkpoint_ms) = (revision, created_ms);
-            bucket.attempts.clear();
-            let needed = image.tier.pointers().filter_map(|it| it.first_tail());
-            bucket.first_tail = needed.min().unwrap_or_else(|| image.tier.next_tail());
+            count_checkpoint(image, &mut bucket, complete_ms);
         }
+        (Step::Sweep(base), Phase::Owner)
+            if !bucket.holds.iter().any(|it| it.is_below(&bucket, base)) =>
+        {
+            bucket.swept_to = bucket.swept_to.max(base);
+        }
+        (Step::AgeHolds { now_ms, hold_ms }, _) => bucket.holds = holds::at(image, now_ms, hold_ms),
         (Step::Fence(phase @ (Phase::Superseded | Phase::Twin)), Phase::Owner) => {
             bucket.phase = phase as i8;
         }
@@ -108,6 +127,28 @@ pub fn change_claim(image: &MetadataImage, change: ClaimChange) -> Result<Vec<Re
         _ => return Err(outdated()),
     }
     Ok(vec![bucket.into()])
+}
+
+fn begin(image: &MetadataImage, claim: Uuid) -> BucketRecord {
+    let is_new = RESTORE_POINTS <= image.metadata_version();
+    BucketRecord {
+        claim,
+        default_delay_ms: if is_new { DEFAULT_DELAY_MS } else { 0 },
+        ..Default::default()
+    }
+}
+
+fn count_checkpoint(image: &MetadataImage, bucket: &mut BucketRecord, complete_ms: i64) {
+    bucket.checkpoint += 1;
+    bucket.attempts.clear();
+    let needed = image.tier.pointers().filter_map(|it| it.first_tail());
+    bucket.first_tail = needed.min().unwrap_or_else(|| image.tier.next_tail());
+    if RESTORE_POINTS <= image.metadata_version() {
+        bucket.next_tail = image.tier.next_tail();
+    }
+    if 0 < complete_ms {
+        bucket.complete_ms = complete_ms;
+    }
 }
 
 fn abandon(image: &MetadataImage, old: BucketRecord, claim: Uuid) -> Vec<Record> {
@@ -118,6 +159,8 @@ fn abandon(image: &MetadataImage, old: BucketRecord, claim: Uuid) -> Vec<Record>
         revision: old.revision + 1,
         first_tail: image.tier.next_tail(),
         restore: old.restore,
+        default_delay_ms: old.default_delay_ms,
+        holds: old.holds,
         ..Default::default()
     };
     pointers.chain([bucket.into()]).collect()

@@ -2,13 +2,19 @@
 //!
 //! - [`claim`]: the steps of the cluster's claim, and of each checkpoint
 //! - [`pointers`]: leaders report their uploads, and raise log starts
+//! - [`progress`]: leaders report up to when their backups are complete
 //! - [`restore`]: copies the metadata of a checkpoint into a new cluster
-//! - `configs`: which topics may be tiered
+//! - [`holds`]: keeps what a restore has brought back
+//! - [`topic_restore`]: brings one topic back into the running cluster
+//! - [`configs`]: which topics may be tiered, and where the keys about deletion may be set
 
 pub mod claim;
-pub(super) mod configs;
+pub mod configs;
+pub mod holds;
 pub mod pointers;
+pub mod progress;
 pub mod restore;
+pub mod topic_restore;
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]

@@ -9,6 +9,7 @@ use uuid::Uuid;
 
 use super::{
     claim::{ClaimChange, Step, change_claim},
+    configs, holds,
     pointers::{TAIL_CHECKPOINTS_MAX, alter_tier},
     restore::{Backup, checkpoint_records, next_entry},
 };
@@ -18,7 +19,7 @@ use crate::{
     features::{METADATA_VERSION, TIERING},
     image::{ConfigResource, config_record},
     records::FeatureLevelRecord,
-    tier_records::{Pointer, Restore},
+    tier_records::{Hold, Pointer, Restore},
 };
 
 const CLAIM: Uuid = Uuid::from_u128(0xc1);
@@ -67,6 +68,7 @@ fn write_checkpoint(cluster: &mut Cluster) {
         Step::Written {
             revision,
             created_ms: 1,
+            complete_ms: 0,
         },
     );
 }
@@ -289,6 +291,7 @@ fn a_restore_keeps_ids_and_pointers_and_limits_old_positions() {
     let image =
         MetadataImage::default().after_entry(EntryId::default(), checkpoint_records(&old.image));
     let backup = Backup {
+        cut: super::restore::Cut::default(),
         image: image.unwrap(),
         is_complete: true,
         old_defaults: Vec::new(),
@@ -326,6 +329,8 @@ fn a_restore_keeps_ids_and_pointers_and_limits_old_positions() {
             .restored_limit((TOPIC, 1), position, (TOPIC, 0))
     };
     assert_eq!([limit(2), limit(3)], [Some(12), None]);
+    assert!(holds::covers_partition(&new.image, TOPIC, 0));
+    assert!(!holds::covers_partition(&new.image, Uuid::max(), 0));
 }
 
 #[test]
@@ -341,4 +346,64 @@ fn a_restore_takes_the_longer_of_two_default_retentions() {
             keeps
         );
     }
+}
+
+fn hold(checkpoint: i64) -> Hold {
+    Hold {
+        topic_id: TOPIC,
+        generation: 1,
+        checkpoint,
+        since_ms: 0,
+    }
+}
+
+#[test]
+fn of_a_sweep_and_a_hold_the_later_one_is_refused() {
+    let mut cluster = owner();
+    step(&mut cluster, Step::Sweep(5));
+    assert!(holds::add(&cluster.image, hold(4)).is_err());
+    cluster.commit(vec![holds::add(&cluster.image, hold(6)).unwrap()]);
+    let may_sweep = |base| {
+        let change = ClaimChange {
+            claim: CLAIM,
+            checkpoint: 0,
+            step: Step::Sweep(base),
+        };
+        change_claim(&cluster.image, change).is_ok()
+    };
+    assert_eq!([6, 7].map(may_sweep), [true, false]);
+}
+
+#[test]
+fn a_hold_covers_its_topic_for_the_stated_time() {
+    let mut cluster = owner();
+    cluster.commit(vec![holds::add(&cluster.image, hold(1)).unwrap()]);
+    assert!(!holds::covers_offsets(&cluster.image, "other"));
+    for (now_ms, is_held) in [(1000, true), (1099, true), (1100, false), (1000, false)] {
+        step(
+            &mut cluster,
+            Step::AgeHolds {
+                now_ms,
+                hold_ms: 100,
+            },
+        );
+        assert_eq!(holds::covers_partition(&cluster.image, TOPIC, 1), is_held);
+        assert_eq!(holds::covers_offsets(&cluster.image, "t"), is_held);
+    }
+}
+
+#[test]
+fn a_pause_is_refused_while_a_broker_would_ignore_it() {
+    let mut image = owner().image;
+    let mut paused = crate::ConfigMap::new();
+    paused.insert(configs::DELETE_PAUSED.into(), "true".into());
+    let id = odradek_protocol::BrokerId(1);
+    std::sync::Arc::make_mut(&mut image.brokers[&id]).features = [].into();
+    let refusal = |of| {
+        configs::check_brokers(&image, &of, &paused)
+            .unwrap_err()
+            .message
+    };
+    assert!(refusal(ConfigResource::all_brokers()).contains("Broker 1"));
+    assert!(refusal(ConfigResource::broker(id)).contains("all brokers"));
 }

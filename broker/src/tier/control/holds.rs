@@ -1,0 +1,79 @@
+//! Ends the holds of restores, and shows what keeps the cluster from deleting.
+
+use odradek_metadata::decide::tier::{claim::Step, holds};
+use tokio::time::sleep;
+
+use super::commit;
+use crate::{
+    diagnostics::gauge::Gauge,
+    telemetry::status::{DeletionStatus, HoldStatus},
+    tier::Tier,
+};
+
+/// Needs no store, so a hold ends also in a cluster that has lost its bucket.
+pub(super) async fn run(tier: &Tier) {
+    let mut was_paused = false;
+    loop {
+        sleep(tier.tick()).await;
+        let image = tier.metadata.image();
+        let deletion = tier.config.deletion(&image);
+        match (
+            std::mem::replace(&mut was_paused, deletion.is_paused),
+            deletion.is_paused,
+        ) {
+            (false, true) => tracing::warn!(
+                "deletion in the bucket is paused until `odradek backup resume-deletion`"
+            ),
+            (true, false) => tracing::info!("deletion in the bucket has resumed"),
+            _ => {}
+        }
+        let hold_ms = deletion.hold_ms;
+        if tier.metadata.is_active_controller()
+            && let Some(claim) = image.tier.bucket()
+            && let Some(now_ms) = tier.clock.now_for_expiry()
+            && holds::at(&image, now_ms, hold_ms) != claim.holds
+            // The next tick repeats a step that fails.
+            && let Ok(after) = commit(tier, claim, Step::AgeHolds { now_ms, hold_ms }).await
+            && holds::of(&after).len() < claim.holds.len()
+        {
+            tracing::info!("the hold after a restore has ended: retention applies again");
+        }
+    }
+}
+
+impl Tier {
+    pub(in crate::tier) fn deletion_status(&self) -> DeletionStatus {
+        let image = self.metadata.image();
+        let deletion = self.config.deletion(&image);
+        let holds = holds::of(&image).iter().map(|hold| HoldStatus {
+            topic: (!hold.is_of_cluster()).then(|| {
+                let topic = image.topic_by_id(hold.topic_id);
+                topic.map_or_else(|| "(deleted)".to_owned(), |it| it.name.to_string())
+            }),
+            checkpoint: hold.checkpoint,
+            until_ms: (hold.since_ms != 0).then(|| hold.since_ms + deletion.hold_ms),
+        });
+        DeletionStatus {
+            paused: deletion.is_paused,
+            delay_ms: deletion.delay.as_millis() as u64,
+            holds: holds.collect(),
+        }
+    }
+}
+
+impl DeletionStatus {
+    pub(in crate::tier) fn gauges(&self) -> [Gauge; 2] {
+        [
+            Gauge {
+                name: "odradek_tier_deletion_paused",
+                help: "1 while deletion in the bucket is paused",
+                value: u64::from(self.paused),
+            },
+            Gauge {
+                name: "odradek_tier_restore_holds",
+                help: "Recent restores whose records are exempt from retention",
+                value: self.holds.len() as u64,
+            },
+        ]
+    }
+}
