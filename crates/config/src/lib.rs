@@ -31,6 +31,7 @@
 mod bitnami;
 pub mod check;
 pub mod console;
+pub mod deletion;
 pub mod document;
 pub mod dynamic;
 pub mod group;

@@ -186,14 +186,14 @@ impl Settings {
         );
     }
 
-    /// Gives a default to a key that has none in the table.
+    /// Gives a key another default than that of the table.
     pub(super) fn set_default(&mut self, name: &str, default: usize) {
         let setting = self
             .by_name
             .get_mut(name)
             .expect("the code only names keys of its own table");
         setting.derived_default = Some(default.to_string());
-        if setting.value.is_none() {
+        if setting.value.is_none() || setting.origin == Origin::Default {
             (setting.value, setting.origin) = (Some(default.to_string().into()), Origin::Default);
         }
     }

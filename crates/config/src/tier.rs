@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use odradek_protocol::uuid_text;
-use odradek_tier::settings::{SettingError, StoreSettings, URL};
+use odradek_tier::{
+    restore_points::parse_time,
+    settings::{SettingError, StoreSettings, URL},
+};
 use uuid::Uuid;
 
 use crate::{problem::Problem, settings::Settings, surroundings::Surroundings};
@@ -12,6 +15,7 @@ const SYSTEM_ENABLE: &str = "remote.log.storage.system.enable";
 const CLUSTER_ID: &str = "tier.restore.cluster.id";
 const REHEARSAL: &str = "tier.restore.rehearsal";
 const CHECKPOINT: &str = "tier.restore.checkpoint";
+const TIME: &str = "tier.restore.time";
 const ABANDON: &str = "tier.abandon.claim";
 
 /// See the module's documentation.
@@ -25,8 +29,8 @@ pub struct TierConfig {
     pub interval: Duration,
     /// `tier.backup.fold.ms`.
     pub fold_after: Duration,
-    /// `tier.delete.delay.ms`.
-    pub delete_delay: Duration,
+    /// `tier.upload.pause.intervals`.
+    pub upload_pause_intervals: u32,
     /// `tier.cache.bytes`.
     pub cache_bytes: u64,
     /// The restore that a new cluster makes.
@@ -46,6 +50,8 @@ pub struct RestoreConfig {
     pub is_forced: bool,
     /// `tier.restore.checkpoint`.
     pub checkpoint: Option<i64>,
+    /// `tier.restore.time`, in milliseconds since 1970.
+    pub time_ms: Option<i64>,
     /// `tier.restore.brokers`.
     pub brokers: Option<usize>,
 }
@@ -66,6 +72,7 @@ impl TierConfig {
             is_rehearsal: settings.boolean(REHEARSAL),
             is_forced: settings.boolean("tier.restore.force"),
             checkpoint: settings.optional_number(CHECKPOINT),
+            time_ms: settings.text(TIME).and_then(|it| parse_time(it).ok()),
             brokers: settings.optional_number("tier.restore.brokers"),
         });
         Self {
@@ -73,7 +80,7 @@ impl TierConfig {
             is_backup_enabled: settings.boolean("tier.backup.enable"),
             interval: settings.milliseconds("tier.backup.interval.ms"),
             fold_after: settings.milliseconds("tier.backup.fold.ms"),
-            delete_delay: settings.milliseconds("tier.delete.delay.ms"),
+            upload_pause_intervals: settings.number("tier.upload.pause.intervals"),
             cache_bytes: settings.number("tier.cache.bytes"),
             restore,
             abandoned_claim: settings
@@ -119,10 +126,24 @@ fn contradictions(settings: &Settings) -> impl Iterator<Item = Problem> {
             "set tier.restore.cluster.id; `odradek backup list` shows the id",
         ),
         (
-            is_set(CHECKPOINT) && !is_rehearsal,
-            CHECKPOINT,
-            "only a rehearsal can choose a checkpoint",
-            "set tier.restore.rehearsal=true, or remove the line",
+            (is_set(CHECKPOINT) || is_set(TIME)) && !is_set(CLUSTER_ID),
+            if is_set(TIME) { TIME } else { CHECKPOINT },
+            "a restore needs the id of the original cluster",
+            "set tier.restore.cluster.id; `odradek backup list` shows the id",
+        ),
+        (
+            is_set(CHECKPOINT) && is_set(TIME),
+            TIME,
+            "tier.restore.checkpoint chooses the restore point too",
+            "remove one of the two lines",
+        ),
+        (
+            settings
+                .text(TIME)
+                .is_some_and(|it| parse_time(it).is_err()),
+            TIME,
+            "this is not a time in RFC 3339",
+            "write it like 2026-03-01T14:30:00Z or 2026-03-01T15:30:00+01:00",
         ),
         (
             settings.text(ABANDON).is_some_and(|it| !is_claim(it)),

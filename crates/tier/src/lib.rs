@@ -7,9 +7,12 @@
 //! - [`settings`]: where the store is, and how to log in
 //! - [`names`], [`formats`]: the names and the bytes of objects, without I/O
 //! - [`bucket`]: reads and writes whole objects, and finds the object with an offset
+//! - [`rebuild`]: replaces a lost manifest
 //! - [`owners`]: which cluster may write
+//! - [`restore_points`]: the checkpoint for a time; [`thinning`]: keeps fewer of the older ones
 //! - [`sweep`]: deletes the objects that no checkpoint needs
 //! - [`audit`]: compares listings with the objects that the metadata names
+//! - [`cut`]: makes the transactions and the offsets of a restore fit together
 //! - [`verify`]: checks that a checkpoint can be restored
 //!
 //! **Invariant:** no object is overwritten. Each name is new, or is written create-only.
@@ -18,13 +21,17 @@ pub mod audit;
 pub mod bucket;
 #[cfg(feature = "cloud")]
 pub mod cloud;
+pub mod cut;
 pub mod formats;
 pub mod memory;
 pub mod names;
 pub mod owners;
+pub mod rebuild;
+pub mod restore_points;
 pub mod settings;
 pub mod store;
 pub mod sweep;
+pub mod thinning;
 pub mod verify;
 
 #[cfg(test)]

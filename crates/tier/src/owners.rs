@@ -41,7 +41,8 @@ pub enum Standing {
     Stranger,
 }
 
-/// The highest generation with its owner; `None` if the prefix has no owner.
+/// The highest generation with its owner; `None` if the prefix has no owner. A corrupt object
+/// gives an owner with the nil claim, which is no cluster's.
 pub async fn newest(store: &dyn Store) -> Result<Option<(i32, Owner)>, StoreError> {
     let listed = store.list(OWNERS).await?.objects;
     match listed
@@ -49,7 +50,10 @@ pub async fn newest(store: &dyn Store) -> Result<Option<(i32, Owner)>, StoreErro
         .filter_map(|it| names::parse_owner(&it.name))
         .max()
     {
-        Some(generation) => Ok(Some((generation, read(store, generation).await?))),
+        Some(generation) => match read(store, generation).await {
+            Err(StoreError::Damaged(_)) => Ok(Some((generation, Owner::default()))),
+            owner => Ok(Some((generation, owner?))),
+        },
         None => Ok(None),
     }
 }
@@ -79,7 +83,7 @@ pub async fn standing(
     }
     match read(store, generation).await {
         Ok(own) if own.claim == claim => Ok(Standing::Superseded(newest.cluster_id)),
-        Ok(_) | Err(StoreError::Missing(_)) => Ok(Standing::Stranger),
+        Ok(_) | Err(StoreError::Missing(_) | StoreError::Damaged(_)) => Ok(Standing::Stranger),
         Err(error) => Err(error),
     }
 }

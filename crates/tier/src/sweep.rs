@@ -1,20 +1,22 @@
-//! Deletes the objects that no checkpoint needs. Nothing else in the project deletes an object.
+//! Deletes the objects that no checkpoint needs. Nothing else deletes an object with records.
 //!
 //! A sweep first chooses a *base*: the newest checkpoint that is older than the delay. An object is
 //! *rubbish* if the base does not name it, and no later checkpoint can. Its name proves the second
 //! part, by the rules with which the controller accepts objects. Listings only find candidates.
 //!
-//! The sweep looks at the owners after it has read the base. A successor that it does not see
-//! restores the base or a later checkpoint, so that successor needs no rubbish either. No clock and
-//! no lease is part of this argument: a wrong time only shortens the delay.
+//! The sweep looks at the owners after it has deleted the checkpoints before the base. A successor
+//! that it does not see restores the base or a later checkpoint, so it needs no rubbish either. No
+//! clock and no lease is part of this argument: a wrong time only shortens the delay.
 //!
-//! The delay serves readers with an old manifest, rehearsals, and people who regret a deletion.
+//! So every checkpoint from the base on is a whole restore point. A hold keeps the base back.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use odradek_metadata::{
-    MetadataImage, decide::tier::pointers::TAIL_CHECKPOINTS_MAX, tier_records::BucketRecord,
+    MetadataImage,
+    decide::tier::pointers::TAIL_CHECKPOINTS_MAX,
+    tier_records::{BucketRecord, Pointer},
 };
 use odradek_protocol::{messages::alter_tier::ObjectId, uuid_text};
 use uuid::Uuid;
@@ -38,7 +40,7 @@ const DELETIONS_MAX: usize = 8;
 pub struct Swept {
     /// The number of deleted objects.
     pub deleted: u64,
-    /// Manifests that are lost. Their partitions were left as they are.
+    /// The base or its manifests that are lost. The objects that they may name have stayed.
     pub losses: Vec<StoreError>,
 }
 
@@ -47,6 +49,8 @@ pub struct Swept {
 pub struct Sweeper {
     /// The sequence, the start and the leader epoch with which each partition was last swept.
     done: BTreeMap<Folder, (i64, i64, i32)>,
+    /// Deleted topics without objects. Azure with a hierarchical namespace keeps their folders.
+    emptied: BTreeSet<Uuid>,
     sweeps: u64,
 }
 
@@ -78,42 +82,63 @@ impl Base {
     }
 }
 
-/// The base, and the time before which objects are older than the delay.
-fn choose_base(
+/// Whether the listing has a checkpoint of a twin or a successor. `claim` must not be older than
+/// the listing.
+pub fn is_overtaken(checkpoints: &[(CheckpointName, Listed)], claim: &BucketRecord) -> bool {
+    let next = (claim.generation, claim.checkpoint + 1);
+    checkpoints
+        .last()
+        .is_some_and(|(it, _)| next < (it.generation, it.sequence))
+}
+
+/// The oldest checkpoint to keep; `None` to keep everything. It is at least `delay_ms` older than
+/// the newest, by the store's clock, and not newer than that of any hold.
+pub fn choose_base(
     checkpoints: &[(CheckpointName, Listed)],
     claim: &BucketRecord,
     delay_ms: i64,
-) -> Option<(CheckpointName, i64)> {
+) -> Option<CheckpointName> {
     // A later checkpoint may be the work of a twin.
     let is_own = |name: &CheckpointName| {
         name.generation == claim.generation && name.sequence <= claim.checkpoint
     };
     let mut own = checkpoints.iter().rev().filter(|(name, _)| is_own(name));
     let until_ms = own.clone().next()?.1.modified_ms - delay_ms;
-    let (name, _) = own.find(|(_, listed)| listed.modified_ms <= until_ms)?;
-    Some((*name, until_ms))
+    let passes_hold = |sequence| claim.holds.iter().any(|it| it.is_below(claim, sequence));
+    let base = own.find(|(name, it)| it.modified_ms <= until_ms && !passes_hold(name.sequence));
+    base.map(|it| it.0)
+}
+
+pub(crate) async fn is_owner(bucket: &Bucket, claim: &BucketRecord) -> Result<bool, StoreError> {
+    let standing = owners::standing(&**bucket.store(), claim.generation, claim.claim).await?;
+    Ok(standing == Standing::Owner)
 }
 
 impl Sweeper {
-    /// Sweeps the bucket of the cluster with `claim`. The base is at least `delay_ms` older than
-    /// the newest checkpoint, by the store's clock.
+    /// Sweeps the bucket of the cluster with `claim`. `name` is the base among `checkpoints`. May
+    /// be cancelled.
     pub async fn sweep(
         &mut self,
         bucket: &Bucket,
         claim: &BucketRecord,
-        delay_ms: i64,
+        checkpoints: &[(CheckpointName, Listed)],
+        name: CheckpointName,
+        current: &MetadataImage,
     ) -> Result<Swept, StoreError> {
         let (store, generation) = (&**bucket.store(), claim.generation);
-        let (checkpoints, mut swept) = (bucket.checkpoints().await?, Swept::default());
-        let Some((name, until_ms)) = choose_base(&checkpoints, claim, delay_ms) else {
-            return Ok(swept);
+        let mut swept = Swept::default();
+        let (_, image) = match bucket.checkpoint(name).await {
+            Err(error) if error.is_loss() => {
+                swept.losses.push(error);
+                return Ok(swept);
+            }
+            read => read?,
         };
-        let (_, image) = bucket.checkpoint(name).await?;
         let is_own = image
             .tier
             .bucket()
             .is_some_and(|it| it.claim == claim.claim);
-        if !is_own || owners::standing(store, generation, claim.claim).await? != Standing::Owner {
+        if !is_own || !is_owner(bucket, claim).await? {
             return Ok(swept);
         }
         let base = Base {
@@ -125,8 +150,14 @@ impl Sweeper {
         for (older, _) in checkpoints.iter().filter(|(it, _)| *it < name) {
             swept.delete(bucket, vec![older.key()]).await?;
         }
+        if !is_owner(bucket, claim).await? {
+            return Ok(swept);
+        }
         if self.sweeps.is_multiple_of(WHOLE_EVERY) {
+            let listed = checkpoints.iter().find(|it| it.0 == name);
+            let until_ms = listed.map_or(i64::MIN, |it| it.1.modified_ms);
             self.done.clear();
+            self.emptied.clear();
             let tests = store.list(OWNERS).await?.objects.into_iter();
             let tests =
                 tests.filter(|it| owners::is_test_name(&it.name) && it.modified_ms <= until_ms);
@@ -143,8 +174,10 @@ impl Sweeper {
             .clear(bucket, TAILS, &named, |id| base.is_rubbish_tail(id))
             .await?;
         for topic in store.list(TOPICS).await?.folders {
-            if let Some(topic_id) = uuid_text::decode(&topic) {
-                self.sweep_topic(bucket, &base, topic_id, &mut swept)
+            if let Some(topic_id) =
+                uuid_text::decode(&topic).filter(|it| !self.emptied.contains(it))
+            {
+                self.sweep_topic(bucket, &base, current, topic_id, &mut swept)
                     .await?;
             }
         }
@@ -156,16 +189,19 @@ impl Sweeper {
         &mut self,
         bucket: &Bucket,
         base: &Base,
+        current: &MetadataImage,
         topic_id: Uuid,
         swept: &mut Swept,
     ) -> Result<(), StoreError> {
         let Some(topic) = base.image.topic_by_id(topic_id) else {
             let folder = format!("{TOPICS}/{}", uuid_text::encode(topic_id));
+            let mut was_empty = true;
             for partition in bucket.store().list(&folder).await?.folders {
                 let (folder, nothing) = (format!("{folder}/{partition}"), BTreeSet::new());
                 let is_rubbish = |id: &ObjectId| base.is_rubbish_of_unknown_topic(id);
-                swept.clear(bucket, &folder, &nothing, is_rubbish).await?;
+                was_empty &= swept.clear(bucket, &folder, &nothing, is_rubbish).await?;
             }
+            self.emptied.extend(was_empty.then_some(topic_id));
             return Ok(());
         };
         for (partition, state) in (0..).zip(&topic.partitions) {
@@ -178,15 +214,14 @@ impl Sweeper {
             if self.done.get(&folder) == Some(&(sequence, pointer.start, epoch)) {
                 continue;
             }
-            let named = match bucket.named(&pointer).await {
+            let now = current.tier.pointer_or_new(topic_id, partition);
+            let named = match named_by(bucket, &pointer, &now).await {
                 Err(error) if error.is_loss() => {
                     swept.losses.push(error);
                     continue;
                 }
                 named => named?,
             };
-            let ids = named.pages.iter().chain(&named.objects).map(|it| &it.id);
-            let named = ids.chain(&pointer.manifest).map(|id| id.unique).collect();
             // The controller accepts only the next sequence, from the current leader.
             let is_dead = |id: &ObjectId| id.sequence <= sequence || id.leader_epoch < epoch;
             let is_rubbish = |id: &ObjectId| base.is_rubbish(id, is_dead(id));
@@ -199,22 +234,42 @@ impl Sweeper {
     }
 }
 
+/// The objects of a partition in the base and now. A rebuilt manifest may name an object again.
+async fn named_by(
+    bucket: &Bucket,
+    base: &Pointer,
+    now: &Pointer,
+) -> Result<BTreeSet<Uuid>, StoreError> {
+    let mut all = BTreeSet::new();
+    for pointer in [Some(base), (now.manifest != base.manifest).then_some(now)]
+        .into_iter()
+        .flatten()
+    {
+        let named = bucket.named_exactly(pointer).await?;
+        let ids = named.pages.iter().chain(&named.objects).map(|it| &it.id);
+        all.extend(ids.chain(&pointer.manifest).map(|id| id.unique));
+    }
+    Ok(all)
+}
+
 impl Swept {
-    /// Deletes the rubbish in a folder. The objects in `named` stay.
+    /// Deletes the rubbish in a folder. The objects in `named` stay. Returns whether it was empty.
     async fn clear(
         &mut self,
         bucket: &Bucket,
         folder: &str,
         named: &BTreeSet<Uuid>,
         is_rubbish: impl Fn(&ObjectId) -> bool,
-    ) -> Result<(), StoreError> {
+    ) -> Result<bool, StoreError> {
         let mut listed = bucket.store().list(folder).await?.objects;
+        let was_empty = listed.is_empty();
         listed.retain(|object| {
             let id = names::parse(&object.name);
             id.is_some_and(|id| !named.contains(&id.unique) && is_rubbish(&id))
         });
         let keys = listed.iter().map(|it| format!("{folder}/{}", it.name));
-        self.delete(bucket, keys.collect()).await
+        self.delete(bucket, keys.collect()).await?;
+        Ok(was_empty)
     }
 
     async fn delete(&mut self, bucket: &Bucket, keys: Vec<String>) -> Result<(), StoreError> {

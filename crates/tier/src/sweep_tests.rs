@@ -1,6 +1,7 @@
 #![allow(clippy::unwrap_used)]
 
 use bytes::Bytes;
+use odradek_metadata::tier_records::Hold;
 
 use super::*;
 use crate::{
@@ -13,14 +14,15 @@ use crate::{
 
 /// Sweeps with the checkpoint `base`, or an earlier one.
 async fn sweep(sample: &Sample, base: i64) -> Swept {
-    Sweeper::default()
-        .sweep(
-            &sample.bucket(),
-            &sample.claim,
-            (sample.claim.checkpoint - base).max(0),
-        )
-        .await
-        .unwrap()
+    let (bucket, claim) = (sample.bucket(), &sample.claim);
+    let listed = bucket.checkpoints().await.unwrap();
+    match choose_base(&listed, claim, (claim.checkpoint - base).max(0)) {
+        Some(base) => Sweeper::default()
+            .sweep(&bucket, claim, &listed, base, &sample.image())
+            .await
+            .unwrap(),
+        None => Swept::default(),
+    }
 }
 
 async fn problems(sample: &Sample) -> Vec<String> {
@@ -136,10 +138,7 @@ async fn a_lost_manifest_keeps_all_objects_of_its_partition() {
         [StoreError::Missing(manifest)]
     );
     assert!(sample.has(&key));
-    assert_eq!(
-        problems(&sample).await[1],
-        "t-0: the backup lacks the offsets 0 to 0"
-    );
+    assert_eq!(problems(&sample).await, [""; 0], "it can be rebuilt");
 }
 
 #[tokio::test]
@@ -175,4 +174,22 @@ async fn pages_are_searched_kept_and_verified() {
         problems(&sample).await[1],
         "t-0: the backup lacks the offsets 300 to 300"
     );
+}
+
+#[tokio::test]
+async fn a_hold_keeps_the_objects_of_its_checkpoint() {
+    let mut sample = Sample::new();
+    let key = sample.upload();
+    sample.checkpoint();
+    sample.pointer.start = 1;
+    sample.checkpoint();
+    for (generation, checkpoint, stays) in [(1, 9, true), (2, 1, true), (2, 2, false)] {
+        sample.claim.holds = vec![Hold {
+            generation,
+            checkpoint,
+            ..Hold::default()
+        }];
+        sweep(&sample, 2).await;
+        assert_eq!(sample.has(&key), stays);
+    }
 }

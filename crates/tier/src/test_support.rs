@@ -94,7 +94,11 @@ impl Sample {
         let (block, bytes) = Block::of(&[batch.build()], 0).unwrap();
         let (blocks, aborted) = (vec![block], Vec::new());
         let (index, state) = (
-            seal(&SegmentIndex { blocks, aborted }),
+            seal(&SegmentIndex {
+                blocks,
+                aborted,
+                ..SegmentIndex::default()
+            }),
             seal(&SegmentState::default()),
         );
         let key = FOLDER.key(&id, Kind::Segment);
@@ -152,7 +156,10 @@ impl Sample {
                 sequence,
             }
             .key(),
-            seal(&Checkpoint::of(&self.image())),
+            seal(&Checkpoint {
+                created_ms: sequence,
+                ..Checkpoint::of(&self.image())
+            }),
         );
         self.claim.checkpoint = sequence;
     }

@@ -209,13 +209,16 @@ async fn the_status_shows_until_when_a_topic_that_was_tiered_needs_the_bucket() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_expired_owner_object_is_written_again() {
+async fn an_expired_or_corrupt_owner_object_is_written_again() {
     let bucket = Bucket::new();
     let broker = original(&bucket).await;
     std::fs::remove_dir_all(bucket.path().join("owners")).unwrap();
     append(&broker, "t", 10..12);
     wait_until_tiered(&broker, "t", 12);
-    assert_eq!(read_to_end(&broker, "t", 0, &[]), numbers(0..12));
+    std::fs::write(bucket.path().join("owners/000001"), "corrupt").unwrap();
+    append(&broker, "t", 12..14);
+    wait_until_tiered(&broker, "t", 14);
+    assert_eq!(read_to_end(&broker, "t", 0, &[]), numbers(0..14));
 }
 
 #[tokio::test(flavor = "multi_thread")]

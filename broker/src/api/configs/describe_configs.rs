@@ -63,7 +63,7 @@ fn describe(
     if described == ConfigResource::all_brokers() {
         return Ok(effective_config::of_all_brokers(&own));
     }
-    let in_force = config.overlaid(&image.configs);
+    let in_force = config.overlaid(&image.configs).with_defaults_of(&image);
     if described.kind == ResourceKind::Broker {
         let mut configs = effective_config::of_broker(&in_force);
         configs.extend(effective_config::of_listeners(&own));

@@ -10,14 +10,14 @@
 use std::time::Duration;
 
 use odradek_metadata::{
-    MetadataImage, Phase, decide::tier::claim::Step, tier_records::BucketRecord,
+    ConfigResource, MetadataImage, Phase, decide::tier::claim::Step, tier_records::BucketRecord,
 };
 use odradek_tier::{
     formats::{
         checkpoint::{Checkpoint, TopicDefault},
         seal,
     },
-    names::CheckpointName,
+    names::{self, CheckpointName},
     owners::{self, Standing},
     store::StoreError,
 };
@@ -57,7 +57,11 @@ impl Checkpoints {
     ) -> Result<(), TierError> {
         let (config, now) = (&tier.config.tier, Instant::now());
         let has_changed = claim.checkpoint_revision != image.tier.revision();
-        let idle_max = config.delete_delay.min(IDLE_INTERVALS * config.interval);
+        let idle_max = tier
+            .config
+            .deletion(image)
+            .delay
+            .min(IDLE_INTERVALS * config.interval);
         if self
             .last
             .is_some_and(|(last, next)| now < next || (!has_changed && now < last + idle_max))
@@ -71,34 +75,57 @@ impl Checkpoints {
                 Standing::Stranger => return renew_owner(tier, image, claim).await,
             }
         }
+        let recent = 2 * IDLE_INTERVALS * config.interval;
+        let is_continuous = self.last.is_some_and(|(last, _)| now < last + recent)
+            && tier.clock.now_ms() - claim.checkpoint_ms < recent.as_millis() as i64;
+        // After a break, a twin may be so far ahead that it has thinned the next name away.
+        if !is_continuous && has_twin_ahead(tier, claim).await? {
+            return fence(tier, claim, Phase::Twin).await;
+        }
         write(tier, image, claim).await?;
         self.last = Some((now, now + config.interval));
         Ok(())
     }
 }
 
-/// Writes an expired owner object again, if the prefix has no owner and its newest checkpoint is
-/// ours. The look at the owners reports any other prefix.
+/// Writes an expired or corrupt owner object again, if the prefix has no other owner and its newest
+/// checkpoint is ours. The look at the owners reports any other prefix.
 async fn renew_owner(
     tier: &Tier,
     image: &MetadataImage,
     claim: &BucketRecord,
 ) -> Result<(), TierError> {
     let bucket = tier.bucket()?;
-    let newest = bucket.checkpoints().await?.pop().map(|it| it.0);
-    let Some(name) =
-        newest.filter(|it| it.generation == claim.generation && claim.checkpoint <= it.sequence)
-    else {
-        return Ok(());
+    // A rollback of the bucket may have taken the newer checkpoints too.
+    let mut checkpoints = bucket.checkpoints().await?;
+    let written = loop {
+        let Some((name, _)) = checkpoints
+            .pop()
+            .filter(|it| it.0.generation == claim.generation)
+        else {
+            return Ok(());
+        };
+        match bucket.checkpoint(name).await {
+            Err(error) if error.is_loss() => {}
+            read => break read?.1,
+        }
     };
-    let (_, written) = bucket.checkpoint(name).await?;
     let owner = owners::newest(&**bucket.store()).await?;
+    let is_corrupt = owner
+        .as_ref()
+        .is_some_and(|it| it.0 == claim.generation && it.1.claim.is_nil());
     if written
         .tier
         .bucket()
         .is_some_and(|it| it.claim == claim.claim)
-        && owner.is_none_or(|it| it.0 < claim.generation)
+        && (is_corrupt || owner.is_none_or(|it| it.0 < claim.generation))
     {
+        if is_corrupt {
+            bucket
+                .store()
+                .delete(&names::owner(claim.generation))
+                .await?;
+        }
         super::claim::create(tier, image, claim, claim.generation).await?;
         tracing::warn!(
             "the bucket had lost this cluster's object in owners/: check its lifecycle rules"
@@ -120,19 +147,30 @@ async fn write(tier: &Tier, image: &MetadataImage, claim: &BucketRecord) -> Resu
             }
             Ok(_) => return fence(tier, claim, Phase::Twin).await,
             Err(StoreError::Missing(_)) => {}
+            // It restores nothing, and would block its name for ever.
+            Err(StoreError::Damaged(key)) => {
+                if tier
+                    .unless_lost(|| bucket.checkpoint(name))
+                    .await?
+                    .is_none()
+                {
+                    bucket.store().delete(&key).await?;
+                }
+                return Err(TierError::Outdated);
+            }
             Err(error) => return Err(error.into()),
         }
     }
-    let defaults = &tier.replicas.live_config().now().topic_defaults;
-    let defaults = DELETING_KEYS.map(|key| TopicDefault {
-        key: key.to_owned(),
-        value: defaults.get(key).unwrap_or_default().to_owned(),
-    });
     let checkpoint = Checkpoint {
         id: tier.random.uuid(),
         created_ms: tier.clock.now_ms(),
+        clock_ms: if claim.reports.is_empty() {
+            0
+        } else {
+            tier.tell_time_ms()
+        },
         is_complete: tier.config.tier.is_backup_enabled,
-        defaults: defaults.into(),
+        defaults: topic_defaults(tier, image),
         ..Checkpoint::of(image)
     };
     commit(tier, claim, Step::Attempt(checkpoint.id)).await?;
@@ -142,6 +180,24 @@ async fn write(tier: &Tier, image: &MetadataImage, claim: &BucketRecord) -> Resu
         Err(StoreError::Exists(_)) => Err(TierError::Outdated),
         Err(error) => Err(error.into()),
     }
+}
+
+/// A restore takes the longer of two retentions, but no cleanup policy is the safer one. So a
+/// policy that was set for this broker alone must not stand for the cluster.
+fn topic_defaults(tier: &Tier, image: &MetadataImage) -> Vec<TopicDefault> {
+    let live = tier.replicas.live_config().now();
+    let of_cluster = image.configs.of(&ConfigResource::all_brokers());
+    let defaults = DELETING_KEYS.map(|key| {
+        let value = if key == "cleanup.policy" {
+            let policy = of_cluster.get("log.cleanup.policy").map(|it| &**it);
+            policy.or_else(|| tier.config.topic_defaults.get(key))
+        } else {
+            live.topic_defaults.get(key)
+        };
+        let (key, value) = (key.to_owned(), value.unwrap_or_default().to_owned());
+        TopicDefault { key, value }
+    });
+    defaults.into()
 }
 
 /// Commits that the next checkpoint is ours. A twin that is far ahead has swept this name free, but
@@ -162,8 +218,7 @@ async fn confirm(tier: &Tier, claim: &BucketRecord, written: &Checkpoint) -> Res
     {
         Ok(_) => {}
         Err(error) if error.is_loss() => {
-            let mut all = bucket.checkpoints().await?.into_iter();
-            if all.any(|(it, _)| it.generation == generation && sequence + 1 < it.sequence) {
+            if has_twin_ahead(tier, claim).await? {
                 return fence(tier, claim, Phase::Twin).await;
             }
         }
@@ -176,10 +231,16 @@ async fn confirm(tier: &Tier, claim: &BucketRecord, written: &Checkpoint) -> Res
         Step::Written {
             revision,
             created_ms,
+            complete_ms: written.complete_ms,
         },
     )
     .await
     .map(drop)
+}
+
+async fn has_twin_ahead(tier: &Tier, claim: &BucketRecord) -> Result<bool, TierError> {
+    let mut all = tier.bucket()?.checkpoints().await?.into_iter();
+    Ok(all.any(|(it, _)| it.generation == claim.generation && claim.checkpoint + 1 < it.sequence))
 }
 
 async fn fence(tier: &Tier, claim: &BucketRecord, phase: Phase) -> Result<(), TierError> {

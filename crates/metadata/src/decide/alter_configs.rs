@@ -97,6 +97,8 @@ pub fn alter_configs(
             schema.check_together(resource, &after)?;
             if resource.kind == ResourceKind::Topic {
                 tier::configs::check(image, &resource.name, &after)?;
+            } else if resource.kind == ResourceKind::Broker {
+                tier::configs::check_brokers(image, resource, &after)?;
             }
             Ok(records_between(resource, &before, &after))
         })

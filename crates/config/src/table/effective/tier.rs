@@ -82,7 +82,8 @@ pub(super) const KEYS: &[Key] = &[
         "tier.ca.file",
         Kind::Text,
         None,
-        "Odradek only: a PEM file with authorities for `tier.endpoint`, besides those of the system.",
+        "Odradek only: a PEM file with CAs for `tier.endpoint`, besides those of the system, or \
+         with the server's self-signed certificate.",
     ),
     key(
         "tier.credentials",
@@ -119,15 +120,40 @@ pub(super) const KEYS: &[Key] = &[
         Some("3600000"),
         "Odradek only: after this many milliseconds, the records of a quiet partition move from \
          the shared tail objects into an object of that partition. A lower value makes a restore \
-         faster, and needs more requests.",
+         faster, and needs more requests. Brokers also look for lost objects this often.",
     ),
+    key(
+        "tier.upload.pause.intervals",
+        Kind::Long(0, 1_000_000),
+        Some("30"),
+        "Odradek only: local retention forces the upload of a partition's active segment at most \
+         once in this many times `tier.backup.interval.ms`. Closed segments, the backup and a \
+         nearly full disk do not wait.",
+    ),
+    key(
+        "tier.backup.retention.ms",
+        Kind::Long(-1, 3650 * DAY_MS),
+        Some("-1"),
+        "Odradek only: how long restore points and their records stay in the bucket, in \
+         milliseconds. `-1` means `tier.delete.delay.ms`.",
+    )
+    .while_running(),
     key(
         "tier.delete.delay.ms",
         Kind::Long(100, 3650 * DAY_MS),
         Some("3600000"),
-        "Odradek only: how long a checkpoint and all its objects stay after a newer checkpoint is \
-         written, in milliseconds. A rehearsal can go back this far.",
-    ),
+        "Odradek only: applies while `tier.backup.retention.ms` is `-1`. **The default is one \
+         day** in a cluster that got its bucket at `metadata.version` 30 or later.",
+    )
+    .while_running(),
+    key(
+        "tier.delete.paused",
+        Kind::Boolean,
+        Some("false"),
+        "Odradek only: whether all restore points and their records stay in the bucket, whatever \
+         their age. `odradek backup pause-deletion` sets it.",
+    )
+    .while_running(),
     key(
         "tier.cache.bytes",
         Kind::Long(8 << 20, i64::MAX),
@@ -159,8 +185,23 @@ pub(super) const KEYS: &[Key] = &[
         "tier.restore.checkpoint",
         Kind::Long(1, i64::MAX),
         None,
-        "Odradek only: the checkpoint for a rehearsal. If unset, the newest.",
+        "Odradek only: the number of the checkpoint to restore. If unset, the newest.",
     ),
+    key(
+        "tier.restore.time",
+        Kind::Text,
+        None,
+        "Odradek only: a restore uses the newest restore point that is not later than this time, \
+         such as `2026-03-01T14:30:00Z`. A time without an offset is in UTC.",
+    ),
+    key(
+        "tier.restore.hold.ms",
+        Kind::Long(0, 3650 * DAY_MS),
+        Some("86400000"),
+        "Odradek only: for this many milliseconds after the restore of a cluster or a topic, its \
+         restore point stays, and retention, compaction and offset expiry skip what came back.",
+    )
+    .while_running(),
     key(
         "tier.restore.brokers",
         POSITIVE,

@@ -1,16 +1,54 @@
-//! The rules for `remote.storage.enable` that depend on the state of the cluster.
+//! The rules for the keys about the bucket that depend on the state of the cluster.
 
 use odradek_protocol::ErrorCode;
 
 use crate::{
     decide::Refusal,
-    features::{METADATA_VERSION, TIERING},
-    image::{ConfigMap, MetadataImage, Phase},
+    features::{METADATA_VERSION, RESTORE_POINTS, TIERING},
+    image::{ConfigMap, ConfigResource, MetadataImage, Phase},
     topic_name,
 };
 
 const ENABLE: &str = "remote.storage.enable";
 const DELETE_ON_DISABLE: &str = "remote.log.delete.on.disable";
+
+/// How long restore points stay.
+pub const BACKUP_RETENTION: &str = "tier.backup.retention.ms";
+/// The same, while [`BACKUP_RETENTION`] is unset.
+pub const DELETE_DELAY: &str = "tier.delete.delay.ms";
+/// Whether nothing is deleted from the bucket.
+pub const DELETE_PAUSED: &str = "tier.delete.paused";
+/// How long a hold lasts.
+pub const RESTORE_HOLD: &str = "tier.restore.hold.ms";
+
+pub(super) const DELETION_KEYS: [&str; 4] =
+    [BACKUP_RETENTION, DELETE_DELAY, DELETE_PAUSED, RESTORE_HOLD];
+
+/// Checks the configuration that one broker or all are going to have. A key about deletion must
+/// bind whichever broker becomes the controller.
+pub(in crate::decide) fn check_brokers(
+    image: &MetadataImage,
+    resource: &ConfigResource,
+    after: &ConfigMap,
+) -> Result<(), Refusal> {
+    let before = image.configs.of(resource);
+    let is_new = |key: &&str| after.contains_key(*key) && before.get(*key) != after.get(*key);
+    let Some(key) = DELETION_KEYS.into_iter().find(is_new) else {
+        return Ok(());
+    };
+    let outdated = image.brokers.values().find(|broker| {
+        let levels = broker.supported(METADATA_VERSION);
+        levels.is_none_or(|it| *it.end() < RESTORE_POINTS)
+    });
+    let message = if !resource.name.is_empty() {
+        format!("{key} can be set only for all brokers: use --entity-default.")
+    } else if let Some(broker) = outdated {
+        format!("Broker {} would ignore {key}. Upgrade it first.", broker.id)
+    } else {
+        return Ok(());
+    };
+    Err(Refusal::new(ErrorCode::InvalidRequest, message))
+}
 
 /// Checks the configuration that the topic `name` is going to have. The topic may be new.
 pub(in crate::decide) fn check(
