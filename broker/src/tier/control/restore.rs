@@ -11,11 +11,16 @@ use odradek_metadata::{
     MetadataImage, Phase,
     decide::tier::{
         claim::Step,
-        restore::{Backup, keeps_old_default, notes},
+        restore::{Backup, keeps_old_default, notes, take_deletion_keys},
     },
     tier_records::{BucketRecord, Restore},
 };
-use odradek_tier::{names::CheckpointName, owners, store::StoreError};
+use odradek_tier::{
+    names::CheckpointName,
+    owners,
+    restore_points::{self, RestorePoint, format_time},
+    store::StoreError,
+};
 use tokio::time::{Instant, sleep};
 
 use super::{claim, commit};
@@ -27,23 +32,25 @@ use crate::{
 /// The clocks of this broker and of the store may differ by this much. S3 allows no more.
 const SKEW_MS_MAX: i64 = 15 * 60 * 1000;
 
-/// The newest checkpoint of the prefix, and when this controller first saw it.
+/// The newest owner and checkpoint of the prefix, and when this controller first saw them.
 #[derive(Debug, Default)]
-pub(super) struct Silence(Option<(CheckpointName, Instant)>);
+pub(super) struct Silence(Option<((i32, CheckpointName), Instant)>);
 
 impl Silence {
-    /// Fails while the owner of the prefix may still run.
-    async fn check(&mut self, tier: &Tier) -> Result<(), TierError> {
+    /// Fails while the owner with this generation may still run.
+    async fn check(&mut self, tier: &Tier, owner: i32) -> Result<(), TierError> {
         let checkpoints = tier.bucket()?.checkpoints().await?;
         let (name, newest) = checkpoints.last().ok_or(TierError::Outdated)?;
-        self.0.take_if(|(known, _)| known != name);
+        self.0.take_if(|(known, _)| *known != (owner, *name));
         let watched = self
             .0
-            .get_or_insert_with(|| (*name, Instant::now()))
+            .get_or_insert_with(|| ((owner, *name), Instant::now()))
             .1
             .elapsed();
         let age_ms =
             u64::try_from(tier.clock.now_ms() - newest.modified_ms - SKEW_MS_MAX).unwrap_or(0);
+        // An owner without a checkpoint is another restore, which may have just begun.
+        let age_ms = if name.generation < owner { 0 } else { age_ms };
         let times: Vec<_> = checkpoints.iter().map(|it| it.1.modified_ms).collect();
         let needed = owners::silence_needed(&times, tier.config.tier.interval);
         if needed <= watched.max(Duration::from_millis(age_ms)) {
@@ -88,10 +95,12 @@ pub(super) async fn begin(
         generation = match owners::newest(&**tier.bucket()?.store()).await? {
             Some((newest, owner)) if owner.claim == claim.claim => newest,
             newest => {
+                let written = tier.bucket()?.checkpoints().await?.pop();
+                let written = written.map_or(generation, |(name, _)| name.generation);
+                let highest = newest.map_or(0, |(newest, _)| newest).max(written);
                 if !wanted.is_forced {
-                    silence.check(tier).await?;
+                    silence.check(tier, highest).await?;
                 }
-                let highest = newest.map_or(0, |(newest, _)| newest).max(generation);
                 claim::create(tier, image, claim, highest + 1).await?
             }
         };
@@ -108,10 +117,15 @@ pub(super) async fn begin(
     Ok(())
 }
 
-/// The beginning of the report for the newest checkpoint that can be read.
+/// The beginning of the report for the newest wanted checkpoint that can be read.
 async fn choose(tier: &Tier, wanted: &RestoreConfig) -> Result<Restore, TierError> {
     let (bucket, mut notes) = (tier.bucket()?, Vec::new());
     let mut names = bucket.checkpoints().await?;
+    let newest_checkpoint = names.iter().map(|it| it.0.sequence).max().unwrap_or(0);
+    if let Some(time_ms) = wanted.time_ms {
+        let chosen = point_at(tier, time_ms).await?;
+        names.retain(|(name, _)| *name <= chosen);
+    }
     names.retain(|(name, _)| wanted.checkpoint.is_none_or(|it| it == name.sequence));
     while let Some((name, _)) = names.pop() {
         let mut read = bucket.checkpoint(name).await;
@@ -126,11 +140,15 @@ async fn choose(tier: &Tier, wanted: &RestoreConfig) -> Result<Restore, TierErro
             }
             read => read?,
         };
-        if checkpoint.cluster_id != wanted.cluster_id {
+        // A restored cluster's history includes the points of its ancestors.
+        let is_wanted = |it: RestorePoint| it.checkpoint.cluster_id == wanted.cluster_id;
+        if checkpoint.cluster_id != wanted.cluster_id
+            && !newest_point(tier).await?.is_some_and(is_wanted)
+        {
             let (found, asked) = (&checkpoint.cluster_id, &wanted.cluster_id);
             let message = format!(
-                "the backup in tier.url is from the cluster {found}, but tier.restore.cluster.id is \
-                 {asked}. Correct one of them"
+                "the backup in tier.url is from the cluster {found}, but tier.restore.cluster.id \
+                 is {asked}. Correct one of them"
             );
             return Err(TierError::Refused("OtherCluster", message));
         }
@@ -144,6 +162,7 @@ async fn choose(tier: &Tier, wanted: &RestoreConfig) -> Result<Restore, TierErro
             checkpoint: name.sequence,
             created_ms: checkpoint.created_ms,
             notes,
+            newest_checkpoint,
             ..Restore::default()
         });
     }
@@ -156,17 +175,39 @@ async fn choose(tier: &Tier, wanted: &RestoreConfig) -> Result<Restore, TierErro
     Err(TierError::Refused("NoBackup", message))
 }
 
+async fn newest_point(tier: &Tier) -> Result<Option<RestorePoint>, TierError> {
+    Ok(restore_points::at(tier.bucket()?, i64::MAX).await?)
+}
+
+async fn point_at(tier: &Tier, time_ms: i64) -> Result<CheckpointName, TierError> {
+    let cause = if tier.clock.now_ms() < time_ms {
+        "in the future. Check its time zone"
+    } else if let Some(point) = restore_points::at(tier.bucket()?, time_ms).await? {
+        return Ok(point.name);
+    } else {
+        "before all restore points in tier.url. `odradek backup list --all` shows them"
+    };
+    let message = format!(
+        "tier.restore.time is {}, which is {cause}",
+        format_time(time_ms)
+    );
+    Err(TierError::Refused("NoBackup", message))
+}
+
 /// Commits the remaining entries of the restore.
 pub(super) async fn finish(tier: &Tier, claim: &BucketRecord) -> Result<(), TierError> {
     let report = claim.restore.as_ref().ok_or(TierError::Outdated)?;
     let (generation, sequence) = (report.generation, report.checkpoint);
-    let (checkpoint, image) = tier
+    let (checkpoint, mut image) = tier
         .bucket()?
         .checkpoint(CheckpointName {
             generation,
             sequence,
         })
         .await?;
+    let newest = newest_point(tier).await?.ok_or(TierError::Outdated)?;
+    take_deletion_keys(&mut image, &newest.image);
+    let cut = Box::pin(super::cut::find(tier, &checkpoint, &image)).await?;
     let new_defaults = tier.config.overlaid(&image.configs).topic_defaults;
     let old_defaults = checkpoint.defaults.into_iter().map(|it| (it.key, it.value));
     let old_defaults = old_defaults.filter(|(key, old)| {
@@ -175,6 +216,7 @@ pub(super) async fn finish(tier: &Tier, claim: &BucketRecord) -> Result<(), Tier
     let backup = Arc::new(Backup {
         old_defaults: old_defaults.collect(),
         is_complete: checkpoint.is_complete,
+        cut,
         image,
     });
     while tier.metadata.image().tier.phase() == Some(Phase::Restoring) {
@@ -185,7 +227,17 @@ pub(super) async fn finish(tier: &Tier, claim: &BucketRecord) -> Result<(), Tier
         topics = image.topics.len(),
         "restored the metadata; leaders get the records now"
     );
-    for note in report.notes.iter().chain(&notes(&image, &backup)) {
+    tracing::warn!(
+        "restore: retention and compaction of the restored topics are on hold for {} s \
+         (tier.restore.hold.ms). Check their configs, and watch the disks",
+        tier.config.deletion(&image).hold_ms / 1000
+    );
+    for note in report
+        .notes
+        .iter()
+        .chain(&backup.cut.notes)
+        .chain(&notes(&image, &backup))
+    {
         tracing::warn!("restore: {note}");
     }
     Ok(())

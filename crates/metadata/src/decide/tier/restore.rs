@@ -4,9 +4,15 @@
 //! A restore has several entries. Each depends only on the image and the backup, so another
 //! controller can continue. The new logs are empty; their leaders fill them from the bucket.
 
-use odradek_protocol::ErrorCode;
+use std::collections::BTreeMap;
 
-use super::add_note;
+use odradek_protocol::ErrorCode;
+use uuid::Uuid;
+
+use super::{
+    MORE_NOTES, NOTES_MAX, add_note,
+    configs::{DELETION_KEYS, RESTORE_HOLD},
+};
 use crate::{
     decide::{
         Refusal,
@@ -16,7 +22,7 @@ use crate::{
     features::{self, METADATA_VERSION},
     image::{ConfigResource, MetadataImage, Phase, ResourceKind, TopicImage, config_record},
     records::{FeatureLevelRecord, PartitionRecord, ProducerIdsRecord, Record, TopicRecord},
-    tier_records::{BucketRecord, Restore, RestoredEnd},
+    tier_records::{BucketRecord, Progress, Restore, RestoredEnd},
 };
 
 /// Its state would not fit the partitions, whose backups end at other moments. So it is not backed
@@ -24,7 +30,7 @@ use crate::{
 pub const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 
 /// Clients may have seen later leader epochs than the checkpoint has.
-const EPOCHS_SKIPPED: i32 = 10_000;
+pub(super) const EPOCHS_SKIPPED: i32 = 10_000;
 
 /// Brokers may have used later blocks of producer ids than the checkpoint has.
 const PRODUCER_IDS_SKIPPED: i64 = 1 << 32;
@@ -42,6 +48,19 @@ pub struct Backup {
     /// Topic keys that decide about deletion, and whose defaults were different, with the old
     /// defaults.
     pub old_defaults: Vec<(String, String)>,
+    /// The changes that make the partitions fit together.
+    pub cut: Cut,
+}
+
+/// The consistent cut of a checkpoint.
+#[derive(Debug, Clone, Default)]
+pub struct Cut {
+    /// The aborted transactions and the dropped offset commits of each partition.
+    pub ends: BTreeMap<(Uuid, i32), RestoredEnd>,
+    /// The checkpoint has everything from before this wall time; 0 if no such time is known.
+    pub complete_ms: i64,
+    /// Sentences for the report, the gravest first.
+    pub notes: Vec<String>,
 }
 
 /// Whether restored topics keep the old default of `key`. It is only that of the old controller, so
@@ -52,6 +71,18 @@ pub fn keeps_old_default(key: &str, old: &str, new: &str) -> bool {
         old != new
     } else {
         limit(new) < limit(old)
+    }
+}
+
+/// Gives `image` the keys about deletion from the `newest` checkpoint, so that a return to an
+/// earlier time keeps the later restore points as long as before. A hold that was shortened for an
+/// earlier restore does not count for this one.
+pub fn take_deletion_keys(image: &mut MetadataImage, newest: &MetadataImage) {
+    let resource = ConfigResource::all_brokers();
+    let values = newest.configs.of(&resource);
+    for key in DELETION_KEYS {
+        let value = values.get(key).filter(|_| key != RESTORE_HOLD);
+        image.configs.set(&resource, key.into(), value.cloned());
     }
 }
 
@@ -103,8 +134,20 @@ pub fn next_entry(
             );
             let mut pointer = backup.image.tier.pointer_or_new(topic_id, index);
             let (restore, end) = (report.number, pointer.backup_end());
-            pointer.restored_ends.push(RestoredEnd { restore, end });
+            let cut = backup
+                .cut
+                .ends
+                .get(&(topic_id, index))
+                .cloned()
+                .unwrap_or_default();
+            pointer.restored_ends.push(RestoredEnd {
+                restore,
+                end,
+                ..cut
+            });
+            pointer.progress = Progress::default();
             (pointer.known_end, pointer.late_end) = (end, 0);
+            super::topic_restore::interrupt(&mut pointer);
             records.push(pointer.into());
         }
         partitions += placed.len();
@@ -180,8 +223,14 @@ fn last_entry(
     report.first_producer_id = next;
     report.topics = topics(backup).count() as i32;
     report.partitions = topics(backup).map(|it| it.partitions.len() as i32).sum();
-    for note in notes(image, backup) {
-        add_note(&mut report, &note);
+    report.complete_ms = backup.cut.complete_ms;
+    // The leaders need room for their notes about lost objects.
+    let (of_cut, room) = (&backup.cut.notes, NOTES_MAX * 2 / 3);
+    for note in of_cut.iter().take(room).chain(&notes(image, backup)) {
+        add_note(&mut report, note);
+    }
+    if room < of_cut.len() {
+        add_note(&mut report, MORE_NOTES);
     }
     let phase = if report.is_rehearsal {
         Phase::Rehearsal
@@ -230,11 +279,9 @@ pub fn notes(image: &MetadataImage, backup: &Backup) -> Vec<String> {
         }
         for index in 0..topic.partitions.len() as i32 {
             let pointer = backup.image.tier.pointer_or_new(topic.id, index);
-            let (end, known_end) = (
-                pointer.backup_end(),
-                pointer.known_end.max(pointer.late_end),
-            );
-            if end < known_end && backup.is_complete {
+            let (end, known_end) = (pointer.backup_end(), pointer.known_end);
+            // The cut names the late partitions.
+            if end < known_end && backup.is_complete && pointer.late_since_ms().is_none() {
                 notes.push(format!(
                     "The backup of {name}-{index} ends at offset {end}, but the partition had \
                      reached {known_end} or more."
