@@ -197,6 +197,7 @@ fn what_clients_do_to_topics_is_one_line_each_with_the_topics_id_and_who_asked()
         topics,
         timeout_ms: 10_000,
         validate_only: true,
+        restore: None,
     };
     let _: CreateTopicsResponse = wire.call(7, &create);
     create.validate_only = false;

@@ -82,6 +82,7 @@ fn create(wire: &mut Wire, topic: CreatableTopic, validate_only: bool) -> (Error
         topics: vec![topic],
         timeout_ms: 10_000,
         validate_only,
+        restore: None,
     };
     let response: CreateTopicsResponse = wire.call(7, &request);
     let result = &response.topics[0];

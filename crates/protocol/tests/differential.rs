@@ -22,6 +22,8 @@
 //! | fields for followers in a Fetch response | our own tagged fields | golden frames |
 //! | a replica's log in AlterPartition | our own tagged field | round trips |
 //! | the time at which a range of records is due | our own tagged field | round trips |
+//! | the restore of a topic | our own tagged fields | round trips |
+//! | the partitions of a commit marker | our own tagged field | round trips |
 //! | Envelope | we have added tagged fields | `hostile_frames`, golden frames |
 //! | nulls where the version has none | the oracle panics or errs as it likes | `hostile_frames` |
 #![allow(clippy::unwrap_used)]
@@ -41,12 +43,17 @@ use odradek_protocol::messages::alter_partition::{AlterPartitionRequest, LogSumm
 use odradek_protocol::messages::broker_heartbeat::{
     BrokerHeartbeatRequest, BrokerHeartbeatResponse,
 };
+use odradek_protocol::messages::create_topics::{CreateTopicsRequest, CreateTopicsResponse};
 use odradek_protocol::messages::delete_share_group_state::DeleteShareGroupStateRequest;
+use odradek_protocol::messages::describe_cluster::{
+    DescribeClusterRequest, DescribeClusterResponse,
+};
 use odradek_protocol::messages::fetch::{Compacted, FetchResponse};
 use odradek_protocol::messages::read_share_group_state::{
     ReadShareGroupStateRequest, ReadShareGroupStateResponse,
 };
 use odradek_protocol::messages::write_share_group_state::WriteShareGroupStateRequest;
+use odradek_protocol::messages::write_txn_markers::WriteTxnMarkersRequest;
 use odradek_protocol::primitives::{Sample, SampleSource};
 use odradek_protocol::{ApiKey, Decoder, Encoder, ErrorCode, Format, Message};
 use std::any::Any;
@@ -85,6 +92,9 @@ const BEYOND_THEIRS: &[(ApiKey, &str)] = &[
         ", busy_partitions: [], time_ms: -1, unreachable_brokers: [], is_responsive: false",
     ),
     (ApiKey::BrokerHeartbeat, ", times: []"),
+    (ApiKey::WriteTxnMarkers, ", participants: b\"\""),
+    (ApiKey::CreateTopics, ", restore: None"),
+    (ApiKey::DescribeCluster, ", backup: None"),
     (
         ApiKey::Fetch,
         ", compacted: Compacted { purge_offset: 0, purge_id: \
@@ -236,6 +246,23 @@ where
 
 /// Sets the tagged fields that only we have to their defaults.
 fn clear_own_fields(value: &mut dyn Any) {
+    if let Some(request) = value.downcast_mut::<CreateTopicsRequest>() {
+        request.restore = None;
+    }
+    if let Some(response) = value.downcast_mut::<CreateTopicsResponse>() {
+        response.restore = None;
+    }
+    if let Some(request) = value.downcast_mut::<DescribeClusterRequest>() {
+        request.backup = None;
+    }
+    if let Some(response) = value.downcast_mut::<DescribeClusterResponse>() {
+        response.backup = None;
+    }
+    if let Some(request) = value.downcast_mut::<WriteTxnMarkersRequest>() {
+        for marker in &mut request.markers {
+            marker.participants.clear();
+        }
+    }
     if let Some(beat) = value.downcast_mut::<BrokerHeartbeatRequest>() {
         beat.busy_partitions.clear();
         beat.time_ms = -1;

@@ -13,6 +13,7 @@
 //! - `leaders`: sends requests about partitions to their leaders
 //! - [`offsets`]: the start and end offsets of partitions, and offsets by time
 //! - [`records`]: delete the oldest records
+//! - [`restores`]: bring a topic back from the backup
 //! - [`elections`], [`reassignments`]: elect leaders and move partitions
 //! - [`quorum`]: the metadata quorum
 //! - [`acls`], [`users`]: access rules and SCRAM credentials
@@ -42,6 +43,7 @@ pub mod quotas;
 mod reachability;
 pub mod reassignments;
 pub mod records;
+pub mod restores;
 pub mod share_groups;
 pub mod topics;
 pub mod transactions;

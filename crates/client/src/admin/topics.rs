@@ -113,7 +113,7 @@ impl Admin {
         let request = CreateTopicsRequest {
             topics: topics.into_iter().map(creatable).collect(),
             timeout_ms: self.timeout_ms(),
-            validate_only: false,
+            ..Default::default()
         };
         let results = self.ask(
             "create topics",

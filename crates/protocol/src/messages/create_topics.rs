@@ -1,5 +1,6 @@
 //! CreateTopics: create topics, or check whether they could be created.
 
+use super::topic_restore::{BackupAnswer, NewRestore};
 use crate::ErrorCode;
 use crate::message::message;
 use uuid::Uuid;
@@ -13,6 +14,8 @@ message! {
         pub timeout_ms: i32 = 60_000;
         /// Only check, create nothing.
         pub validate_only: bool;
+        /// Not in Kafka: creates a topic from the backup. Then `topics` is empty.
+        pub restore: Option<NewRestore>, tag 20001 in 5..;
     }
 
     /// A topic to create.
@@ -51,6 +54,8 @@ message! {
         pub throttle_time_ms: i32;
         /// One entry for each topic of the request.
         pub topics: Vec<CreatableTopicResult>;
+        /// Not in Kafka: the result of `restore`.
+        pub restore: Option<BackupAnswer>, tag 20001 in 5..;
     }
 
     /// The result for one topic.

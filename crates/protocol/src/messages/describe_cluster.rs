@@ -2,6 +2,7 @@
 //!
 //! Endpoint types: 1 brokers, 2 controllers (KIP-919).
 
+use super::topic_restore::{BackupAnswer, BackupQuery};
 use crate::ErrorCode;
 use crate::message::message;
 
@@ -14,6 +15,8 @@ message! {
         pub endpoint_type: i8 = 1, in 1..;
         /// Whether to list fenced brokers too (KIP-1073).
         pub include_fenced_brokers: bool, in 2..;
+        /// Not in Kafka: a question about the backup.
+        pub backup: Option<BackupQuery>, tag 20001 in 0..;
     }
 
     /// The cluster as this broker knows it.
@@ -35,6 +38,8 @@ message! {
         /// The client's authorized operations on the cluster, one bit for each; `i32::MIN` if they
         /// were not requested.
         pub cluster_authorized_operations: i32 = i32::MIN;
+        /// Not in Kafka: the answer to `backup`.
+        pub backup: Option<BackupAnswer>, tag 20001 in 0..;
     }
 
     /// One broker.
