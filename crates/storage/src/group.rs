@@ -247,7 +247,10 @@ impl Group<'_> {
                 Ok(None)
             };
         };
-        let producers = self.log.state.producers.lock();
+        let mut producers = self.log.state.producers.lock();
+        if let end @ 1.. = self.log.state.inherited_end.load(Ordering::Acquire) {
+            producers.forget_below(sequenced.producer_id, end);
+        }
         let pending = &self.run.producers;
         let verdict = if matches!(admission, Admission::Staged(_)) {
             let checked = pending.check_epoch(&producers, &sequenced);

@@ -40,6 +40,11 @@ pub struct HistoryState {
 }
 
 impl HistoryState {
+    /// The producers that wrote below the offset.
+    pub fn producers(&self) -> impl Iterator<Item = ProducerSummary> {
+        self.producers.summaries()
+    }
+
     /// The number of epochs as `u32`, each epoch as `i32` with its start as `i64`, and then a
     /// producer snapshot.
     pub fn encode(&self) -> Bytes {
@@ -75,6 +80,11 @@ impl LogView {
     pub fn set_history_start(&self, start: Option<i64>) {
         let start = start.unwrap_or(i64::MAX);
         self.state.history_start.store(start, Ordering::Release);
+    }
+
+    /// Notes that the records below `end` were produced to another topic. Does not block.
+    pub fn set_inherited_end(&self, end: i64) {
+        self.state.inherited_end.store(end, Ordering::Release);
     }
 
     /// The producers that have an open transaction.

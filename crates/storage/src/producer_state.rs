@@ -418,6 +418,24 @@ impl ProducerState {
         });
     }
 
+    /// Forgets a producer's batches below `end`, which it sent to another topic. Its sequence in
+    /// this partition may start again, and new records must not count as duplicates.
+    pub(crate) fn forget_below(&mut self, producer_id: i64, end: i64) {
+        let Some(producer) = self.producers.get_mut(&producer_id) else {
+            return;
+        };
+        if producer.last_written < end && producer.transaction_start.is_none() {
+            self.take(producer_id, 0);
+        } else if producer
+            .batches
+            .first()
+            .is_some_and(|it| it.last_offset < end)
+        {
+            producer.batches.retain(|it| end <= it.last_offset);
+            producer.seen_from_zero = false;
+        }
+    }
+
     /// The last offset of each producer's last batch, or of its last marker if no batch is known.
     /// These batches must stay in the log, so that the state can be replayed.
     pub(crate) fn last_batch_offsets(&self) -> HashMap<i64, i64> {

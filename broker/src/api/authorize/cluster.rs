@@ -37,6 +37,7 @@ use odradek_protocol::{
         remove_raft_voter::{RemoveRaftVoterRequest, RemoveRaftVoterResponse},
         sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse},
         sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse},
+        topic_restore::{BackupAnswer, DELETED_TOPICS, RESTORES},
         unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse},
         update_features::{UpdateFeaturesRequest, UpdateFeaturesResponse},
     },
@@ -46,6 +47,10 @@ use super::{Guarded, Judge, Verdict};
 
 /// The error message that Kafka's tools print.
 const NOT_ALLOWED: &str = "Cluster authorization failed.";
+
+pub(super) fn backup_denied() -> BackupAnswer {
+    BackupAnswer::refused(ErrorCode::ClusterAuthorizationFailed, NOT_ALLOWED)
+}
 
 /// APIs that need no authorization. A client needs them to learn the API versions and to log in.
 macro_rules! for_everybody {
@@ -238,6 +243,17 @@ impl Guarded for DeleteAclsRequest {
 /// Every client may see the brokers, because it needs their addresses for all other requests.
 impl Guarded for DescribeClusterRequest {
     fn guard(&mut self, judge: &Judge) -> Verdict<DescribeClusterResponse> {
+        // The other answers have configs and offsets of any topic.
+        let needed = self.backup.as_ref().map(|query| match query.kind {
+            RESTORES | DELETED_TOPICS => Operation::Describe,
+            _ => Operation::Alter,
+        });
+        if needed.is_some_and(|it| !judge.may_to_cluster(it)) {
+            return Verdict::Refuse(DescribeClusterResponse {
+                backup: Some(backup_denied()),
+                ..Default::default()
+            });
+        }
         let judge = judge.clone();
         Verdict::Amend(Box::new(move |response| {
             let operations = &mut response.cluster_authorized_operations;

@@ -3,8 +3,11 @@
 use odradek_metadata::MetadataImage;
 use odradek_protocol::{
     BrokerId, ErrorCode,
-    messages::describe_cluster::{
-        DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse,
+    messages::{
+        describe_cluster::{
+            DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse,
+        },
+        topic_restore::BackupAnswer,
     },
 };
 
@@ -22,6 +25,13 @@ pub(in crate::api) async fn handle(
     ctx: &RequestContext,
     request: DescribeClusterRequest,
 ) -> DescribeClusterResponse {
+    if let Some(query) = request.backup {
+        let answer = ctx.services.tier.describe_backup(query).await;
+        return DescribeClusterResponse {
+            backup: Some(answer.unwrap_or_else(|it| BackupAnswer::refused(it.code, it.message))),
+            ..Default::default()
+        };
+    }
     let (image, node_id) = (ctx.services.metadata.image(), ctx.services.config.node_id);
     respond(&image, node_id, &ctx.connection.listener, &request)
 }

@@ -16,6 +16,7 @@ use odradek_protocol::{
 };
 use uuid::Uuid;
 
+use super::restore_topic;
 use crate::{
     api::{
         CloseConnection,
@@ -35,8 +36,11 @@ const QUOTA_ERROR_FROM: i16 = 6;
 /// and the caller can retry there.
 pub(in crate::api) async fn handle(
     ctx: &RequestContext,
-    request: CreateTopicsRequest,
+    mut request: CreateTopicsRequest,
 ) -> Result<CreateTopicsResponse, CloseConnection> {
+    if let Some(restore) = request.restore.take() {
+        return Ok(restore_topic::handle(ctx, restore, &request).await);
+    }
     let (services, config) = (&ctx.services, &ctx.services.config);
     let settings = TopicSettings {
         validate_only: request.validate_only,

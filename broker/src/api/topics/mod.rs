@@ -14,3 +14,4 @@ pub(super) mod election_wait;
 pub(super) mod list_partition_reassignments;
 pub(super) mod metadata;
 pub(super) mod reachability;
+mod restore_topic;

@@ -1,0 +1,56 @@
+//! The field `restore` of CreateTopics: finds the source in the bucket, and creates the topic.
+
+use odradek_metadata::decide::{Refusal, tier::topic_restore};
+use odradek_protocol::{
+    ErrorCode,
+    messages::{
+        create_topics::{CreateTopicsRequest, CreateTopicsResponse},
+        topic_restore::{BackupAnswer, NewRestore},
+    },
+};
+
+use crate::api::{context::RequestContext, error_code, topic_log};
+
+/// Starts the restore, and does not wait for it. `rest` is the request without that field.
+pub(super) async fn handle(
+    ctx: &RequestContext,
+    restore: NewRestore,
+    rest: &CreateTopicsRequest,
+) -> CreateTopicsResponse {
+    let started = if rest.validate_only || !rest.topics.is_empty() {
+        let message = "A restore allows neither validate_only nor other topics.";
+        Err(Refusal::new(ErrorCode::InvalidRequest, message))
+    } else {
+        start(ctx, restore).await
+    };
+    CreateTopicsResponse {
+        restore: Some(started.unwrap_or_else(|it| BackupAnswer::refused(it.code, it.message))),
+        ..Default::default()
+    }
+}
+
+async fn start(ctx: &RequestContext, request: NewRestore) -> Result<BackupAnswer, Refusal> {
+    let (metadata, name) = (&ctx.services.metadata, request.name.clone());
+    if !topic_restore::check(&metadata.image(), &request)? {
+        let source = ctx
+            .services
+            .tier
+            .find_source(request.source.clone())
+            .await?;
+        let what = format!(
+            "created from {} in checkpoint {}",
+            source.topic.name, source.checkpoint
+        );
+        let started = metadata.restore_topic(request, source).await;
+        started.map_err(|error| error_code::of_change(&error))?;
+        topic_log::log_by_name(ctx, &name, what);
+    }
+    let image = metadata.image();
+    let progress = image
+        .topic(&name)
+        .and_then(|it| topic_restore::progress(&image, it));
+    Ok(BackupAnswer {
+        restores: progress.into_iter().collect(),
+        ..Default::default()
+    })
+}

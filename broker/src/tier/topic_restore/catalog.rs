@@ -1,0 +1,174 @@
+//! Finds the last restore point of each topic, and chooses among topics with the same name.
+//!
+//! A checkpoint never changes, so the catalog reads each once and keeps one line for each topic.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::{StreamExt, stream};
+use odradek_metadata::{MetadataImage, decide::Refusal, image::TopicImage};
+use odradek_protocol::{
+    ErrorCode,
+    messages::topic_restore::{BackupTopic, TopicSelector},
+    uuid_text,
+};
+use odradek_tier::{
+    bucket::Bucket, names::CheckpointName, restore_points::format_time, store::StoreError,
+};
+use uuid::Uuid;
+
+/// The most checkpoints that are downloaded at the same time.
+const READS_MAX: usize = 4;
+
+/// See the module's documentation.
+#[derive(Debug, Default)]
+pub(super) struct Catalog {
+    read: BTreeSet<CheckpointName>,
+    topics: BTreeMap<Uuid, (CheckpointName, BackupTopic)>,
+}
+
+impl Catalog {
+    /// Reads the new checkpoints that `image` knows. A later one may have topics that would look
+    /// deleted. Keeps its progress if it is cancelled.
+    pub(super) async fn refresh(
+        &mut self,
+        bucket: &Bucket,
+        image: &MetadataImage,
+    ) -> Result<(), StoreError> {
+        let newest = image.tier.bucket().map(|it| (it.generation, it.checkpoint));
+        let mut names: BTreeSet<_> = bucket.checkpoints().await?.iter().map(|it| it.0).collect();
+        names.retain(|it| Some((it.generation, it.sequence)) <= newest);
+        self.read.retain(|it| names.contains(it));
+        self.read_new(bucket, &names).await?;
+        // An older checkpoint may have a topic whose last checkpoint is gone.
+        let gone = self.topics.extract_if(.., |_, it| !names.contains(&it.0));
+        let gone = gone.map(|(_, (name, _))| name).max();
+        self.read.retain(|it| gone < Some(*it));
+        self.read_new(bucket, &names).await
+    }
+
+    async fn read_new(
+        &mut self,
+        bucket: &Bucket,
+        names: &BTreeSet<CheckpointName>,
+    ) -> Result<(), StoreError> {
+        let new: Vec<_> = names.difference(&self.read).copied().collect();
+        let reads =
+            stream::iter(new).map(|name| async move { (name, bucket.checkpoint(name).await) });
+        let mut reads = reads.buffered(READS_MAX);
+        while let Some((name, read)) = reads.next().await {
+            let (checkpoint, image) = match read {
+                Err(error) if error.is_loss() => continue,
+                read => read?,
+            };
+            for topic in image.topics.iter() {
+                if self.topics.get(&topic.id).is_none_or(|it| it.0 < name)
+                    && let Some(found) = describe(&image, topic, checkpoint.created_ms)
+                {
+                    self.topics.insert(topic.id, (name, found));
+                }
+            }
+            self.read.insert(name);
+        }
+        Ok(())
+    }
+
+    /// The topics that `image` lacks, the newest first.
+    pub(super) fn deleted(&self, image: &MetadataImage) -> Vec<BackupTopic> {
+        let all = self.topics.values().map(|it| &it.1);
+        let deleted = all.filter(|it| image.topic_by_id(it.topic_id).is_none());
+        let mut deleted: Vec<_> = deleted.cloned().collect();
+        deleted.sort_by_key(|it| std::cmp::Reverse(it.time_ms));
+        deleted
+    }
+
+    /// The last restore point of a topic. A client may have auto-created the name again, so a
+    /// deleted topic goes before the `existing` one, and an empty topic comes last. Does not guess
+    /// among the others.
+    pub(super) fn choose(
+        &self,
+        wanted: &TopicSelector,
+        existing: Option<Uuid>,
+    ) -> Result<Option<CheckpointName>, Refusal> {
+        let rank = |it: &BackupTopic| (0 < it.offsets, Some(it.topic_id) != existing);
+        let mut found: Vec<_> = self
+            .topics
+            .values()
+            .filter(|it| selects(wanted, &it.1))
+            .collect();
+        let best = found.iter().map(|it| rank(&it.1)).max();
+        found.retain(|it| Some(rank(&it.1)) == best);
+        if found.len() < 2 {
+            return Ok(found.pop().map(|it| it.0));
+        }
+        found.sort_by_key(|it| it.0);
+        let each = found.iter().map(|(_, it)| {
+            let (id, time) = (uuid_text::encode(it.topic_id), format_time(it.time_ms));
+            format!("{id} ({} offsets at {time})", it.offsets)
+        });
+        let each = each.collect::<Vec<_>>().join(", ");
+        let message = format!("Several deleted topics had this name. Choose a topic id: {each}.");
+        Err(Refusal::new(ErrorCode::InvalidRequest, message))
+    }
+}
+
+pub(super) fn selects(wanted: &TopicSelector, topic: &BackupTopic) -> bool {
+    wanted.name == topic.name && (wanted.topic_id.is_nil() || wanted.topic_id == topic.topic_id)
+}
+
+/// A topic of a restore point, without its configs. `None` if it cannot be a source: it is
+/// internal, or its own restore had not copied all records.
+pub(super) fn describe(
+    image: &MetadataImage,
+    topic: &TopicImage,
+    time_ms: i64,
+) -> Option<BackupTopic> {
+    let partitions = topic.partitions.len() as i32;
+    let pointers = || (0..partitions).filter_map(|index| image.tier.pointer(topic.id, index));
+    (!topic.is_internal() && !pointers().any(|it| it.is_copying())).then(|| BackupTopic {
+        name: topic.name.to_string(),
+        topic_id: topic.id,
+        time_ms,
+        partitions,
+        offsets: pointers().map(|it| it.backup_end() - it.start).sum(),
+        configs: Vec::new(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Topic `n` has `offsets[n - 1]`, and its last restore point is `n`. Id 0 is none.
+    fn choose(offsets: &[i64], wanted: u128, existing: u128) -> Result<Option<i64>, ErrorCode> {
+        let mut catalog = Catalog::default();
+        for (sequence, &offsets) in (1..).zip(offsets) {
+            let point = CheckpointName {
+                generation: 1,
+                sequence,
+            };
+            let topic_id = Uuid::from_u128(point.sequence as u128);
+            let topic = BackupTopic {
+                topic_id,
+                offsets,
+                ..Default::default()
+            };
+            catalog.topics.insert(topic_id, (point, topic));
+        }
+        let wanted = TopicSelector {
+            topic_id: Uuid::from_u128(wanted),
+            ..Default::default()
+        };
+        let chosen = catalog.choose(&wanted, Some(Uuid::from_u128(existing)));
+        Ok(chosen.map_err(|it| it.code)?.map(|it| it.sequence))
+    }
+
+    #[test]
+    fn an_auto_created_topic_never_hides_the_deleted_one() {
+        assert_eq!(choose(&[100, 3], 0, 2), Ok(Some(1)));
+        assert_eq!(choose(&[100, 0], 0, 0), Ok(Some(1)));
+        assert_eq!(choose(&[100, 3], 0, 0), Err(ErrorCode::InvalidRequest));
+        assert_eq!(choose(&[100, 3], 2, 0), Ok(Some(2)));
+        assert_eq!(choose(&[100], 0, 1), Ok(Some(1)));
+        assert_eq!(choose(&[100], 9, 0), Ok(None));
+    }
+}

@@ -1,0 +1,118 @@
+//! Takes the led partitions of restored topics through their stages, and reports each.
+//!
+//! A leader first copies the objects. `catch_up` then fills its log from these copies, as for any
+//! held leader. The partition is done when the ISR has the records.
+
+use std::collections::BTreeMap;
+
+use futures_util::{StreamExt, stream};
+use odradek_metadata::{MetadataImage, origin::Origin};
+use odradek_protocol::messages::alter_tier::{PointerChange, RestoreReport};
+use odradek_tier::names::CheckpointName;
+use tokio::time::sleep;
+
+use super::{change, segments, tails};
+use crate::tier::{Tier, led::Led, problems::TierError};
+
+/// The memory that the copy of one partition needs.
+const PARTITION_BYTES: usize = 32 << 20;
+
+pub(super) async fn run(tier: &Tier) {
+    loop {
+        let is_needed = tier
+            .metadata
+            .image()
+            .tier
+            .pointers()
+            .any(|it| it.is_restoring());
+        if !is_needed || !round(tier).await {
+            sleep(tier.tick()).await;
+        }
+    }
+}
+
+/// Takes one step for each partition. Returns whether a copy has advanced.
+async fn round(tier: &Tier) -> bool {
+    let (mut copying, mut changes) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
+    let all_led = tier.all_led();
+    for led in &all_led {
+        match led.pointer.origin.as_ref().filter(|it| !it.is_done) {
+            Some(origin) if origin.is_copied => changes.extend(after_copy(tier, led, origin)),
+            Some(origin) => {
+                let (generation, sequence) = (origin.generation, origin.checkpoint);
+                let point = CheckpointName {
+                    generation,
+                    sequence,
+                };
+                copying.entry(point).or_default().push((led, origin));
+            }
+            None => {}
+        }
+    }
+    // The next round repeats a report that fails.
+    let _ = tier.commit_changes(&changes).await;
+    let mut has_advanced = false;
+    for (point, partitions) in copying {
+        let image = async { Ok(tier.bucket()?.checkpoint(point).await?.1) }.await;
+        let steps = partitions
+            .into_iter()
+            .map(|(led, it)| step(tier, led, it, &image));
+        let steps = stream::iter(steps.collect::<Vec<_>>());
+        let steps = steps.buffer_unordered(tier.transfers_max(PARTITION_BYTES));
+        has_advanced |= steps.collect::<Vec<_>>().await.contains(&true);
+    }
+    has_advanced
+}
+
+/// The news about a partition that has its own objects.
+fn after_copy(tier: &Tier, led: &Led, origin: &Origin) -> Option<PointerChange> {
+    let problem = tier.problems.first().filter(|_| led.is_held);
+    let report = RestoreReport {
+        is_done: !led.is_held && led.partition.in_sync_replicas_have(origin.end),
+        problem: problem.map(|it| it.message).unwrap_or_default(),
+        ..Default::default()
+    };
+    is_news(&report, origin).then(|| change(led, report))
+}
+
+/// The text of a store's error may differ in each attempt, so only its first one counts.
+fn is_news(report: &RestoreReport, origin: &Origin) -> bool {
+    report.is_copied || report.is_done || report.problem.is_empty() != origin.problem.is_empty()
+}
+
+/// Copies a part of a partition, and reports the result. Returns whether both have succeeded.
+async fn step(
+    tier: &Tier,
+    led: &Led,
+    origin: &Origin,
+    image: &Result<MetadataImage, TierError>,
+) -> bool {
+    let copy = async {
+        let image = image.as_ref().map_err(TierError::clone)?;
+        let source = image
+            .tier
+            .pointer_or_new(origin.topic_id, led.pointer.partition);
+        if led.pointer.tails.is_empty() && segments::copy_next(tier, led, &source).await? {
+            return Ok(false);
+        }
+        tails::copy(tier, led, image, &source).await.map(|()| true)
+    };
+    let copied = Box::pin(copy).await;
+    let problem = match &copied {
+        Ok(_) => None,
+        // A broker that may not write gets this error too.
+        Err(TierError::Outdated) => tier.problems.first().map(|it| it.message),
+        Err(error) => Some(error.to_string()),
+    };
+    let report = RestoreReport {
+        is_copied: matches!(copied, Ok(true)),
+        problem: problem.unwrap_or_default(),
+        ..Default::default()
+    };
+    if !is_news(&report, origin) {
+        return copied.is_ok();
+    }
+    let reported = tier.commit_changes(&[change(led, report)]).await;
+    tier.has_held.notify_one();
+    copied.is_ok() && reported.is_ok()
+}

@@ -1,0 +1,50 @@
+//! Restores one topic into the running cluster. ADR 0042 explains the design.
+//!
+//! - [`requests`]: answers the questions of clients
+//! - [`catalog`]: finds a topic in the restore points
+//! - [`group_offsets`]: reads committed offsets from a restore point
+//! - [`leaders`]: takes each led partition through its stages
+//! - [`segments`], [`tails`]: copy the records of the source into objects of the new topic
+//!
+//! **Invariant:** all progress is in the metadata, so any leader can continue.
+
+mod catalog;
+mod group_offsets;
+mod leaders;
+mod requests;
+mod segments;
+mod tails;
+
+use std::ops::Range;
+
+use odradek_protocol::messages::alter_tier::{PointerChange, RESTORE, RestoreReport};
+
+pub(super) use self::requests::Lookups;
+use super::{Tier, led::Led, problems::TierError};
+
+pub(super) async fn run(tier: &Tier) {
+    // The simulation must be repeatable.
+    tokio::join!(biased; Box::pin(requests::run(tier)), Box::pin(leaders::run(tier)));
+}
+
+fn change(led: &Led, report: RestoreReport) -> PointerChange {
+    PointerChange {
+        restore: Some(report),
+        ..led.change(RESTORE, 0)
+    }
+}
+
+/// Commits the loss of `offsets`, if there are any. Call this before the copy passes them.
+async fn report_loss(tier: &Tier, led: &Led, offsets: Range<i64>) -> Result<(), TierError> {
+    if offsets.is_empty() {
+        return Ok(());
+    }
+    let (first, last) = (offsets.start, offsets.end - 1);
+    let loss = format!("the offsets {first} to {last} are lost: an object is missing or corrupt");
+    tracing::warn!(partition = %led.partition.identity(), "restore: {loss}");
+    let report = RestoreReport {
+        loss,
+        ..Default::default()
+    };
+    tier.commit_changes(&[change(led, report)]).await
+}

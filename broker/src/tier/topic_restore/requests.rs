@@ -1,0 +1,351 @@
+//! Answers the requests of clients about restore points.
+//!
+//! Only the bucket's thread may use the store, so each lookup waits in a queue.
+
+use std::time::Duration;
+
+use odradek_metadata::{
+    EntryId, MetadataImage, TopicImage,
+    decide::{
+        Refusal,
+        tier::{
+            restore::{Cut, TRANSACTIONS_TOPIC},
+            topic_restore::{self, Source},
+        },
+    },
+    records::RemoveTopicRecord,
+};
+use odradek_protocol::{
+    ErrorCode,
+    messages::topic_restore::{
+        BackupAnswer, BackupQuery, BackupTopic, DELETED_TOPICS, GROUP_OFFSETS, RESTORES, SOURCE,
+        TopicConfig, TopicSelector,
+    },
+};
+use odradek_tier::{
+    names::CheckpointName,
+    restore_points::{self, RestorePoint, format_time},
+    store::StoreError,
+};
+use parking_lot::Mutex;
+use tokio::{
+    sync::{mpsc, oneshot},
+    time::{Instant, timeout},
+};
+
+use super::{
+    catalog::{Catalog, describe, selects},
+    group_offsets,
+};
+use crate::tier::{Tier, control::cut, problems::TierError};
+
+/// A lookup ends before the default `request.timeout.ms` of a client.
+const LOOKUP_TIME_MAX: Duration = Duration::from_secs(25);
+
+/// The cut of a busy topic takes longer than a request. It waits this long for the retry.
+const UNCLAIMED_MAX: Duration = Duration::from_mins(10);
+
+type Reply<T> = oneshot::Sender<Result<T, Refusal>>;
+
+#[derive(Debug)]
+enum Lookup {
+    Deleted(Reply<Vec<BackupTopic>>),
+    Source(TopicSelector, Reply<Source>),
+    /// Like `Source`, with the consistent cut.
+    Restore(TopicSelector, Reply<Source>),
+    Offsets(BackupQuery, Reply<BackupAnswer>),
+}
+
+/// The queue of lookups. The bucket's thread takes the receiver.
+#[derive(Debug)]
+pub(in crate::tier) struct Lookups(mpsc::Sender<Lookup>, Mutex<Option<mpsc::Receiver<Lookup>>>);
+
+impl Default for Lookups {
+    fn default() -> Self {
+        let (sender, receiver) = mpsc::channel(1);
+        Self(sender, Mutex::new(Some(receiver)))
+    }
+}
+
+impl Tier {
+    /// Answers a question about the backup. Cancellation safe.
+    pub(crate) async fn describe_backup(
+        &self,
+        query: BackupQuery,
+    ) -> Result<BackupAnswer, Refusal> {
+        let mut answer = BackupAnswer::default();
+        match query.kind {
+            RESTORES => {
+                let image = self.metadata.image();
+                let topics = image.topics.iter();
+                answer.restores = topics
+                    .filter_map(|it| topic_restore::progress(&image, it))
+                    .collect();
+            }
+            DELETED_TOPICS => answer.topics = self.look_up(Lookup::Deleted).await?,
+            SOURCE => {
+                let source = self
+                    .look_up(|reply| Lookup::Source(query.topic, reply))
+                    .await?;
+                answer.topics.extend(with_configs(&source));
+            }
+            GROUP_OFFSETS => answer = self.look_up(|reply| Lookup::Offsets(query, reply)).await?,
+            kind => {
+                let message = format!("Unknown kind {kind} of a query about the backup.");
+                return Err(Refusal::new(ErrorCode::InvalidRequest, message));
+            }
+        }
+        Ok(answer)
+    }
+
+    /// Finds a topic in the restore points, and its consistent cut. Cancellation safe.
+    pub(crate) async fn find_source(&self, wanted: TopicSelector) -> Result<Source, Refusal> {
+        self.look_up(|reply| Lookup::Restore(wanted, reply)).await
+    }
+
+    async fn look_up<T>(&self, lookup: impl FnOnce(Reply<T>) -> Lookup) -> Result<T, Refusal> {
+        self.bucket().map_err(refusal)?;
+        let (reply, answer) = oneshot::channel();
+        let asked = async {
+            self.lookups.0.send(lookup(reply)).await.ok()?;
+            answer.await.ok()
+        };
+        let late = || {
+            Refusal::new(
+                ErrorCode::RequestTimedOut,
+                "The backup is still being read.",
+            )
+        };
+        timeout(LOOKUP_TIME_MAX, asked)
+            .await
+            .ok()
+            .flatten()
+            .ok_or_else(late)?
+    }
+}
+
+pub(super) async fn run(tier: &Tier) {
+    let Some(mut queue) = tier.lookups.1.lock().take() else {
+        return;
+    };
+    let catalog = &mut Catalog::default();
+    let mut unclaimed = None::<(TopicSelector, Instant, Source)>;
+    while let Some(lookup) = queue.recv().await {
+        let image = &tier.metadata.image();
+        match lookup {
+            Lookup::Deleted(reply) => {
+                let deleted = async {
+                    refresh(tier, catalog, image).await?;
+                    Ok(catalog.deleted(image))
+                };
+                answer(reply, deleted).await;
+            }
+            Lookup::Source(wanted, reply) => {
+                let source =
+                    async { source_in(&find(tier, catalog, image, &wanted).await?, &wanted) };
+                answer(reply, source).await;
+            }
+            Lookup::Restore(wanted, reply) => {
+                let known =
+                    unclaimed.take_if(|it| it.0 == wanted && it.1.elapsed() < UNCLAIMED_MAX);
+                let source = match known {
+                    Some((.., source)) => Ok(source),
+                    None => Box::pin(with_cut(tier, catalog, image, &wanted)).await,
+                };
+                if let Err(Ok(source)) = reply.send(source) {
+                    unclaimed = Some((wanted, Instant::now(), source));
+                }
+            }
+            Lookup::Offsets(query, reply) => answer(reply, offsets(tier, image, &query)).await,
+        }
+    }
+}
+
+async fn answer<T>(mut reply: Reply<T>, work: impl Future<Output = Result<T, Refusal>>) {
+    tokio::select! {
+        biased; // A client that is gone needs no request.
+        () = reply.closed() => {}
+        result = work => drop(reply.send(result)),
+    }
+}
+
+async fn refresh(tier: &Tier, catalog: &mut Catalog, image: &MetadataImage) -> Result<(), Refusal> {
+    let bucket = tier.bucket().map_err(refusal)?;
+    // A share that is not mounted would look like a backup without topics.
+    tier.check_place().await.map_err(refusal)?;
+    catalog.refresh(bucket, image).await.map_err(refusal)
+}
+
+async fn find(
+    tier: &Tier,
+    catalog: &mut Catalog,
+    image: &MetadataImage,
+    wanted: &TopicSelector,
+) -> Result<RestorePoint, Refusal> {
+    if 0 <= wanted.time_ms {
+        return point_at(tier, wanted.time_ms).await;
+    }
+    refresh(tier, catalog, image).await?;
+    let name = catalog.choose(wanted, image.topic(&wanted.name).map(|it| it.id))?;
+    let name = name.ok_or_else(|| not_found("No restore point has this topic."))?;
+    point_named(tier, name).await
+}
+
+/// The cut sees only this topic, so the backups of other topics abort none of its transactions.
+async fn with_cut(
+    tier: &Tier,
+    catalog: &mut Catalog,
+    image: &MetadataImage,
+    wanted: &TopicSelector,
+) -> Result<Source, Refusal> {
+    let point = find(tier, catalog, image, wanted).await?;
+    let source = source_in(&point, wanted)?;
+    let others = source.image.topics.iter();
+    let others = others.filter(|it| it.id != source.topic.id && &*it.name != TRANSACTIONS_TOPIC);
+    let removals: Vec<_> = others
+        .map(|it| RemoveTopicRecord { topic_id: it.id }.into())
+        .collect();
+    let alone = point.image.after_entry(EntryId::default(), removals);
+    let alone = alone.expect("the image has these topics");
+    let cut = cut::find(tier, &point.checkpoint, &alone)
+        .await
+        .map_err(refusal)?;
+    Ok(Source { cut, ..source })
+}
+
+/// The offsets of an existing topic: its own if it existed at that time, or those of its source.
+async fn offsets(
+    tier: &Tier,
+    image: &MetadataImage,
+    query: &BackupQuery,
+) -> Result<BackupAnswer, Refusal> {
+    let topic = image.topic(&query.topic.name).ok_or_else(|| {
+        Refusal::new(
+            ErrorCode::UnknownTopicOrPartition,
+            "The topic does not exist.",
+        )
+    })?;
+    let origin = topic_restore::origins(image, topic).next().map(|it| it.1);
+    let point = match (query.topic.time_ms, origin) {
+        (time_ms @ 0.., _) => point_at(tier, time_ms).await?,
+        (_, Some(origin)) => {
+            let (generation, sequence) = (origin.generation, origin.checkpoint);
+            point_named(
+                tier,
+                CheckpointName {
+                    generation,
+                    sequence,
+                },
+            )
+            .await?
+        }
+        (_, None) => {
+            return Err(not_found(
+                "The topic did not come from a restore. Give a time.",
+            ));
+        }
+    };
+    if !point.checkpoint.is_complete {
+        return Err(not_found(
+            "With tier.backup.enable=false, the bucket has no offsets.",
+        ));
+    }
+    let origin = origin.filter(|_| point.image.topic_by_id(topic.id).is_none());
+    let wanted = TopicSelector {
+        name: origin
+            .map_or(&*topic.name, |it| it.name.as_str())
+            .to_owned(),
+        topic_id: origin.map_or(topic.id, |it| it.topic_id),
+        time_ms: query.topic.time_ms,
+    };
+    let source = source_in(&point, &wanted)?;
+    let mut page = group_offsets::page(tier, &source, query.cursor)
+        .await
+        .map_err(refusal)?;
+    page.offsets
+        .retain(|it| topic.partition(it.partition).is_some());
+    if origin.is_some() {
+        // Above this end, the two topics have different records.
+        for it in &mut page.offsets {
+            let pointer = image.tier.pointer_or_new(topic.id, it.partition);
+            it.offset = it.offset.min(pointer.inherited_end());
+        }
+    }
+    Ok(page)
+}
+
+async fn point_at(tier: &Tier, time_ms: i64) -> Result<RestorePoint, Refusal> {
+    let point = restore_points::at(tier.bucket().map_err(refusal)?, time_ms).await;
+    let time = format_time(time_ms);
+    point
+        .map_err(refusal)?
+        .ok_or_else(|| not_found(format!("No restore point is as old as {time}.")))
+}
+
+async fn point_named(tier: &Tier, name: CheckpointName) -> Result<RestorePoint, Refusal> {
+    let read = tier.bucket().map_err(refusal)?.checkpoint(name).await;
+    let (checkpoint, image) = read.map_err(refusal)?;
+    Ok(RestorePoint {
+        name,
+        checkpoint,
+        image,
+    })
+}
+
+fn source_in(point: &RestorePoint, wanted: &TopicSelector) -> Result<Source, Refusal> {
+    let (image, time_ms) = (point.image.clone(), point.checkpoint.created_ms);
+    let topic = image.topic(&wanted.name);
+    let topic =
+        topic.filter(|it| describe(&image, it, time_ms).is_some_and(|it| selects(wanted, &it)));
+    let Some(topic) = topic else {
+        let time = format_time(time_ms);
+        return Err(not_found(format!(
+            "The restore point of {time} does not have this topic."
+        )));
+    };
+    Ok(Source {
+        generation: point.name.generation,
+        checkpoint: point.name.sequence,
+        time_ms,
+        is_complete: point.checkpoint.is_complete,
+        topic: TopicImage::clone(topic),
+        image,
+        cut: Cut::default(),
+    })
+}
+
+fn with_configs(source: &Source) -> Option<BackupTopic> {
+    let configs = source.image.configs.of_topic(&source.topic.name);
+    let configs = configs.iter().map(|(key, value)| TopicConfig {
+        name: key.to_string(),
+        value: value.to_string(),
+    });
+    let topic = describe(&source.image, &source.topic, source.time_ms)?;
+    Some(BackupTopic {
+        configs: configs.collect(),
+        ..topic
+    })
+}
+
+fn not_found(message: impl Into<String>) -> Refusal {
+    Refusal::new(ErrorCode::ResourceNotFound, message)
+}
+
+/// Clients repeat a request only after `KafkaStorageError`.
+fn refusal(error: impl Into<TierError>) -> Refusal {
+    let (code, cause) = match error.into() {
+        TierError::NoUrl => (
+            ErrorCode::InvalidConfig,
+            "this broker has no tier.url".to_owned(),
+        ),
+        TierError::Outdated => (
+            ErrorCode::InvalidConfig,
+            "this cluster does not own the prefix".to_owned(),
+        ),
+        error @ TierError::Store(StoreError::Failed(_)) => {
+            (ErrorCode::KafkaStorageError, error.to_string())
+        }
+        error => (ErrorCode::UnknownServerError, error.to_string()),
+    };
+    Refusal::new(code, format!("The backup cannot be read: {cause}."))
+}

@@ -1,0 +1,303 @@
+//! Restores one topic into the running cluster: creates it, and records the progress of its
+//! leaders.
+//!
+//! **Invariants:**
+//! - The topic is new, and has a new id. No existing topic changes.
+//! - A partition serves only after its backup reaches the end of its source. So no offset of the
+//!   source is given out again, even if its record is lost.
+
+use odradek_protocol::{
+    ErrorCode,
+    messages::{
+        alter_tier::RestoreReport,
+        topic_restore::{BackupTopic, NewRestore, RestoreProgress},
+    },
+};
+use uuid::Uuid;
+
+use super::{
+    NOTE_CHARS_MAX, configs, holds,
+    restore::{Cut, EPOCHS_SKIPPED},
+};
+use crate::{
+    decide::{
+        Refusal,
+        alter_configs::ConfigSchema,
+        create_topics::{NewTopic, TopicRules, create_topics},
+    },
+    features::{METADATA_VERSION, RESTORE_POINTS},
+    image::{MetadataImage, Phase, TopicImage},
+    origin::Origin,
+    records::Record,
+    tier_records::{Hold, Pointer, RestoredEnd, TailMark},
+    topic_name,
+};
+
+/// Each change of a pointer writes its losses again, so it keeps only this many.
+const LOSSES_MAX: usize = 8;
+
+const COPY_DISABLE: &str = "remote.log.copy.disable";
+
+/// A topic in a restore point.
+#[derive(Debug, Clone)]
+pub struct Source {
+    /// The generation of the restore point.
+    pub generation: i32,
+    /// The sequence of the restore point.
+    pub checkpoint: i64,
+    /// The time of the restore point, in milliseconds since 1970.
+    pub time_ms: i64,
+    /// Whether the cluster backed up all records, and not only the tiered ones.
+    pub is_complete: bool,
+    /// The metadata of the restore point.
+    pub image: MetadataImage,
+    /// The topic in that metadata.
+    pub topic: TopicImage,
+    /// The transactions that only some partitions of the topic have.
+    pub cut: Cut,
+}
+
+/// The checks that need no restore point. Returns whether an equal request has started this
+/// restore already.
+pub fn check(image: &MetadataImage, request: &NewRestore) -> Result<bool, Refusal> {
+    let NewRestore { name, source, .. } = request;
+    let (code, message) = if topic_name::is_internal(name) || topic_name::is_internal(&source.name)
+    {
+        let message = "An internal topic comes back only with its whole cluster.";
+        (ErrorCode::InvalidTopicException, message.to_owned())
+    } else if let Some(topic) = image.topic(name) {
+        if origins(image, topic).any(|(_, it)| it.is_from(source)) {
+            return Ok(true);
+        }
+        let message = format!(
+            "Topic '{name}' already exists, and a restore never overwrites a topic. Choose another \
+             name. If a client has auto-created it, you can also stop that client and delete it."
+        );
+        (ErrorCode::TopicAlreadyExists, message)
+    } else if image.metadata_version() < RESTORE_POINTS {
+        let message = format!(
+            "The restore of a topic needs {METADATA_VERSION} {RESTORE_POINTS}. Raise it with \
+             kafka-features.sh."
+        );
+        (ErrorCode::UnsupportedVersion, message)
+    } else if image.tier.phase() != Some(Phase::Owner) {
+        let message = "The restore of a topic needs a bucket (tier.url) that this cluster owns.";
+        (ErrorCode::InvalidConfig, message.to_owned())
+    } else {
+        return Ok(false);
+    };
+    Err(Refusal::new(code, message))
+}
+
+/// The entry that creates the topic; empty if the request is repeated.
+pub fn start(
+    image: &MetadataImage,
+    request: &NewRestore,
+    source: &Source,
+    schema: &dyn ConfigSchema,
+    new_id: impl FnMut() -> Uuid,
+) -> Result<Vec<Record>, Refusal> {
+    if check(image, request)? {
+        return Ok(Vec::new());
+    }
+    let old = &source.topic;
+    let factor = old.partition(0).map_or(1, |it| it.replicas_to_be().len());
+    let rules = TopicRules {
+        default_partitions: old.partitions.len() as i32,
+        default_replication_factor: factor.min(image.brokers.len()) as i16,
+        schema,
+    };
+    let mut created =
+        create_topics(image, &[new_topic(request, source)], rules, new_id).remove(0)?;
+    let mut pointers = Vec::new();
+    for record in &mut created.records {
+        if let Record::Partition(new) = record {
+            // The batches keep their epochs, and clients may remember later ones for this name.
+            let epoch = old
+                .partition(new.partition)
+                .map_or(0, |it| it.leader_epoch.0);
+            new.leader_epoch = epoch.saturating_add(EPOCHS_SKIPPED);
+            let old = source.image.tier.pointer_or_new(old.id, new.partition);
+            pointers.push(Record::from(Pointer {
+                topic_id: created.id,
+                partition: new.partition,
+                is_tiered: old.is_tiered && configs::is_tiered(&created.configs),
+                start: old.start,
+                end: old.start,
+                known_end: old.backup_end(),
+                restored_ends: vec![restored_end(source, &old)],
+                origin: Some(origin(request, source, &old)),
+                ..Pointer::default()
+            }));
+        }
+    }
+    let hold = Hold {
+        topic_id: created.id,
+        generation: source.generation,
+        checkpoint: source.checkpoint,
+        since_ms: 0,
+    };
+    Ok([vec![holds::add(image, hold)?], created.records, pointers].concat())
+}
+
+/// The copies have the original markers, so the aborts of earlier restores still apply. The number
+/// of the restore stays 0, because it limits no group's offsets.
+fn restored_end(source: &Source, old: &Pointer) -> RestoredEnd {
+    let cut = source.cut.ends.get(&(old.topic_id, old.partition));
+    let ends = old.restored_ends.iter().chain(cut);
+    RestoredEnd {
+        end: old.backup_end(),
+        aborted: ends.flat_map(|it| it.aborted.clone()).collect(),
+        ..RestoredEnd::default()
+    }
+}
+
+fn new_topic(request: &NewRestore, source: &Source) -> NewTopic {
+    let old = source.image.configs.of_topic(&source.topic.name);
+    // Throttles name the old replicas, and the new topic must be in later backups.
+    let is_kept = |key: &str| key != COPY_DISABLE && !key.ends_with(".throttled.replicas");
+    let old = old.iter().filter(|(key, _)| is_kept(key));
+    let old = old.map(|(key, value)| (key.to_string(), Some(value.to_string())));
+    let new = request.configs.iter();
+    let new = new.map(|it| (it.name.clone(), Some(it.value.clone())));
+    NewTopic {
+        name: request.name.clone(),
+        partitions: -1,
+        replication_factor: -1,
+        configs: old.chain(new).collect(),
+        ..NewTopic::default()
+    }
+}
+
+fn origin(request: &NewRestore, source: &Source, old: &Pointer) -> Origin {
+    let (end, known_end) = (old.backup_end(), old.known_end.max(old.late_end));
+    let configs = source.image.configs.of_topic(&source.topic.name);
+    let is_disabled = configs.get(COPY_DISABLE).is_some_and(|it| &**it == "true");
+    let loss = if is_disabled || !source.is_complete {
+        Some(format!("its backup was disabled, and ends at offset {end}"))
+    } else {
+        (end < known_end).then(|| {
+            format!("its backup ends at offset {end}, but it had reached {known_end} or more")
+        })
+    };
+    Origin {
+        name: source.topic.name.to_string(),
+        topic_id: source.topic.id,
+        generation: source.generation,
+        checkpoint: source.checkpoint,
+        time_ms: source.time_ms,
+        requested_ms: request.source.time_ms,
+        start: old.start,
+        end,
+        last_epoch: old.backup_epoch(),
+        losses: loss.into_iter().collect(),
+        ..Origin::default()
+    }
+}
+
+/// The pointer after a leader's report. A late or repeated report never takes a stage back.
+pub(super) fn reported(mut pointer: Pointer, report: &RestoreReport, next_tail: i64) -> Pointer {
+    let backup_end = pointer.backup_end();
+    let Some(origin) = pointer.origin.as_mut().filter(|it| !it.is_done) else {
+        return pointer;
+    };
+    origin.problem = report.problem.chars().take(NOTE_CHARS_MAX).collect();
+    add_loss(origin, &report.loss);
+    origin.is_done = origin.is_copied && report.is_done;
+    origin.is_copied |= report.is_copied;
+    if origin.is_copied && backup_end < origin.end {
+        // No tail has these offsets, so the leader fills them as after any other loss.
+        let first_tail = pointer.tails.pop().map_or(next_tail, |it| it.first_tail);
+        let (end, last_epoch) = (origin.end, origin.last_epoch);
+        pointer.tails.push(TailMark {
+            first_tail,
+            end,
+            last_epoch,
+        });
+    }
+    pointer
+}
+
+/// Ends an unfinished restore with the records that the pointer has, because the cluster has
+/// changed its claim and may lack the restore point.
+pub(super) fn interrupt(pointer: &mut Pointer) {
+    let end = pointer.backup_end();
+    if let Some(origin) = pointer.origin.as_mut().filter(|it| !it.is_done) {
+        if end < origin.end {
+            add_loss(
+                origin,
+                &format!("its restore was interrupted at offset {end}"),
+            );
+        }
+        (origin.is_copied, origin.end) = (true, origin.end.min(end));
+        origin.start = origin.start.min(end);
+    }
+}
+
+fn add_loss(origin: &mut Origin, loss: &str) {
+    let losses = &mut origin.losses;
+    if loss.is_empty() || LOSSES_MAX <= losses.len() || losses.iter().any(|it| it == loss) {
+        return;
+    }
+    let is_last = losses.len() + 1 == LOSSES_MAX;
+    let loss = if is_last {
+        "the leader's log names more losses"
+    } else {
+        loss
+    };
+    losses.push(loss.chars().take(NOTE_CHARS_MAX).collect());
+}
+
+/// The restored partitions of a topic. Partitions that were added later have no origin.
+pub fn origins<'a>(
+    image: &'a MetadataImage,
+    topic: &'a TopicImage,
+) -> impl Iterator<Item = (&'a Pointer, &'a Origin)> {
+    (0..topic.partitions.len() as i32).map_while(|index| {
+        let pointer = image.tier.pointer(topic.id, index)?;
+        Some((&**pointer, pointer.origin.as_ref()?))
+    })
+}
+
+/// The state of the restore; `None` if the topic did not come from one.
+pub fn progress(image: &MetadataImage, topic: &TopicImage) -> Option<RestoreProgress> {
+    let (_, first) = origins(image, topic).next()?;
+    let mut progress = RestoreProgress {
+        name: topic.name.to_string(),
+        topic_id: topic.id,
+        source: BackupTopic {
+            name: first.name.clone(),
+            topic_id: first.topic_id,
+            time_ms: first.time_ms,
+            ..BackupTopic::default()
+        },
+        ..RestoreProgress::default()
+    };
+    for ((pointer, origin), state) in origins(image, topic).zip(&topic.partitions) {
+        let named = |text: &str| format!("{}-{}: {text}", topic.name, pointer.partition);
+        let copied_end = if origin.is_copied {
+            origin.end
+        } else {
+            pointer.backup_end()
+        };
+        progress.source.partitions += 1;
+        progress.source.offsets += origin.end - origin.start;
+        progress.copied_offsets += copied_end - origin.start;
+        progress
+            .losses
+            .extend(origin.losses.iter().map(|it| named(it)));
+        if origin.is_done {
+            progress.done_partitions += 1;
+        } else if state.leader.is_none() {
+            progress.problems.push(named("it has no leader"));
+        } else if !origin.problem.is_empty() {
+            progress.problems.push(named(&origin.problem));
+        }
+    }
+    Some(progress)
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+#[path = "topic_restore_tests.rs"]
+mod tests;
