@@ -1,12 +1,15 @@
-//! `odradek backup`: lists and verifies the backups in a bucket. It needs no running broker.
+//! `odradek backup`: lists and verifies the backups in a bucket, and undoes mistakes in a cluster.
 //!
-//! - `list`, `verify`: the two commands
+//! - `list`, `verify`: read the bucket, and need no running broker
+//! - `restore_topic`, `pause`: ask a running cluster, and need no access to the bucket
 //! - `source`: finds the store from a broker's configuration
 //! - `words`: times, and text from the bucket, for a terminal
 //!
 //! **Invariant:** the tool only lists and reads objects, so read-only credentials are enough.
 
 mod list;
+mod pause;
+mod restore_topic;
 mod source;
 mod verify;
 mod words;
@@ -14,16 +17,16 @@ mod words;
 use odradek_tier::{store::StoreError, verify::Depth};
 
 use self::source::{Source, SourceOptions};
-use crate::{Outcome, output};
+use crate::{Outcome, connection::ConnectionOptions, output};
 
 /// The warning about a checkpoint that is not complete.
 const TIERED_ONLY: &str = "The cluster had tier.backup.enable=false, so only its metadata and its \
                            tiered records are here.";
 
-/// Lists and verifies the backups in a bucket. Needs no running broker, and changes nothing.
+/// Lists and verifies the backups in a bucket, and restores topics into a running cluster.
 #[derive(Debug, clap::Parser)]
 #[command(name = "odradek backup", bin_name = "odradek backup")]
-#[command(override_usage = "odradek backup <list|verify> [OPTIONS]")]
+#[command(override_usage = "odradek backup <COMMAND> [OPTIONS]")]
 pub(crate) struct Options {
     #[command(subcommand)]
     command: Command,
@@ -31,6 +34,22 @@ pub(crate) struct Options {
 
 #[derive(Debug, clap::Subcommand)]
 enum Command {
+    #[command(flatten)]
+    Bucket(BucketCommand),
+    /// Show the deleted topics that can be restored.
+    DeletedTopics(ConnectionOptions),
+    /// Bring a topic back into the running cluster. Never overwrites a topic, and may be repeated.
+    RestoreTopic(restore_topic::TopicOptions),
+    /// Set the offsets of inactive consumer groups in a topic to those of an earlier time.
+    RestoreOffsets(restore_topic::OffsetOptions),
+    /// Stop all deletion in the bucket, so that no restore point expires.
+    PauseDeletion(pause::Options),
+    /// Let restore points expire again.
+    ResumeDeletion(pause::Options),
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum BucketCommand {
     /// Show the owners of the prefix, the newest checkpoints, and the cluster id for a restore.
     List {
         #[command(flatten)]
@@ -97,7 +116,18 @@ impl Failure {
 }
 
 pub(crate) async fn run(options: Options) -> Outcome {
-    let (Command::List { source, .. } | Command::Verify { source, .. }) = &options.command;
+    restore_topic::outcome(match options.command {
+        Command::Bucket(command) => return read_bucket(command).await,
+        Command::PauseDeletion(options) => return pause::run(options, true).await,
+        Command::ResumeDeletion(options) => return pause::run(options, false).await,
+        Command::DeletedTopics(connection) => restore_topic::list_deleted(connection).await,
+        Command::RestoreTopic(options) => restore_topic::restore_topic(options).await,
+        Command::RestoreOffsets(options) => restore_topic::restore_offsets(options).await,
+    })
+}
+
+async fn read_bucket(command: BucketCommand) -> Outcome {
+    let (BucketCommand::List { source, .. } | BucketCommand::Verify { source, .. }) = &command;
     let source = match Source::open(source) {
         Ok(source) => source,
         Err(problem) => {
@@ -105,15 +135,15 @@ pub(crate) async fn run(options: Options) -> Outcome {
             return Outcome::Failed;
         }
     };
-    let result = match options.command {
-        Command::List { limit, all, .. } => {
+    let result = match command {
+        BucketCommand::List { limit, all, .. } => {
             list::run(
                 &source.bucket,
                 if all { usize::MAX } else { limit as usize },
             )
             .await
         }
-        Command::Verify {
+        BucketCommand::Verify {
             checkpoint,
             records,
             ..
