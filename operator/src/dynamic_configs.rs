@@ -54,6 +54,9 @@ const DYNAMIC_KEYS: &[(&str, &str)] = &[
     ("max.connections.per.ip", "2147483647"),
     ("message.max.bytes", "1048588"),
     ("num.recovery.threads.per.data.dir", AUTO),
+    ("tier.backup.retention.ms", "-1"),
+    ("tier.delete.paused", "false"),
+    ("tier.restore.hold.ms", "86400000"),
     ("unclean.leader.election.enable", "false"),
 ];
 
@@ -236,6 +239,7 @@ mod tests {
             "compression.type",
             "compression.gzip.level",
             "compression.zstd.level",
+            "tier.delete.delay.ms",
             "log.local.retention.ms",
             "log.local.retention.bytes",
             "num.replica.fetchers",

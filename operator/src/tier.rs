@@ -29,6 +29,8 @@ pub struct Tier {
     pub partitions_restoring: u64,
     /// The restore from which the cluster comes, once it has begun.
     pub restore: Option<RestoreReport>,
+    /// The exceptions from retention.
+    pub deletion: Deletion,
 }
 
 impl Tier {
@@ -42,6 +44,26 @@ impl Tier {
     pub fn is_backup_older_than(&self, limit: Duration) -> bool {
         self.backup_age_ms
             .is_some_and(|age| limit < Duration::from_millis(age))
+    }
+}
+
+/// The reasons why the cluster keeps more than its retention says.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub struct Deletion {
+    /// `tier.delete.paused`.
+    pub paused: bool,
+    /// One entry for each restore within `tier.restore.hold.ms`.
+    pub holds: Vec<serde_json::Value>,
+}
+
+impl Deletion {
+    /// The clauses for the end of a condition's message.
+    pub fn remarks(&self) -> String {
+        let paused = "; deletion in the bucket is paused (tier.delete.paused)";
+        let held = "; retention skips restored topics for now (tier.restore.hold.ms)";
+        let remarks = [(self.paused, paused), (!self.holds.is_empty(), held)];
+        remarks.iter().filter(|it| it.0).map(|it| it.1).collect()
     }
 }
 

@@ -942,17 +942,29 @@ spec:
                     maxLength: 64
                     pattern: ^[-_a-zA-Z0-9]+$
                     type: string
+                  force:
+                    description: |-
+                      If true, the restore does not wait until the old cluster has stopped writing. That cluster
+                      loses its backup, and can lose its tiered records.
+                    type: boolean
                   rehearsal:
                     default: false
                     description: |-
                       If true, the new cluster only reads the bucket, and has no backup itself. Otherwise it takes
                       the prefix over, and the old cluster can never write to the prefix again.
                     type: boolean
+                  time:
+                    description: |-
+                      Selects the newest restore point up to this time, such as `2026-03-01T14:30:00Z`. Do not set
+                      `checkpoint` too.
+                    format: date-time
+                    maxLength: 40
+                    type: string
                 required:
                 - clusterId
                 type: object
                 x-kubernetes-validations:
-                - message: 'restore.checkpoint needs restore.rehearsal: only the newest checkpoint can take the prefix over'
+                - message: 'restore.checkpoint needs restore.rehearsal: to take the prefix over, use restore.time'
                   rule: self.rehearsal || !has(self.checkpoint)
               rollout:
                 default:

@@ -112,7 +112,7 @@ pub enum CloudIdentity {
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = (
     "self.rehearsal || !has(self.checkpoint)",
-    "restore.checkpoint needs restore.rehearsal: only the newest checkpoint can take the prefix over"
+    "restore.checkpoint needs restore.rehearsal: to take the prefix over, use restore.time"
 ))]
 pub struct Restore {
     /// The `status.clusterId` of the cluster that has written the backup. The restored cluster gets
@@ -127,6 +127,15 @@ pub struct Restore {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub checkpoint: Option<i64>,
+    /// Selects the newest restore point up to this time, such as `2026-03-01T14:30:00Z`. Do not set
+    /// `checkpoint` too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 40), extend("format" = "date-time"))]
+    pub time: Option<String>,
+    /// If true, the restore does not wait until the old cluster has stopped writing. That cluster
+    /// loses its backup, and can lose its tiered records.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub force: Option<bool>,
 }
 
 /// The backup from which the brokers restore or have restored a cluster.

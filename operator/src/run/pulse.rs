@@ -80,6 +80,7 @@ struct BucketHealth {
     problem: Option<String>,
     has_backup: bool,
     is_late: bool,
+    remarks: String,
 }
 
 impl BucketHealth {
@@ -88,6 +89,7 @@ impl BucketHealth {
             state: tier.state,
             has_backup: tier.backup_age_ms.is_some(),
             is_late: tier.is_backup_older_than(tier.backup_age_max()),
+            remarks: tier.deletion.remarks(),
             problem: tier.problem.map(|it| it.reason),
         }
     }

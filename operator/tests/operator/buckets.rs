@@ -220,6 +220,20 @@ async fn the_oldest_data_of_any_broker_decides_and_an_age_alone_causes_no_write(
 }
 
 #[tokio::test]
+async fn an_offline_partition_or_a_lost_object_is_no_current_backup() {
+    let world = backed_up().await;
+    let mut offline = problem("PartitionOffline", "t-0 had no leader");
+    offline["backup_age_ms"] = 70_000.into();
+    world.report([1], &offline);
+    world.look().await;
+    world.assert_shown("BucketUsable", "True PrefixOwned");
+    world.assert_shown("BackupCurrent", "False BackupLate");
+    world.report([1], &problem("ObjectLost", "a segment is missing"));
+    world.look().await;
+    world.assert_shown("BackupCurrent", "False BackupIncomplete");
+}
+
+#[tokio::test]
 async fn a_cluster_without_a_backup_says_why() {
     let world = backed_up().await;
     for (state, is_enabled, of_bucket, of_backup) in [
@@ -291,5 +305,39 @@ async fn a_running_operator_notices_a_late_backup_without_polling_the_api_server
     tokio::select! {
         () = running => panic!("the watches ended"),
         () = story => {}
+    }
+}
+
+#[tokio::test]
+async fn the_retention_of_restore_points_and_a_pause_restart_no_broker() {
+    let world = backed_up().await;
+    let config = json!({ "tier.backup.retention.ms": 7_200_000, "tier.delete.paused": true });
+    world.change(json!({ "config": config }));
+    world.report(0..3, &json!({ "deletion": { "paused": true } }));
+    assert!(world.settle().await.is_empty());
+    assert_eq!(
+        world.brokers.defaults.lock()["tier.backup.retention.ms"],
+        "7200000"
+    );
+    assert!(world.shown("BucketUsable").contains("is paused"));
+    world.change(json!({ "config": null }));
+    assert!(world.settle().await.is_empty());
+    assert_eq!(
+        world.brokers.defaults.lock()["tier.backup.retention.ms"],
+        "-1"
+    );
+}
+
+#[tokio::test]
+async fn the_options_of_s3_reach_the_brokers_through_the_config() {
+    let world = backed_up().await;
+    let config = json!({
+        "tier.s3.checksum.enable": "false", "tier.s3.virtual.hosted.enable": "true",
+        "tier.s3.sse.kms.key.id": "alias/kafka", "tier.s3.sts.endpoint": "https://sts.example",
+    });
+    world.change(json!({ "config": config }));
+    assert_eq!(world.settle().await.len(), 3);
+    for (key, value) in config.as_object().unwrap() {
+        assert_eq!(world.broker_property(key).as_deref(), value.as_str());
     }
 }

@@ -171,6 +171,30 @@ async fn wrong_keys_stall_a_restore_until_the_secret_is_corrected() {
 }
 
 #[tokio::test]
+async fn a_restore_beside_a_live_owner_names_the_field_that_forces_it() {
+    let world = World::restoring(3).await;
+    let mut waiting = denied();
+    waiting["problem"] = json!({ "reason": "OwnerActive", "message": "set tier.restore.force" });
+    world.report([1], &waiting);
+    assert!(world.settle_unready().await.is_empty());
+    world.assert_shown(
+        "Restored",
+        "False OwnerActive demo-broker-1: set spec.restore.force",
+    );
+}
+
+#[tokio::test]
+async fn a_checkpoint_after_the_specified_time_is_not_the_restore() {
+    for (time, expected) in [("58", "False NotRestored"), ("59", "True RestoreComplete")] {
+        let world = World::restoring(3).await;
+        world.change(json!({ "restore": { "time": format!("2025-12-31T23:{time}:00Z") } }));
+        world.settle_unready().await;
+        world.end_restore().await;
+        world.assert_shown("Restored", expected);
+    }
+}
+
+#[tokio::test]
 async fn each_correction_reaches_the_brokers_that_are_not_ready() {
     let world = World::restoring(3).await;
     world.report(0..3, &denied());
@@ -188,6 +212,16 @@ async fn each_correction_reaches_the_brokers_that_are_not_ready() {
         (
             json!({ "restore": { "rehearsal": true } }),
             "tier.restore.rehearsal",
+            Some("true"),
+        ),
+        (
+            json!({ "restore": { "time": "2025-12-31T23:00:00Z" } }),
+            "tier.restore.time",
+            Some("2025-12-31T23:00:00Z"),
+        ),
+        (
+            json!({ "restore": { "force": true } }),
+            "tier.restore.force",
             Some("true"),
         ),
         (json!({ "restore": null }), "tier.restore.cluster.id", None),

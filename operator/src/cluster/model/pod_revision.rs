@@ -356,6 +356,16 @@ mod tests {
     }
 
     #[test]
+    fn a_restore_without_newer_fields_keeps_its_released_annotation() {
+        let restore = json!({ "clusterId": "old", "rehearsal": false });
+        let spec = json!({ "storage": { "size": "1Gi" }, "restore": restore });
+        assert_eq!(
+            json!(startup(spec, "odradek:1"))["specified"]["restore"],
+            restore
+        );
+    }
+
+    #[test]
     fn quotes_are_no_change() {
         let with = |threads: serde_json::Value| {
             let spec = json!({

@@ -78,6 +78,8 @@ const RESERVED: [(&[&str], &str); 9] = [
             "tier.restore.cluster.id",
             "tier.restore.rehearsal",
             "tier.restore.checkpoint",
+            "tier.restore.time",
+            "tier.restore.force",
             "tier.restore.brokers",
         ],
         "use spec.restore",

@@ -75,9 +75,11 @@ pub(super) fn describe(input: &RestoreInput<'_>) -> RestoreState {
             waiting("NotRestored", message.to_owned())
         }
         (_, Some(problem)) => {
-            state.obstacle = Some(Obstacle::temporary("RestoreBlocked", &problem.message));
+            let message = with_fields(&problem.message);
+            state.obstacle = Some(Obstacle::temporary("RestoreBlocked", &message));
             Finding {
                 type_: RESTORED,
+                message,
                 ..problem.clone()
             }
         }
@@ -93,9 +95,23 @@ pub(super) fn describe(input: &RestoreInput<'_>) -> RestoreState {
     state
 }
 
-/// Retained volumes may have the report of an earlier restore.
+/// A broker's message, with the fields of `spec.restore` in place of their keys.
+fn with_fields(message: &str) -> String {
+    let message = message.replace("tier.restore.cluster.id", "spec.restore.clusterId");
+    let fields = ["rehearsal", "checkpoint", "time", "force"].iter();
+    fields.fold(message, |text, it| {
+        text.replace(&format!("tier.restore.{it}"), &format!("spec.restore.{it}"))
+    })
+}
+
+/// Retained volumes may have the report of an earlier restore, and old brokers ignore the time.
 fn is_about(report: &RestoreReport, specified: &Restore) -> bool {
+    let time = specified
+        .time
+        .as_ref()
+        .and_then(|it| it.parse::<Timestamp>().ok());
     report.cluster_id == specified.cluster_id
+        && time.is_none_or(|it| report.created_ms <= it.as_millisecond())
         && specified
             .checkpoint
             .is_none_or(|it| it == report.checkpoint)

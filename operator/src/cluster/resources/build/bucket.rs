@@ -51,6 +51,8 @@ pub(super) fn settings(startup: &Startup) -> Vec<(&'static str, String)> {
                 "tier.restore.checkpoint",
                 source.checkpoint.map(|it| it.to_string()),
             ),
+            ("tier.restore.time", source.time.clone()),
+            ("tier.restore.force", source.force.map(|it| it.to_string())),
         ]);
     }
     let settings = settings.into_iter();
