@@ -109,6 +109,36 @@ spec:
                 maximum: 9.0
                 minimum: 1.0
                 type: integer
+              restore:
+                description: |-
+                  Creates the topic from the cluster's backup, once. This namespace must have owned the topic
+                  in the backup. A restore never overwrites a topic.
+                properties:
+                  groupOffsets:
+                    default: false
+                    description: |-
+                      Whether consumer groups get their offsets back. Their consumers must be stopped. A group
+                      keeps the offsets that it has committed in the restored topic.
+                    type: boolean
+                  time:
+                    description: |-
+                      Selects the newest restore point up to this time, such as `2026-03-01T14:30:00Z`. The
+                      default is the last restore point that has the topic.
+                    format: date-time
+                    maxLength: 40
+                    type: string
+                  topicId:
+                    description: The topic's id in the backup, if several deleted topics had that name.
+                    maxLength: 22
+                    pattern: ^[-_a-zA-Z0-9]{22}$
+                    type: string
+                  topicName:
+                    description: The topic's name in the backup. The default is the name of this topic.
+                    maxLength: 249
+                    minLength: 1
+                    pattern: ^[a-zA-Z0-9._-]+$
+                    type: string
+                type: object
               topicName:
                 description: Name of the topic. The default is the name of the resource.
                 maxLength: 249
@@ -204,6 +234,34 @@ spec:
                 description: Replicas of each partition.
                 format: int32
                 type: integer
+              restore:
+                description: The restore of `spec.restore`, once it has begun.
+                properties:
+                  complete:
+                    description: Whether the restore has ended.
+                    type: boolean
+                  groups:
+                    description: The number of consumer groups of the backup, once all have offsets in the restored topic.
+                    format: int32
+                    type: integer
+                  losses:
+                    description: The records that the backup lacked.
+                    maxLength: 4096
+                    type: string
+                  time:
+                    description: The time of the restore point.
+                    format: date-time
+                    maxLength: 40
+                    type: string
+                  topicId:
+                    description: The topic's id in the backup. The restored topic has a new id.
+                    maxLength: 36
+                    type: string
+                required:
+                - complete
+                - time
+                - topicId
+                type: object
               topicId:
                 description: The topic's id. For this resource, the operator deletes only the topic with this id.
                 maxLength: 36
@@ -225,6 +283,8 @@ spec:
         x-kubernetes-validations:
         - message: 'spec.partitions must not go below status.partitions: Kafka cannot remove partitions'
           rule: '!has(self.spec.partitions) || !has(oldSelf.status) || !has(oldSelf.status.partitions) || self.spec.partitions >= oldSelf.status.partitions || has(oldSelf.spec.partitions) && self.spec.partitions >= oldSelf.spec.partitions'
+        - message: spec.restore cannot change after the restore has begun, but it can be removed. For another restore, create a new KafkaTopic
+          rule: '!has(self.spec.restore) || !has(oldSelf.spec.restore) || !has(oldSelf.status) || !has(oldSelf.status.restore) || self.spec.restore == oldSelf.spec.restore'
     served: true
     storage: true
     subresources:

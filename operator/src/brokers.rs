@@ -8,7 +8,10 @@ use std::{
     sync::Arc,
 };
 
-use odradek_client::{Address, Error, TopicPartition, Uuid};
+use odradek_client::{
+    Address, Error, TopicPartition, Uuid,
+    admin::restores::{BackupTopic, GroupRestore, RestoreSource, TopicRestore},
+};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -189,8 +192,39 @@ pub struct Recovery {
     pub bytes_behind: Option<u64>,
 }
 
+/// The requests that restore single topics.
+pub trait Backups {
+    /// The topics that come from the backup. The brokers need no bucket for the answer.
+    fn restores(
+        &self,
+        bootstrap: &str,
+    ) -> impl Future<Output = Result<Vec<TopicRestore>, Error>> + Send;
+
+    /// The topic that a restore of `source` would copy.
+    fn find_backup(
+        &self,
+        bootstrap: &str,
+        source: &RestoreSource,
+    ) -> impl Future<Output = Result<BackupTopic, Error>> + Send;
+
+    /// Starts to restore `source` as the new topic `name`.
+    fn restore(
+        &self,
+        bootstrap: &str,
+        source: &RestoreSource,
+        name: &str,
+    ) -> impl Future<Output = Result<TopicRestore, Error>> + Send;
+
+    /// Commits the offsets of the backup for each group that has none in the restored topic.
+    fn restore_offsets(
+        &self,
+        bootstrap: &str,
+        name: &str,
+    ) -> impl Future<Output = Result<BTreeMap<String, GroupRestore>, Error>> + Send;
+}
+
 /// The brokers of any cluster. `bootstrap` is the host name of a cluster's bootstrap Service.
-pub trait Brokers: Accounts + Send + Sync + 'static {
+pub trait Brokers: Accounts + Backups + Send + Sync + 'static {
     /// A copy that sends its requests with the credentials of one cluster.
     #[must_use]
     fn with_access(&self, access: Option<Arc<Access>>) -> Self;

@@ -19,6 +19,7 @@ use odradek_client::{
         features::LevelChange,
         quorum::QuorumReplica,
         reassignments::Reassignment,
+        restores::{BackupTopic, GroupRestore, RestoreSource, TopicRestore},
     },
 };
 use serde::{Deserialize, de::DeserializeOwned};
@@ -28,7 +29,7 @@ use crate::{
     access::Access,
     admin_port::send,
     brokers::{
-        Brokers, Duty, Leaderless, Membership, Order, PendingElection, Quorum, Recovery,
+        Backups, Brokers, Duty, Leaderless, Membership, Order, PendingElection, Quorum, Recovery,
         RestartSafety, Stall, Trouble, Voter,
     },
     dynamic_configs, kafka_topics,
@@ -99,6 +100,39 @@ impl KafkaBrokers {
 
 fn parse<T: DeserializeOwned>(answer: &str) -> Result<T, kube::Error> {
     serde_json::from_str(answer).map_err(kube::Error::SerdeError)
+}
+
+impl Backups for KafkaBrokers {
+    async fn restores(&self, bootstrap: &str) -> Result<Vec<TopicRestore>, Error> {
+        self.admin(bootstrap)?.topic_restores().await
+    }
+
+    async fn find_backup(
+        &self,
+        bootstrap: &str,
+        source: &RestoreSource,
+    ) -> Result<BackupTopic, Error> {
+        self.admin(bootstrap)?.find_backup_topic(source).await
+    }
+
+    async fn restore(
+        &self,
+        bootstrap: &str,
+        source: &RestoreSource,
+        name: &str,
+    ) -> Result<TopicRestore, Error> {
+        let admin = self.admin(bootstrap)?;
+        admin.restore_topic(source, name, &BTreeMap::new()).await
+    }
+
+    async fn restore_offsets(
+        &self,
+        bootstrap: &str,
+        name: &str,
+    ) -> Result<BTreeMap<String, GroupRestore>, Error> {
+        let admin = self.admin(bootstrap)?;
+        admin.restore_group_offsets(name, None, &[]).await
+    }
 }
 
 impl Brokers for KafkaBrokers {

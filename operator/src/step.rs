@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use odradek_client::{
     TopicPartition,
+    admin::restores::TopicRestore,
     cluster::image::{Partition, Topic},
 };
 
@@ -28,6 +29,8 @@ pub struct Existing {
     pub configs: BTreeMap<String, BTreeMap<String, String>>,
     /// [`MIN_IN_SYNC`] of the same topics, whether they set it or inherit it.
     pub min_in_sync: BTreeMap<String, usize>,
+    /// The topics that come from the backup; only while a resource waits for a restore.
+    pub restores: Vec<TopicRestore>,
 }
 
 impl Existing {
@@ -77,6 +80,8 @@ pub enum Step {
         /// New values; `None` removes a config.
         changes: BTreeMap<String, Option<String>>,
     },
+    /// The topic must come from the backup first.
+    Restore,
     /// Wait for brokers.
     Wait {
         /// The reason for the wait.
@@ -102,7 +107,7 @@ impl Step {
         match self {
             Self::Create { .. } | Self::Grow { .. } | Self::Configure { .. } => true,
             Self::Move { targets } => !targets.is_empty(),
-            Self::Nothing | Self::Wait { .. } | Self::Stall { .. } => false,
+            Self::Nothing | Self::Restore | Self::Wait { .. } | Self::Stall { .. } => false,
         }
     }
 }

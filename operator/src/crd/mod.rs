@@ -6,7 +6,7 @@
 //! - [`listener_options`]: the parts of a listener that refer to other systems
 //! - [`console`]: its web console
 //! - [`bucket`]: its bucket, and the restore of a backup
-//! - [`topic`]: the resource `KafkaTopic`
+//! - [`topic`], [`topic_restore`]: the resource `KafkaTopic`
 //! - [`user`]: the resource `KafkaUser`
 //! - [`namespaces`], [`namespace_pattern`]: the namespaces that a cluster allows
 //! - [`admission`]: decides whether a topic or a user may use its cluster
@@ -36,6 +36,7 @@ mod quantity;
 pub mod scalar;
 pub mod security;
 pub mod topic;
+pub mod topic_restore;
 pub mod upkeep;
 pub mod user;
 pub mod warnings;

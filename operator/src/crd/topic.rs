@@ -13,7 +13,12 @@ use std::collections::BTreeMap;
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
-use super::{cluster::DeletionPolicy, conditions::Condition, scalar::Scalar};
+use super::{
+    cluster::DeletionPolicy,
+    conditions::Condition,
+    scalar::Scalar,
+    topic_restore::{TopicRestoreSpec, TopicRestoreStatus},
+};
 
 /// The desired state of a topic.
 #[derive(CustomResource, KubeSchema, Deserialize, Serialize, Clone, Debug, PartialEq)]
@@ -70,6 +75,13 @@ use super::{cluster::DeletionPolicy, conditions::Condition, scalar::Scalar};
          self.spec.partitions >= oldSelf.status.partitions || \
          has(oldSelf.spec.partitions) && self.spec.partitions >= oldSelf.spec.partitions",
         "spec.partitions must not go below status.partitions: Kafka cannot remove partitions"
+    ),
+    validation = (
+        "!has(self.spec.restore) || !has(oldSelf.spec.restore) || \
+         !has(oldSelf.status) || !has(oldSelf.status.restore) || \
+         self.spec.restore == oldSelf.spec.restore",
+        "spec.restore cannot change after the restore has begun, but it can be removed. For \
+         another restore, create a new KafkaTopic"
     )
 )]
 #[serde(rename_all = "camelCase")]
@@ -140,6 +152,10 @@ pub struct KafkaTopicSpec {
     /// is deleted first or at the same time, the topic stays on the cluster's volumes.
     #[serde(default = "delete")]
     pub deletion_policy: DeletionPolicy,
+    /// Creates the topic from the cluster's backup, once. This namespace must have owned the topic
+    /// in the backup. A restore never overwrites a topic.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore: Option<TopicRestoreSpec>,
 }
 
 fn delete() -> DeletionPolicy {
@@ -173,6 +189,9 @@ pub struct KafkaTopicStatus {
     /// Number of partitions with a replica that is not in sync.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub under_replicated: Option<i32>,
+    /// The restore of `spec.restore`, once it has begun.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore: Option<TopicRestoreStatus>,
     /// When the present wait began. After ten minutes the topic is `Stalled`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 40), extend("format" = "date-time"))]

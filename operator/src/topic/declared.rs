@@ -5,15 +5,20 @@
 
 use std::collections::BTreeMap;
 
+use k8s_openapi::jiff::Timestamp;
 use kube::ResourceExt;
-use odradek_client::{cluster::image::Topic, uuid_text};
+use odradek_client::{
+    admin::restores::RestoreSource, cluster::image::Topic, parse_uuid, uuid_text,
+};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::{
     crd::{
         admission::cluster_key,
+        conditions::{ConditionStatus, STALLED},
         topic::{KafkaTopic, KafkaTopicSpec},
+        topic_restore::TopicRestoreStatus,
     },
     kubernetes::stored::Stored,
     step::MIN_IN_SYNC,
@@ -105,7 +110,51 @@ impl Declared {
         config
     }
 
+    /// Whether the status says that the present specification waits for a person.
+    pub(super) fn is_stalled(&self) -> bool {
+        let mut conditions = self.resource.status.iter().flat_map(|it| &it.conditions);
+        conditions.any(|it| {
+            it.type_ == STALLED
+                && it.status == ConditionStatus::True
+                && it.observed_generation == self.resource.metadata.generation
+        })
+    }
+
+    /// The topic that `spec.restore` selects, or the mistake in that field.
+    pub(super) fn restore_source(&self) -> Result<Option<RestoreSource>, &'static str> {
+        let Some(restore) = &self.resource.spec.restore else {
+            return Ok(None);
+        };
+        let id = |text| parse_uuid(text).ok_or("spec.restore.topicId is not the id of a topic");
+        let time = restore
+            .time
+            .as_deref()
+            .map(str::parse::<Timestamp>)
+            .transpose();
+        let time = time.or(Err("write spec.restore.time like 2026-03-01T14:30:00Z"))?;
+        let name = restore.topic_name.as_deref();
+        Ok(Some(RestoreSource {
+            name: name.unwrap_or_else(|| self.topic()).to_owned(),
+            id: restore.topic_id.as_deref().map(id).transpose()?,
+            time_ms: time.map(Timestamp::as_millisecond),
+        }))
+    }
+
+    /// `status.restore`, until `spec.restore` is removed.
+    pub(super) fn restore_status(&self) -> Option<&TopicRestoreStatus> {
+        let status = self.resource.status.as_ref()?.restore.as_ref();
+        status.filter(|_| self.resource.spec.restore.is_some() || self.mistake.is_some())
+    }
+
+    /// Whether the restore of this resource has ended, as its status says.
+    pub(super) fn is_restored(&self) -> bool {
+        self.restore_status().is_some_and(|it| it.complete)
+    }
+
     fn check(&self) -> Option<String> {
+        if let Err(mistake) = self.restore_source() {
+            return Some(mistake.to_owned());
+        }
         if NAME_BYTES_MAX < self.topic().len() {
             return Some(format!(
                 "the name of a topic has at most {NAME_BYTES_MAX} characters: create a KafkaTopic \

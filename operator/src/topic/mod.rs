@@ -5,6 +5,7 @@
 //! - [`owners`], `record`: the namespace of each topic, and the ConfigMap that keeps it
 //! - `claims`, `granted`: decide which resource manages each topic
 //! - [`defaults`], [`plan`]: decide the next step for each topic
+//! - `restore_rules`, `restore`: bring topics back from the backup
 //! - `deletion`: deletes topics whose resources were deleted
 //! - [`status`], `patience`, `refusal`, [`publish`]: the status of each resource
 //!
@@ -23,6 +24,8 @@ pub mod publish;
 mod record;
 mod refusal;
 pub mod resources;
+mod restore;
+mod restore_rules;
 pub mod status;
 
 use std::{collections::BTreeMap, time::Duration};
@@ -44,7 +47,7 @@ use self::{
 use crate::{
     brokers::Brokers,
     cluster::model::names::Names,
-    crd::cluster::KafkaCluster,
+    crd::{cluster::KafkaCluster, conditions::Progress},
     step::{Existing, Step},
 };
 
@@ -126,16 +129,31 @@ impl<B: Brokers> Sync<'_, B> {
         } else {
             record.owners.set_creating(&BTreeMap::new());
         }
+        let pending = self
+            .planned(&plan)
+            .filter(|(_, it)| it.step == Step::Restore);
+        let pending = pending.map(|(declared, _)| declared).collect();
+        let mut restores = restore::advance(self, pending, &existing, &mut record).await;
         let saved = save(&mut record).await;
 
         let (mut statuses, mut described, mut is_waiting) = (Vec::new(), Vec::new(), false);
         for (declared, planned) in self.planned(&plan) {
+            if planned.manages || declared.restore_status().is_some() {
+                described.push(declared.topic());
+            }
+            if let Some(report) = restores.remove(&declared.key()) {
+                // A broker whose metadata lags can cause a stall, so a new one is checked again.
+                is_waiting |=
+                    matches!(report.0, Progress::Underway { .. }) || !declared.is_stalled();
+                let status = status::restoring(declared, planned, report, self.publisher.now);
+                statuses.push((declared, status));
+                continue;
+            }
             let failure = failures.get(declared.topic()).filter(|_| planned.manages);
             is_waiting |= !matches!(planned.step, Step::Nothing | Step::Stall { .. })
                 && !matches!(failure, Some(Failure::Refused(_)));
             let status = status::status(declared, planned, failure, &existing, self.publisher.now);
             statuses.push((declared, status));
-            described.extend(planned.manages.then(|| declared.topic()));
         }
         let written = self.publisher.write(statuses).await;
         let described = described.into_iter().collect();
@@ -153,18 +171,36 @@ impl<B: Brokers> Sync<'_, B> {
     async fn survey(&self, record: &mut Record) -> Result<(Existing, Plan), SyncError> {
         let resources = self.resources;
         let topics: Vec<String> = resources.iter().map(|it| it.topic().to_owned()).collect();
-        let existing = self.brokers.read(self.bootstrap, &topics).await?;
+        let mut existing = self.brokers.read(self.bootstrap, &topics).await?;
+        if resources
+            .iter()
+            .any(|it| restore_rules::is_pending(it, &existing))
+        {
+            existing.restores = match self.brokers.restores(self.bootstrap).await {
+                // Such brokers refuse the restore too, and only its resource shows that.
+                Err(error) if is_refusal(&error) => Vec::new(),
+                restores => restores?,
+            };
+        }
         let home = self.cluster.namespace().unwrap_or_default();
         if record.is_kept() {
             let mut wishes = Wishes::new();
             for declared in resources {
                 let wish = wishes.entry((declared.namespace(), declared.topic()));
-                *wish.or_default() |= plan::is_as_described(declared, &existing);
+                *wish.or_default() |= if restore_rules::is_pending(declared, &existing) {
+                    let restore = restore_rules::matching(declared, &existing);
+                    let namespace = declared.namespace();
+                    restore.is_some_and(|it| record.has_owned(namespace, &it.source, &existing))
+                } else {
+                    plan::is_as_described(declared, &existing)
+                };
             }
+            let earlier = record.owners.clone();
             record.owners.settle(&existing, &wishes, self.publisher.now);
             let own = resources.iter().filter(|it| it.namespace() == home);
             let own = own.filter_map(|it| existing.topics.get(it.topic()));
             record.owners.add_own(&home, own);
+            record.owners.keep_ids_of(&earlier, self.publisher.now);
         }
         let names = Names::new(&self.cluster.name_any(), &home);
         let defaults = Defaults::new(self.cluster, &existing);

@@ -2,6 +2,7 @@
 //!
 //! Each key is the name of a topic. Its value is a namespace, followed by the words of [`Entry`].
 //! The cluster's owner gives a topic to a namespace by writing only the namespace.
+//! When a name gets a new topic, the entry of the old one moves to its [`id_key`], for restores.
 //!
 //! Invariants:
 //! - Nothing that another namespace can write decides who owns an existing topic.
@@ -16,7 +17,7 @@ use std::{
 };
 
 use k8s_openapi::jiff::Timestamp;
-use odradek_client::{cluster::image::Topic, uuid_text};
+use odradek_client::{Uuid, cluster::image::Topic, uuid_text};
 use serde_json::{Map, Value};
 
 use crate::{crd::conditions::TIME, step::Existing};
@@ -31,6 +32,16 @@ const BYTES_MAX: usize = 1_000_000;
 const BYTES_PER_NAMESPACE_MAX: usize = 300_000;
 /// The most bytes that the words after the namespace need.
 const WORDS_BYTES_MAX: usize = 64;
+
+/// No KafkaTopic can have a name with this beginning.
+const ID_PREFIX: &str = "__id.";
+/// A namespace that recreates its topics all day keeps room for new names.
+const IDS_PER_NAMESPACE_MAX: usize = 1_000;
+
+/// The key for the owner of the topic with this id, whatever has its name now.
+pub fn id_key(id: &str) -> String {
+    format!("{ID_PREFIX}{id}")
+}
 
 /// The owners of the topics of one cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -79,8 +90,8 @@ impl Entry {
         self.is_grant() || self.id.as_deref() == Some(uuid_text(topic.id).as_str())
     }
 
-    fn bind(&mut self, topic: &Topic) {
-        (self.id, self.is_creating, self.until) = (Some(uuid_text(topic.id)), false, None);
+    fn bind(&mut self, id: Uuid) {
+        (self.id, self.is_creating, self.until) = (Some(uuid_text(id)), false, None);
     }
 }
 
@@ -117,6 +128,7 @@ impl Owners {
     pub fn namespaces(&self) -> impl Iterator<Item = (&str, &str)> {
         let entries = self.0.iter();
         entries
+            .filter(|(name, _)| !name.starts_with(ID_PREFIX))
             .filter(|(_, it)| it.is_grant() || it.id.is_some() && it.until.is_none())
             .map(|(name, it)| (name.as_str(), it.namespace.as_str()))
     }
@@ -139,6 +151,46 @@ impl Owners {
         entry.map_or(home, |it| &it.namespace)
     }
 
+    /// Whether an entry gives exactly this topic to a namespace. The topic may be deleted.
+    pub fn has_owned(&self, namespace: &str, name: &str, id: Uuid) -> bool {
+        let id = uuid_text(id);
+        let by_name = self.0.get(name).filter(|it| it.id.as_ref() == Some(&id));
+        let mut entries = by_name.into_iter().chain(self.0.get(&id_key(&id)));
+        entries.any(|it| it.namespace == namespace)
+    }
+
+    /// Keeps the owners of the topics of `earlier` whose names have other topics now.
+    pub fn keep_ids_of(&mut self, earlier: &Self, now: Timestamp) {
+        let mut room = self.room();
+        for (name, entry) in &earlier.0 {
+            let is_replaced = self.0.get(name).is_some_and(|it| it.id != entry.id);
+            let Some(key) = entry.id.as_deref().filter(|_| is_replaced).map(id_key) else {
+                continue;
+            };
+            if self.forget_surplus_id(&entry.namespace) || room.take(&entry.namespace, &key) {
+                self.0.entry(key).or_insert_with(|| Entry {
+                    is_creating: false,
+                    until: Some(now + RESERVATION),
+                    ..entry.clone()
+                });
+            }
+        }
+    }
+
+    /// Removes the oldest id of a namespace that is at its limit. Returns whether it did.
+    fn forget_surplus_id(&mut self, namespace: &str) -> bool {
+        let ids = self.0.range(ID_PREFIX.to_owned()..);
+        let ids = ids.take_while(|(key, _)| key.starts_with(ID_PREFIX));
+        let ids = ids.filter(|(_, it)| it.namespace == namespace);
+        let ids: Vec<_> = ids.filter_map(|(key, it)| Some((it.until?, key))).collect();
+        let oldest = ids
+            .iter()
+            .min()
+            .filter(|_| IDS_PER_NAMESPACE_MAX <= ids.len());
+        let oldest = oldest.map(|(_, key)| (*key).clone());
+        oldest.is_some_and(|key| self.0.remove(&key).is_some())
+    }
+
     /// Whether the operator has asked for this topic, and has not seen it yet.
     pub fn is_creating(&self, name: &str) -> bool {
         self.0.get(name).is_some_and(|it| it.is_creating)
@@ -153,7 +205,7 @@ impl Owners {
             if let Some(topic) = existing.topics.get(name) {
                 // A topic with other settings was created by somebody else in the meantime.
                 if entry.covers(topic) || entry.is_creating && wish == Some(true) {
-                    entry.bind(topic);
+                    entry.bind(topic.id);
                     return true;
                 }
                 entry.is_creating = false;
@@ -179,7 +231,7 @@ impl Owners {
                 self.0.insert(name.to_owned(), Entry::new(home));
             }
             if let Some(entry) = self.0.get_mut(name).filter(|it| it.namespace == home) {
-                entry.bind(topic);
+                entry.bind(topic.id);
             }
         }
     }
@@ -192,10 +244,22 @@ impl Owners {
             !ends || entry.id.is_some()
         });
         for (name, namespace) in creations {
-            let is_new = !self.0.contains_key(*name);
-            let entry = self.0.entry((*name).to_owned());
-            let entry = entry.or_insert_with(|| Entry::new(namespace));
-            entry.is_creating = is_new || !entry.is_grant();
+            self.add_creating(name, namespace);
+        }
+    }
+
+    /// Notes that one more topic is being created.
+    pub fn add_creating(&mut self, name: &str, namespace: &str) {
+        let is_new = !self.0.contains_key(name);
+        let entry = self.0.entry(name.to_owned());
+        let entry = entry.or_insert_with(|| Entry::new(namespace));
+        entry.is_creating = is_new || !entry.is_grant();
+    }
+
+    /// Notes the id that the brokers gave to the topic of a recorded name.
+    pub fn set_created(&mut self, name: &str, id: Uuid) {
+        if let Some(entry) = self.0.get_mut(name) {
+            entry.bind(id);
         }
     }
 
@@ -277,6 +341,21 @@ mod tests {
         let owners = Owners::read(Some(&data));
         let owned: Vec<_> = owners.namespaces().collect();
         assert_eq!(owned, [("granted", "shop"), ("known", "shop")]);
+    }
+
+    #[test]
+    fn a_name_that_is_recreated_all_day_keeps_its_newest_ids() {
+        let (mut owners, id) = (Owners::default(), |nth| Uuid::from_u64_pair(1, nth));
+        owners.add_creating("a", "shop");
+        for nth in 0..=1_001 {
+            let earlier = owners.clone();
+            owners.set_created("a", id(nth));
+            owners.keep_ids_of(&earlier, Timestamp::UNIX_EPOCH + Duration::from_secs(nth));
+        }
+        let owned = [0, 1, 1_001].map(|nth| owners.has_owned("shop", "a", id(nth)));
+        assert_eq!(owned, [false, true, true]);
+        assert!(!owners.has_owned("bank", "a", id(1)));
+        assert!(owners.room().take("shop", "b"));
     }
 
     #[test]

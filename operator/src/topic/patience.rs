@@ -30,6 +30,7 @@ fn remedy(reason: &str, declared: &Declared) -> Option<String> {
         "RequestFailed" => {
             format!("check the operator's permissions, and the quotas of the namespace {namespace}")
         }
+        "RestoreBlocked" => format!("remove that cause; {describe} shows problems of the bucket"),
         "ChangingTopic" => "compare the spec with kafka-topics.sh --describe, and stop other \
                             programs that change this topic"
             .to_owned(),

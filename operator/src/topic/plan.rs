@@ -1,7 +1,8 @@
 //! Decides the next steps for topics. Pure.
 //!
 //! A resource changes a topic only if its namespace owns the topic, and its status has the topic's
-//! id. It adopts an existing topic of its namespace only if the topic is already as specified.
+//! id. It adopts an existing topic of its namespace only if the topic is already as specified,
+//! or if it has restored the topic and would delete none of its records.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +18,7 @@ use super::{
     declared::{Declared, Key},
     defaults::{Defaults, count},
     owners::Owners,
-    refusal,
+    refusal, restore_rules,
 };
 use crate::{
     cluster::model::names::Names,
@@ -112,6 +113,13 @@ impl Planner<'_> {
             let stall = Step::stall("InvalidSpecification", mistake.clone());
             return if is_known { Ok(stall) } else { Err(stall) };
         }
+        if restore_rules::is_pending(declared, existing) {
+            return if is_known {
+                Ok(Step::Restore)
+            } else {
+                Err(Step::Restore)
+            };
+        }
         let Some(topic) = topic else {
             return Ok(self.create(declared));
         };
@@ -119,6 +127,10 @@ impl Planner<'_> {
             return Ok(Step::Nothing);
         }
         if is_known {
+            return Ok(self.change(declared, topic));
+        }
+        if declared.is_restored() && declared.topic_id().is_none() {
+            check_restored(declared, existing)?;
             return Ok(self.change(declared, topic));
         }
         let message = format!(
@@ -264,6 +276,21 @@ impl Planner<'_> {
         }
         Step::Move { targets }
     }
+}
+
+/// Refuses to adopt a restored topic whose records the specification could delete.
+fn check_restored(declared: &Declared, existing: &Existing) -> Result<(), Step> {
+    let present = existing.configs.get(declared.topic());
+    let corrections = restore_rules::corrections(&changes(declared, existing), present);
+    if corrections.is_empty() {
+        return Ok(());
+    }
+    let message = format!(
+        "the topic is restored and serves clients, but spec.config could delete its records, and \
+         is not applied: {}. You can change that when the KafkaTopic is ready",
+        corrections.join(", ")
+    );
+    Err(Step::stall("TopicDiffers", message))
 }
 
 /// The step of a topic for which the pass has no partitions left. A refusal stays in its status.

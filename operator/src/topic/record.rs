@@ -7,6 +7,7 @@ use kube::{
     Api, Client, ResourceExt,
     api::{DynamicObject, Patch, PatchParams, PostParams},
 };
+use odradek_client::admin::restores::BackupTopic;
 use serde_json::{Value, json};
 
 use super::owners::Owners;
@@ -17,6 +18,7 @@ use crate::{
     },
     crd::cluster::{DeletionPolicy, KafkaCluster},
     kubernetes::manifest::{Kind, Manifest},
+    step::Existing,
 };
 
 /// The ConfigMap of one cluster.
@@ -30,6 +32,8 @@ pub(super) struct Record {
     /// The metadata of the existing object.
     metadata: Option<Value>,
     is_shared: bool,
+    /// The namespace of the cluster.
+    home: String,
 }
 
 /// Whether a cluster allows KafkaTopics in other namespaces.
@@ -63,12 +67,29 @@ impl Record {
             manifest,
             metadata: stored.as_mut().map(|it| it["metadata"].take()),
             is_shared: is_shared(cluster),
+            home: namespace,
         })
     }
 
     /// Whether the cluster has a ConfigMap, or needs one.
     pub(super) fn is_kept(&self) -> bool {
         self.is_shared || self.metadata.is_some()
+    }
+
+    /// Whether a namespace is known to own a topic of the backup, or to have been its last owner.
+    pub(super) fn has_owned(
+        &self,
+        namespace: &str,
+        source: &BackupTopic,
+        existing: &Existing,
+    ) -> bool {
+        let live = existing
+            .topics
+            .get(&source.name)
+            .filter(|it| it.id == source.id);
+        !self.is_kept() && namespace == self.home
+            || live.is_some_and(|it| self.owners.of_topic(it, &self.home) == namespace)
+            || self.owners.has_owned(namespace, &source.name, source.id)
     }
 
     /// Writes the changes, if there are any.

@@ -17,6 +17,7 @@ use crate::{
     crd::{
         conditions::{Finding, Progress, conditions},
         topic::KafkaTopicStatus,
+        topic_restore::TopicRestoreStatus,
         warnings::{self, Warning},
     },
     step::{Existing, MIN_IN_SYNC, Step},
@@ -46,7 +47,9 @@ pub fn status(
     let topic = topic.filter(|_| planned.manages);
     let progress = progress(topic, &planned.step, failure);
     let warning = topic.and_then(|topic| no_spare_replica(declared, topic, existing));
-    let finding = warnings::finding(warning.as_slice());
+    let losses = declared.restore_status().and_then(|it| it.losses.as_ref());
+    let losses = losses.map(|it| Warning::new("RestoreIncomplete", it));
+    let finding = warnings::finding(&losses.into_iter().chain(warning).collect::<Vec<_>>());
     let status = bare(declared, progress, Some(finding), now);
     match topic {
         Some(topic) => describe(topic, status),
@@ -59,11 +62,27 @@ pub fn status(
     }
 }
 
+/// The status of a resource that waits for its restore.
+pub(super) fn restoring(
+    declared: &Declared,
+    planned: &Planned,
+    (progress, restore): (Progress, Option<TopicRestoreStatus>),
+    now: Timestamp,
+) -> KafkaTopicStatus {
+    let topic_id = declared.topic_id().filter(|_| planned.manages);
+    KafkaTopicStatus {
+        topic_id: topic_id.map(str::to_owned),
+        restore,
+        ..bare(declared, progress, None, now)
+    }
+}
+
 /// The earlier status with other conditions.
 pub fn unchanged(declared: &Declared, progress: Progress, now: Timestamp) -> KafkaTopicStatus {
     let new = bare(declared, progress, None, now);
     KafkaTopicStatus {
         observed_generation: new.observed_generation,
+        restore: new.restore,
         waiting_since: new.waiting_since,
         conditions: new.conditions,
         ..declared.resource.status.clone().unwrap_or_default()
@@ -94,6 +113,7 @@ fn bare(
     findings.extend(more);
     KafkaTopicStatus {
         observed_generation: generation,
+        restore: declared.restore_status().cloned(),
         waiting_since,
         conditions: conditions(earlier, findings, generation, now),
         ..KafkaTopicStatus::default()
@@ -192,6 +212,7 @@ fn progress(topic: Option<&Topic>, step: &Step, failure: Option<&Failure>) -> Pr
             serving,
         },
         (Step::Wait { message }, _) => underway("WaitingForBrokers", message),
+        (Step::Restore, _) => underway("Restoring", "the topic comes from the backup"),
         (Step::Nothing, _) if serving => Progress::Done {
             reason: "TopicReady",
             message: "the topic is as specified, and every partition has a leader".to_owned(),

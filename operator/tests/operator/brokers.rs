@@ -24,7 +24,9 @@ use odradek_operator::{
 use parking_lot::Mutex;
 use serde_json::Value;
 
-use super::{api_server::ApiServer, memory_topics, replication::safety, world::World};
+use super::{
+    api_server::ApiServer, memory_backup::Backup, memory_topics, replication::safety, world::World,
+};
 
 pub(crate) const RATES: [&str; 2] = [
     "leader.replication.throttled.rate",
@@ -42,6 +44,7 @@ pub(crate) struct MemoryBrokers {
     /// Every change of an account.
     pub(crate) account_changes: Arc<Mutex<Vec<Change>>>,
     pub(crate) existing: Arc<Mutex<Existing>>,
+    pub(crate) backup: Arc<Mutex<Backup>>,
     /// The quorums that new brokers were given.
     pub(crate) told: Arc<Mutex<Vec<Quorum>>>,
     /// Whether new brokers have other disks than the initial voters with their ids.
@@ -125,7 +128,7 @@ impl MemoryBrokers {
     }
 
     /// Every change of the brokers is a point at which the operator may be killed.
-    fn count_write(&self) -> Result<(), Error> {
+    pub(crate) fn count_write(&self) -> Result<(), Error> {
         let is_alive = self.server.count_other_write();
         is_alive.then_some(()).ok_or(Error::NoBroker)
     }

@@ -2,11 +2,12 @@
 //! makes.
 //!
 //! - `api_server`: keeps objects, counts writes, and fails on demand
-//! - `brokers`, `memory_topics`, `accounts`: topics and users in memory
+//! - `brokers`, `memory_topics`, `memory_backup`, `accounts`: topics and users in memory
 //! - `real_brokers`: three processes of the real broker
 //! - `topic_world`: a cluster with KafkaTopics, for `topics` and these:
 //!   - `topic_mistakes`: a bad topic harms no other, in memory and on real brokers
 //!   - `topic_namespaces`: no namespace gets the topic of another one
+//!   - `topic_restores`: topics from the backup
 //! - `clusters`, `topics`: single reconciliations, and the resulting status
 //! - `failures`, `waits`: errors and dead ends reach the status; `reasons`: the manual has them all
 //! - `additions`: labels, sidecars, and the ids that a namespace assigns
@@ -41,6 +42,7 @@ mod handshakes;
 mod listeners;
 mod logins;
 mod many_nodes;
+mod memory_backup;
 mod memory_topics;
 mod own_authority;
 mod permissions;
@@ -60,6 +62,7 @@ mod scaling;
 mod stalls;
 mod topic_mistakes;
 mod topic_namespaces;
+mod topic_restores;
 mod topic_world;
 mod topics;
 mod upgrades;

@@ -32,15 +32,20 @@ impl RealBrokers {
     /// Starts the brokers with the defaults that the operator gives a cluster of three, and waits
     /// until all serve. Returns them with the operator's client.
     pub(crate) async fn start() -> (Self, KafkaBrokers) {
+        Self::start_with(|_| String::new()).await
+    }
+
+    /// Like [`Self::start`], with more properties, which may name the temporary folder.
+    pub(crate) async fn start_with(more: fn(&Path) -> String) -> (Self, KafkaBrokers) {
         let name = format!("brokers-{}", uuid::Uuid::new_v4());
         let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
         fs::create_dir_all(&folder).unwrap();
-        let children = Vec::new();
+        let (children, more) = (Vec::new(), more(&folder));
         let mut cluster = Self { children, folder };
         let ports = [(); 3].map(|()| [(); 3].map(|()| unused_port()));
         let voters = [0, 1, 2].map(|id| format!("{id}@{HOST}:{}", ports[id][1]));
         for (id, ports) in ports.iter().enumerate() {
-            cluster.launch(id, *ports, &voters.join(","));
+            cluster.launch(id, *ports, &voters.join(","), &more);
         }
         let brokers = KafkaBrokers::new(program().to_owned());
         let brokers = brokers.with_access(Some(Arc::new(access(ports[0][0]).await)));
@@ -55,13 +60,19 @@ impl RealBrokers {
         (cluster, brokers)
     }
 
-    fn launch(&mut self, id: usize, [client, controller, admin]: [u16; 3], voters: &str) {
+    fn launch(
+        &mut self,
+        id: usize,
+        [client, controller, admin]: [u16; 3],
+        voters: &str,
+        more: &str,
+    ) {
         let file = self.folder.join(format!("{id}.properties"));
         let properties = format!(
             "node.id={id}\nlog.dirs={}/{id}\ncontroller.quorum.voters={voters}\n\
              listeners=PLAINTEXT://{HOST}:{client},CONTROLLER://{HOST}:{controller}\n\
              admin.listener={HOST}:{admin}\nauto.create.topics.enable=false\n\
-             default.replication.factor=3\nmin.insync.replicas=2\n",
+             default.replication.factor=3\nmin.insync.replicas=2\n{more}",
             self.folder.display()
         );
         fs::write(&file, properties).unwrap();

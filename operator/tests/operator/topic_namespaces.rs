@@ -18,7 +18,7 @@ use super::{
     topic_world::{CLUSTER, World, assert_stalled, condition, message, path, put, reason},
 };
 
-const OWNERS: &str = "/api/v1/namespaces/default/configmaps/demo-kafka-topic-owners";
+pub(crate) const OWNERS: &str = "/api/v1/namespaces/default/configmaps/demo-kafka-topic-owners";
 
 /// `owner` has the topic `pay.in`. Returns its id too.
 async fn owned_by(owner: &str) -> (World, Value) {
