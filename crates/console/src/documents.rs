@@ -99,6 +99,21 @@ pub(crate) struct Tier {
     pub(crate) upload_lag_bytes: i64,
     pub(crate) partitions_restoring: usize,
     pub(crate) restore: Option<Restore>,
+    #[serde(default)]
+    pub(crate) deletion: Deletion,
+}
+
+#[derive(Debug, Default, Deserialize)]
+pub(crate) struct Deletion {
+    pub(crate) paused: bool,
+    pub(crate) holds: Vec<Hold>,
+}
+
+/// Without a topic it covers the cluster. It has no end while its restore runs.
+#[derive(Debug, Deserialize)]
+pub(crate) struct Hold {
+    pub(crate) topic: Option<String>,
+    pub(crate) until_ms: Option<i64>,
 }
 
 #[derive(Debug, Deserialize)]

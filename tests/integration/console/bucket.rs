@@ -83,6 +83,12 @@ fn without_a_bucket_no_page_leads_to_one() {
     let mut visitor = Visitor::new(&broker);
     visitor.get("/").hides("/bucket").hides("Backup age");
     visitor.get("/bucket").shows("The cluster has no bucket");
+    visitor.get("/topics").hides("/topics/deleted");
+    visitor
+        .get("/topics/deleted")
+        .expect(200)
+        .shows("cannot be listed")
+        .hides("/topics/restore");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -174,4 +180,56 @@ fn the_report_of_a_restore_names_only_what_the_person_may_describe() {
     page.shows("about topics or groups that you may not describe");
     nobody.get("/bucket").expect(403);
     nobody.get("/").expect(200).hides("Backup age");
+}
+
+#[test]
+fn a_deleted_topic_is_offered_and_restored_with_the_rights_of_the_person() {
+    let bucket = Bucket::new();
+    let broker = bucket.add_to(protected()).start();
+    fill(&broker, "orders", "billing");
+    tool(&broker, "topics --create --topic secret-topic");
+    let allow = "acls --add --allow-principal User:alice --operation";
+    tool(
+        &broker,
+        &format!("{allow} Describe --cluster --topic orders"),
+    );
+    wait_for_backup(&broker);
+    tool(&broker, "topics --delete --topic orders|secret-topic");
+    let [mut admin, mut alice] = ["admin", "alice"].map(|user| Visitor::logged_in(&broker, user));
+    let (list, form) = ("/topics/deleted", "/topics/restore");
+    admin.get("/topics").shows(list);
+    wait_for_text(&mut admin, list, "2 deleted topics");
+    admin.get(list).shows("/topics/restore?id=");
+    alice.get(list).shows("orders").hides("secret-").hides(form);
+    for wrong in ["id=x", "at=noon", "at=2001-01-01"] {
+        admin
+            .post(form, &format!("topic=orders&{wrong}"))
+            .expect(400);
+    }
+
+    let preview = admin.post(form, "topic=orders").expect(200);
+    preview
+        .shows("at most 2 records")
+        .shows("backup restore-topic");
+    admin
+        .post(form, "topic=orders&offsets=yes&confirmed=yes")
+        .expect(303);
+    admin.get(list).shows("Restored the offsets of 1 group.");
+    let page = wait_for_text(&mut admin, list, "orders Restored orders");
+    assert!(page.contains(" 2 of 2 1 of 1 "), "{page}");
+    assert_eq!(export(&mut admin, "topic=orders").len(), 2);
+    admin.post(form, "topic=orders&confirmed=yes").expect(409);
+
+    // Alter on the cluster does not allow commits for a group.
+    tool(&broker, &format!("{allow} Alter --cluster"));
+    alice
+        .post(form, "topic=orders&name=copy&offsets=yes&confirmed=yes")
+        .expect(303);
+    alice.get(list).shows("Restored the offsets of 0 groups.");
+    tool(&broker, "backup pause-deletion");
+    let page = wait_for_text(&mut alice, "/bucket", "Deletion in the bucket is paused");
+    assert!(
+        page.contains("“orders”: ") && !page.contains("“copy”"),
+        "{page}"
+    );
 }

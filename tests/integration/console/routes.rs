@@ -10,9 +10,10 @@ use odradek_tests::{
 };
 
 use super::{
-    PASSWORD, fill, open, protected, tool,
+    PASSWORD, fill, open, protected, said, tool,
     visitor::{Response, Visitor},
 };
+use crate::bucket::Bucket;
 
 const PUBLIC: &str = "no login";
 const LOGIN: &str = "only a login";
@@ -36,6 +37,7 @@ const CASES: &[(&str, &str, &str)] = &[
     ("/groups", LOGIN, "figures=1"),
     ("/brokers", "Describe --cluster", ""),
     ("/bucket", "Describe --cluster", ""),
+    ("/topics/deleted", "Describe --cluster", ""),
     ("/topic", "Describe --topic orders", "topic=orders"),
     ("/records", "Read --topic orders", "topic=orders"),
     ("/records/export", "Read --topic orders", "topic=orders"),
@@ -56,6 +58,7 @@ const CASES: &[(&str, &str, &str)] = &[
     ("/access/users/delete", "Alter --cluster", USER),
     ("/access/users/set", "Alter --cluster", USER),
     ("/access/quotas/set", "AlterConfigs --cluster", QUOTA),
+    ("/topics/restore", "Alter --cluster", "topic=orders&name=copy"),
     ("/brokers/duty", "Alter --cluster", "broker=1&action=cordon"),
 ];
 
@@ -113,12 +116,17 @@ impl Case {
 struct Site {
     broker: Broker,
     _files: Authority,
+    _bucket: Bucket,
 }
 
 impl Site {
     fn start(setup: Setup) -> Self {
         let files = Authority::new();
         let token = files.write("token", "admin-token");
+        let bucket = Bucket::new();
+        let setup = setup
+            .set("tier.url", &bucket.url())
+            .set("tier.backup.interval.ms", "200");
         let broker = setup.set("admin.token.file", &token).start();
         fill(&broker, "orders", "billing");
         for command in [
@@ -128,9 +136,14 @@ impl Site {
         ] {
             tool(&broker, command);
         }
+        let preview = "backup restore-topic --topic orders --dry-run";
+        wait::until("a restore point", || {
+            (said(&broker, preview, "").0 == 0).then_some(())
+        });
         Self {
             broker,
             _files: files,
+            _bucket: bucket,
         }
     }
 

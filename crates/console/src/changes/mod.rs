@@ -1,7 +1,8 @@
 //! Changes of the cluster. Each has up to three stages: a form, a confirmation, and the change.
 //!
 //! - [`plan`]: the description of a change, with the action that makes it
-//! - [`duty`], [`topics`], [`produce`], [`groups`], [`acls`], [`users`]: the forms and the plans
+//! - [`duty`], [`topics`], [`restore`], [`produce`], [`groups`], [`acls`], [`users`]: the forms and
+//!   the plans
 //!
 //! **Invariant:** making a plan changes nothing. Only [`carry_out`] runs an action, and logs it.
 
@@ -10,6 +11,7 @@ mod duty;
 mod groups;
 mod plan;
 mod produce;
+mod restore;
 mod topics;
 mod users;
 
@@ -82,6 +84,7 @@ async fn plan<'a>(change: Change, visit: &'a Visit<'a>) -> Result<Plan<'a>, Prob
         Change::Config => topics::configure(visit).boxed_local().await,
         Change::Partitions => topics::add_partitions(visit).await,
         Change::DeleteTopic => topics::delete(visit).await,
+        Change::RestoreTopic => restore::restore(visit).boxed_local().await,
         Change::Produce => produce::produce(visit).await,
         Change::Reset => groups::reset(visit).await,
         Change::DeleteGroup => groups::delete(visit).await,
@@ -132,6 +135,11 @@ impl Dialog {
             Change::Config => ("Change the configuration", topic, topics::config_fields()),
             Change::Partitions => ("Add partitions", topic, topics::partition_fields()),
             Change::DeleteTopic => ("Delete the topic", topic, vec![]),
+            Change::RestoreTopic => (
+                "Restore a topic",
+                Link::new("Deleted topics", "/topics/deleted"),
+                restore::fields(),
+            ),
             Change::Produce => ("Produce a record", topic, produce::fields()),
             Change::Reset => ("Reset offsets", group, groups::reset_fields()),
             Change::DeleteGroup => ("Delete the group", group, vec![]),
@@ -147,6 +155,7 @@ impl Dialog {
         };
         let note = match change {
             Change::Config | Change::Partitions | Change::DeleteTopic => Some(TOPIC_OPERATOR),
+            Change::RestoreTopic => Some("For the topic of a KafkaTopic, use its spec.restore."),
             Change::Duty => Some("The command uses the admin port, and may need --token-file."),
             _ if back.url.starts_with("/access") => Some(USER_OPERATOR),
             _ => None,

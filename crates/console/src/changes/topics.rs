@@ -227,9 +227,13 @@ pub(super) async fn delete<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem
         wait_for_metadata(|| !visit.broker.has_topic(name)).await;
         Ok(format!("Deleted the topic “{name}”."))
     };
-    let plan = Plan::new(format!("Delete the topic “{name}”"), command, action).effect(format!(
-        "All records in its {partitions} are lost. This cannot be undone."
-    ));
+    let undo = if visit.settings.has_bucket {
+        "Records that are in the backup can be restored until their restore points expire."
+    } else {
+        "This cannot be undone."
+    };
+    let plan = Plan::new(format!("Delete the topic “{name}”"), command, action)
+        .effect(format!("All records in its {partitions} are lost. {undo}"));
     Ok(Plan {
         pinned,
         ..plan.dangerous().then_open("/topics")
@@ -238,7 +242,7 @@ pub(super) async fn delete<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem
 
 /// The next page asks this broker, which learns of a change a moment after the controller. Waits
 /// for one second at most.
-async fn wait_for_metadata(has_arrived: impl Fn() -> bool) {
+pub(super) async fn wait_for_metadata(has_arrived: impl Fn() -> bool) {
     for _ in (0..100).take_while(|_| !has_arrived()) {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }

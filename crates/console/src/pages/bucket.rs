@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     broker::Document,
-    documents::{Restore, Status, Tier},
+    documents::{Deletion, Restore, Status, Tier},
     show::{
         Tone,
         table::{Cell, Table},
@@ -48,6 +48,9 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
         let effect = "It only reads the bucket of another cluster, and has no backup of its own.";
         found.push(Finding::new(Tone::Neutral, "This is a read-only restore").detail(effect));
     }
+    if let Some((_, tier)) = reports.first() {
+        found.extend(deletion_findings(visit, &tier.deletion));
+    }
     view.add(Block::Findings(found));
     if !reports.is_empty() {
         add_figures(&reports, &mut view);
@@ -63,6 +66,30 @@ pub(super) fn findings(visit: &Visit<'_>, reports: &[Report]) -> Vec<Finding> {
     bucket_health::findings(reports, &|kind, name| {
         visit.may(Operation::Describe, kind, name)
     })
+}
+
+/// The reasons why the cluster keeps more than its retention says.
+fn deletion_findings(visit: &Visit<'_>, deletion: &Deletion) -> Vec<Finding> {
+    let paused = Finding::new(Tone::Warning, "Deletion in the bucket is paused")
+        .detail("The bucket grows until you run odradek backup resume-deletion.");
+    let holds = deletion.holds.iter().filter_map(|hold| {
+        let subject = match &hold.topic {
+            Some(topic) => visit.sees_topic(topic).then(|| format!("“{topic}”"))?,
+            None => "The restored cluster".to_owned(),
+        };
+        Some(match hold.until_ms {
+            Some(ms) => format!("{subject}: until {} UTC.", time(ms)),
+            None => format!("{subject}: the restore still runs."),
+        })
+    });
+    let held = Finding::new(Tone::Neutral, "Retention skips restored records").details(holds);
+    let held = (!held.details.is_empty()).then_some(held);
+    deletion
+        .paused
+        .then_some(paused)
+        .into_iter()
+        .chain(held)
+        .collect()
 }
 
 /// The sizes of the facts and of the columns.

@@ -13,6 +13,7 @@ mod brokers;
 mod bucket;
 mod bucket_health;
 mod busiest;
+mod deleted_topics;
 mod group;
 mod groups;
 mod health;
@@ -42,6 +43,7 @@ pub(crate) async fn show(
         Page::Brokers => brokers::show(visit).await,
         Page::Bucket => bucket::show(visit).await,
         Page::Topics => topics::show(visit).await,
+        Page::DeletedTopics => Box::pin(deleted_topics::show(visit)).await,
         Page::Topic => topic::show(visit).await,
         Page::Records => return records::show(visit, searches).await,
         Page::Export => return records::export(visit, searches).await,

@@ -34,6 +34,10 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
         figures_url: listing.figures_url(),
         ..View::new("Topics")
     };
+    if visit.settings.has_bucket {
+        view.actions
+            .extend(visit.link("Deleted topics", "/topics/deleted", &[]));
+    }
 
     let (mut sizes, mut lags) = (Figures::default(), HashMap::new());
     if view.figures_url.is_none() {
