@@ -88,7 +88,7 @@ pub struct Transaction {
     /// When the transaction began, in ms since the Unix epoch.
     pub started_ms: Option<i64>,
     /// When this state was written, in ms since the Unix epoch.
-    pub(crate) updated_ms: i64,
+    pub updated_ms: i64,
     pub version: TransactionVersion,
     /// The producer id and epoch for the next transaction, if they differ from `producer`.
     next: Option<ProducerIdentity>,

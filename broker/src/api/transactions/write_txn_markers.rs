@@ -32,7 +32,7 @@ pub(in crate::api) async fn handle(
             let name: Arc<str> = topic.name.into();
             let partitions = topic.partition_indexes.into_iter().map(|index| {
                 let partition = TopicPartition::new(Arc::clone(&name), index);
-                (writer.write(&partition, end), partition)
+                (writer.write(&partition, &end), partition)
             });
             (name.to_string(), partitions.collect::<Vec<_>>())
         });
@@ -84,6 +84,7 @@ fn end_of(marker: &WritableTxnMarker) -> EndOfTransaction {
         } else {
             Outcome::Abort
         },
+        participants: marker.participants.clone(),
         coordinator_epoch: marker.coordinator_epoch,
         version: if 2 <= marker.transaction_version {
             TransactionVersion::Newer

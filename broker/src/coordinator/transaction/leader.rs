@@ -6,6 +6,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use bytes::Bytes;
 use odradek_coordinator::{
     group::GroupError,
     transaction::{ProducerIdentity, TransactionVersion},
@@ -39,13 +40,15 @@ use crate::{
 const COMMIT_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// The end of a transaction, as sent by its coordinator.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub(crate) struct EndOfTransaction {
     pub(crate) producer: ProducerIdentity,
     pub(crate) outcome: Outcome,
     /// The leader epoch of the coordinator's log.
     pub(crate) coordinator_epoch: i32,
     pub(crate) version: TransactionVersion,
+    /// The header with which a restore finds the other markers, or nothing.
+    pub(crate) participants: Bytes,
 }
 
 /// Why a marker was not written, or not on every in-sync replica.
@@ -95,21 +98,28 @@ impl MarkerWriter {
     pub(crate) fn write(
         &self,
         partition: &TopicPartition,
-        end: EndOfTransaction,
+        end: &EndOfTransaction,
     ) -> impl Future<Output = Result<(), MarkerError>> + Send + use<> {
         let EndOfTransaction {
             producer,
             outcome,
             coordinator_epoch,
             version,
-        } = end;
+            ref participants,
+        } = *end;
         let marker = EndTransactionMarker {
             outcome,
             coordinator_epoch,
         };
         let now_ms = self.clock.now_ms();
         let marker = Marker {
-            batch: BatchBuilder::end_transaction(producer.id, producer.epoch, marker, now_ms),
+            batch: BatchBuilder::end_transaction_of(
+                producer.id,
+                producer.epoch,
+                marker,
+                now_ms,
+                participants,
+            ),
             raises_epoch: version == TransactionVersion::Newer,
         };
         let enqueued = if &*partition.topic == OFFSETS_TOPIC {

@@ -15,7 +15,9 @@ use std::{
     time::Duration,
 };
 
-use odradek_coordinator::transaction::{Decision, Refusal, Transaction};
+use bytes::Bytes;
+use odradek_coordinator::transaction::{Decision, Refusal, Transaction, TransactionVersion};
+use odradek_metadata::features::RESTORE_POINTS;
 use odradek_protocol::{
     BrokerId, ErrorCode, TopicPartition,
     messages::write_txn_markers::{
@@ -25,6 +27,7 @@ use odradek_protocol::{
     topic_partition::by_topic,
 };
 use odradek_storage::producer_state::TransactionError as LogTransactionError;
+use odradek_tier::{cut::participants::Participants, formats::seal, names::Folder};
 use tokio::{task::JoinSet, time::sleep};
 use tokio_util::task::TaskTracker;
 
@@ -98,6 +101,7 @@ impl Executor for Markers {
                 outcome,
                 coordinator_epoch: shard.coordinator_epoch(),
                 version: transaction.version,
+                participants: self.participants(transaction).unwrap_or_default(),
             },
         };
         let transaction = transaction.clone();
@@ -123,6 +127,22 @@ impl Executor for Markers {
 }
 
 impl Markers {
+    /// The header of the markers, for a commit in a cluster with a bucket.
+    fn participants(&self, transaction: &Transaction) -> Option<Bytes> {
+        let image = self.metadata.image();
+        let is_wanted = transaction.decision() == Some(Outcome::Commit)
+            && image.tier.bucket().is_some()
+            && RESTORE_POINTS <= image.metadata_version();
+        let folders = transaction.partitions.iter().filter_map(|it| {
+            let (topic, partition) = (image.topic(&it.topic)?, it.partition);
+            topic.partition(partition).map(|_| Folder {
+                topic_id: topic.id,
+                partition,
+            })
+        });
+        is_wanted.then(|| seal(&Participants::new(transaction.updated_ms, folders)))
+    }
+
     /// Asks a leader to write markers into its partitions. Returns the partitions that need no
     /// retry.
     async fn mark_at(
@@ -135,7 +155,7 @@ impl Markers {
         if leader == self.me {
             let writing: Vec<_> = partitions
                 .into_iter()
-                .map(|partition| (self.writer.write(&partition, end), partition))
+                .map(|partition| (self.writer.write(&partition, &end), partition))
                 .collect();
             let mut marked = Vec::new();
             for (written, partition) in writing {
@@ -183,6 +203,7 @@ impl Markers {
                 topics: topics.collect(),
                 coordinator_epoch: end.coordinator_epoch,
                 transaction_version: end.version as i8,
+                participants: end.participants,
             }],
         };
         let connection = self.peers.to(leader, lane).await?;
@@ -235,7 +256,7 @@ impl Decided {
         let mut asking = JoinSet::new();
         for (leader, partitions) in by_leader {
             let markers = Arc::clone(&self.markers);
-            asking.spawn(markers.mark_at(leader, lane, partitions, self.end));
+            asking.spawn(markers.mark_at(leader, lane, partitions, self.end.clone()));
         }
         while let Some(marked) = asking.join_next().await {
             for partition in marked.unwrap_or_default() {
@@ -247,6 +268,12 @@ impl Decided {
 
     /// Stores that the transaction is complete: every partition has its marker.
     async fn complete(&self, marked: &Transaction) {
+        // In the older protocol only the time tells the producer's next decision from this one.
+        let needs_time =
+            marked.version == TransactionVersion::Older && !self.end.participants.is_empty();
+        if needs_time && self.markers.writer.clock.now_ms() == marked.updated_ms {
+            sleep(Duration::from_millis(1)).await;
+        }
         let [mut pause, pause_max] = PAUSES;
         loop {
             let decided = self.shard.decide(&self.id, |known, now_ms| {

@@ -1,6 +1,8 @@
 //! WriteTxnMarkers: a transaction coordinator asks the partition leaders to write a commit or abort
 //! marker (KIP-98). An administrator ends a hanging transaction in the same way (KIP-664).
 
+use bytes::Bytes;
+
 use crate::ErrorCode;
 use crate::message::message;
 
@@ -27,6 +29,8 @@ message! {
         /// The transaction version that the marker follows: 2 raises the producer's epoch with
         /// every transaction (KIP-1228).
         pub transaction_version: i8, in 2..;
+        /// Not in Kafka: the value of the marker's header for backups, or empty.
+        pub participants: Bytes, tag 20001 in 1..;
     }
 
     /// Partitions of one topic.

@@ -10,7 +10,7 @@ use super::batch::{
     NO_TIMESTAMP, RecordBatch, TimestampType,
 };
 use super::compression::Compression;
-use super::control::EndTransactionMarker;
+use super::control::{EndTransactionMarker, PARTICIPANTS_HEADER};
 use super::encoding::{nullable_len, put_nullable, put_varlong, varlong_len};
 
 /// Collects records and makes one batch of them.
@@ -56,10 +56,30 @@ impl BatchBuilder {
         marker: EndTransactionMarker,
         timestamp: i64,
     ) -> Self {
+        Self::end_transaction_of(producer_id, producer_epoch, marker, timestamp, &[])
+    }
+
+    /// Like [`end_transaction`](Self::end_transaction), with [`PARTICIPANTS_HEADER`] unless
+    /// `participants` is empty.
+    #[must_use]
+    pub fn end_transaction_of(
+        producer_id: i64,
+        producer_epoch: i16,
+        marker: EndTransactionMarker,
+        timestamp: i64,
+        participants: &[u8],
+    ) -> Self {
+        let header =
+            (!participants.is_empty()).then_some((PARTICIPANTS_HEADER, Some(participants)));
         let mut builder = Self::new()
             .producer(producer_id, producer_epoch, -1)
             .transactional()
-            .record(timestamp, Some(&marker.key()), Some(&marker.value()));
+            .record_with_headers(
+                timestamp,
+                Some(&marker.key()),
+                Some(&marker.value()),
+                header.as_slice(),
+            );
         builder.header.attributes = builder.header.attributes.with_control(true);
         builder
     }

@@ -13,6 +13,9 @@ const VERSION: i16 = 0;
 const ABORT: i16 = 0;
 const COMMIT: i16 = 1;
 
+/// In a cluster with a backup, this header of a commit marker lists the transaction's partitions.
+pub const PARTICIPANTS_HEADER: &[u8] = b"odradek.txn";
+
 /// How a transaction ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
@@ -52,7 +55,8 @@ impl EndTransactionMarker {
         })
     }
 
-    pub(super) fn key(self) -> [u8; 4] {
+    /// The key of the record, which has the outcome.
+    pub fn key(self) -> [u8; 4] {
         let kind = match self.outcome {
             Outcome::Abort => ABORT,
             Outcome::Commit => COMMIT,

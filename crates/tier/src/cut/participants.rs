@@ -1,0 +1,79 @@
+//! The record header of a commit marker: which transaction it ends, and in which partitions.
+//!
+//! Kafka's marker says neither, and the coordinator's log is not in the backup. Consumers skip
+//! control records, so they never see the header.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use odradek_protocol::{
+    message,
+    records::{Record, control::PARTICIPANTS_HEADER},
+};
+use uuid::Uuid;
+
+use crate::{formats::unseal, names::Folder};
+
+message! {
+    /// The value of the header, sealed.
+    pub struct Participants {
+        /// The coordinator's time of the decision. With the producer's id and epoch, it identifies
+        /// the transaction.
+        pub decided_ms: i64;
+        /// The partitions that get the marker.
+        pub topics: Vec<ParticipantTopic>;
+    }
+
+    /// Partitions of one topic.
+    pub struct ParticipantTopic {
+        /// The topic.
+        pub topic_id: Uuid;
+        /// A bit for each partition, lowest bit first.
+        pub partitions: Bytes;
+    }
+}
+
+impl Participants {
+    /// The transaction with these partitions.
+    pub fn new(decided_ms: i64, partitions: impl IntoIterator<Item = Folder>) -> Self {
+        let mut topics = BTreeMap::<_, Vec<u8>>::new();
+        for Folder {
+            topic_id,
+            partition,
+        } in partitions
+        {
+            let (bits, byte) = (topics.entry(topic_id).or_default(), partition as usize / 8);
+            bits.resize(bits.len().max(byte + 1), 0);
+            bits[byte] |= 1 << (partition % 8);
+        }
+        let topics = topics.into_iter().map(|(topic_id, bits)| ParticipantTopic {
+            topic_id,
+            partitions: bits.into(),
+        });
+        Self {
+            decided_ms,
+            topics: topics.collect(),
+        }
+    }
+
+    /// `None` if the marker lacks the header.
+    pub(super) fn of(marker: &Record<'_>) -> Option<Self> {
+        let (_, value) = marker
+            .headers
+            .clone()
+            .find(|it| it.0 == PARTICIPANTS_HEADER)?;
+        unseal(&Bytes::copy_from_slice(value?), "").ok()
+    }
+
+    pub(super) fn partitions(&self) -> impl Iterator<Item = Folder> {
+        self.topics.iter().flat_map(|topic| {
+            let (topic_id, bytes) = (topic.topic_id, topic.partitions.iter());
+            let bits = bytes.flat_map(|byte| (0..8).map(move |bit| byte & (1 << bit) != 0));
+            let set = (0..).zip(bits).filter(|it| it.1);
+            set.map(move |(partition, _)| Folder {
+                topic_id,
+                partition,
+            })
+        })
+    }
+}
