@@ -28,7 +28,7 @@ use odradek_metadata::{
         reassign_partitions::reassign_partitions,
         registration, removal, scram,
         shortage::{Short, falling_short},
-        tier::{claim, pointers, restore},
+        tier::{claim, pointers, restore, topic_restore},
         unreachable_leaders::{self, Unreachable},
         unregistration, update_features,
     },
@@ -217,7 +217,7 @@ impl Controller {
         let is_config = matches!(request, Request::AlterConfigs { .. });
         let (topics, rules) = (&self.internal_topics, self.rules);
         let mut decided = match request {
-            Request::Tier(request) => decide_tier(image, request, topics),
+            Request::Tier(request) => decide_tier(image, request, topics, &self.random),
             request => decide(image, request, voters, rules, &self.random),
         };
         let records = &mut decided.records;
@@ -427,6 +427,7 @@ fn decide_tier(
     image: &MetadataImage,
     request: TierRequest,
     internal_topics: &[InternalTopic],
+    random: &Random,
 ) -> Decided {
     match request {
         TierRequest::Alter { request, reply } => {
@@ -435,6 +436,14 @@ fn decide_tier(
         }
         TierRequest::Claim { change, reply } => {
             Decided::all_or_nothing(claim::change_claim(image, change), reply)
+        }
+        TierRequest::RestoreTopic {
+            request,
+            source,
+            reply,
+        } => {
+            let records = topic_restore::start(image, &request, &source, &Schema, || random.uuid());
+            Decided::all_or_nothing(records, reply)
         }
         TierRequest::Restore { backup, reply } => {
             Decided::all_or_nothing(restore::next_entry(image, &backup, internal_topics), reply)

@@ -15,7 +15,7 @@ use odradek_metadata::decide::{
     reassign_partitions::Reassignment,
     registration::Registration,
     scram::ScramChange,
-    tier::{claim::ClaimChange, restore::Backup},
+    tier::{claim::ClaimChange, restore::Backup, topic_restore::Source},
     unreachable_leaders::Unreachable,
     update_features::FeatureUpdate,
 };
@@ -24,6 +24,7 @@ use odradek_protocol::{
     messages::{
         alter_partition::{AlterPartitionRequest, AlterPartitionResponse},
         alter_tier::{AlterTierRequest, AlterTierResponse},
+        topic_restore::NewRestore,
     },
 };
 use odradek_quorum::ProposeError;
@@ -156,6 +157,11 @@ pub(super) enum TierRequest {
     },
     Claim {
         change: ClaimChange,
+        reply: Reply<Result<(), Refusal>>,
+    },
+    RestoreTopic {
+        request: NewRestore,
+        source: Box<Source>,
         reply: Reply<Result<(), Refusal>>,
     },
     Restore {

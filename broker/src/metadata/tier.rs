@@ -6,10 +6,13 @@ use odradek_metadata::{
     MetadataImage,
     decide::{
         Refusal,
-        tier::{claim::ClaimChange, restore::Backup},
+        tier::{claim::ClaimChange, restore::Backup, topic_restore::Source},
     },
 };
-use odradek_protocol::messages::alter_tier::{AlterTierRequest, AlterTierResponse};
+use odradek_protocol::messages::{
+    alter_tier::{AlterTierRequest, AlterTierResponse},
+    topic_restore::NewRestore,
+};
 
 use super::{
     MetadataHandle,
@@ -40,8 +43,7 @@ impl MetadataHandle {
         Ok(response)
     }
 
-    /// Adds sentences to the report of the restore, if this cluster has one. They are only advice,
-    /// and the caller has logged them, so a failure is ignored.
+    /// Adds sentences to the report of the restore, if this cluster has one.
     pub(crate) async fn report_losses(&self, notes: Vec<String>) -> Result<(), ChangeError> {
         let image = self.image();
         if let Some(bucket) = image.tier.bucket().filter(|it| it.restore.is_some()) {
@@ -76,6 +78,24 @@ impl MetadataHandle {
         let request = |reply| Request::Tier(TierRequest::Claim { change, reply });
         self.ask(request).await?.0?;
         Ok(self.image())
+    }
+
+    /// Creates a topic that its leaders fill from `source`, if this broker is the active
+    /// controller.
+    pub(crate) async fn restore_topic(
+        &self,
+        request: NewRestore,
+        source: Source,
+    ) -> Result<(), ChangeError> {
+        let source = Box::new(source);
+        let request = |reply| {
+            Request::Tier(TierRequest::RestoreTopic {
+                request,
+                source,
+                reply,
+            })
+        };
+        Ok(self.ask(request).await?.0?)
     }
 
     /// Commits the next entry of a restore, if this broker is the active controller.

@@ -94,6 +94,30 @@ pub(crate) struct TierStatus {
     pub(crate) partitions_restoring: usize,
     /// The report of the restore, if the cluster came from a backup.
     pub(crate) restore: Option<RestoreReport>,
+    /// The rules for deleting from the bucket.
+    pub(crate) deletion: DeletionStatus,
+}
+
+/// The rules in force for deleting from the bucket.
+#[derive(Debug, Clone, Default, Serialize)]
+pub(crate) struct DeletionStatus {
+    /// `tier.delete.paused`.
+    pub(crate) paused: bool,
+    /// How long restore points stay.
+    pub(crate) delay_ms: u64,
+    /// One for each recent restore.
+    pub(crate) holds: Vec<HoldStatus>,
+}
+
+/// The hold after a restore.
+#[derive(Debug, Clone, Serialize)]
+pub(crate) struct HoldStatus {
+    /// The restored topic; `None` for the whole cluster.
+    pub(crate) topic: Option<String>,
+    /// The number of the checkpoint that stays.
+    pub(crate) checkpoint: i64,
+    /// When retention resumes, in milliseconds since 1970; `None` while the restore runs.
+    pub(crate) until_ms: Option<i64>,
 }
 
 /// A failure of the work on the bucket.
@@ -114,6 +138,8 @@ pub(crate) struct RestoreReport {
     pub(crate) checkpoint: i64,
     /// When the checkpoint was made, in milliseconds since 1970.
     pub(crate) created_ms: i64,
+    /// The backup had everything from before this time, if such a time is known.
+    pub(crate) complete_ms: Option<i64>,
     /// The restored topics.
     pub(crate) topics: i32,
     /// The restored partitions.

@@ -9,12 +9,14 @@
 //! - [`expiry`]: retention over both tiers
 //! - [`reads`], [`search`]: fetches and searches by time below the local start
 //! - [`catch_up`]: a leader gets back the records that its log lacks, as after a restore
+//! - [`topic_restore`]: brings one topic back into the running cluster
 //! - [`access`]: whether this cluster still owns its prefix
 //!
 //! On the active controller, [`control`] claims the prefix, restores, writes checkpoints and
 //! sweeps.
 //!
 //! The other modules:
+//! - [`cluster_clock`]: the time on which the age of the backup is measured
 //! - [`led`]: the led partitions, and the commit of their changes
 //! - [`problems`], [`status`]: failures, and the figures for people
 //! - [`start`]: the part of a broker's start that waits for a restore
@@ -22,6 +24,7 @@
 mod access;
 mod audit;
 mod catch_up;
+mod cluster_clock;
 mod control;
 mod eviction;
 mod expiry;
@@ -31,6 +34,7 @@ mod reads;
 mod search;
 mod start;
 mod status;
+mod topic_restore;
 mod upload;
 
 use std::{sync::Arc, time::Duration};
@@ -80,9 +84,11 @@ pub(crate) struct Tier {
     /// The partitions with lost objects.
     losses: Mutex<audit::Losses>,
     freshness: Mutex<Freshness>,
+    reading: Mutex<Option<cluster_clock::Reading>>,
     counters: Counters,
     /// Asks for a look at the held partitions before the next tick.
     has_held: Notify,
+    lookups: topic_restore::Lookups,
     searches: mpsc::Sender<Search>,
     /// The thread takes this end.
     search_queue: Mutex<Option<mpsc::Receiver<Search>>>,
@@ -116,7 +122,9 @@ impl Tier {
             problems: Problems::default(),
             losses: Mutex::default(),
             freshness: Mutex::default(),
+            reading: Mutex::default(),
             has_held: Notify::new(),
+            lookups: topic_restore::Lookups::default(),
             searches,
             search_queue: Mutex::new(Some(search_queue)),
         })
@@ -134,7 +142,10 @@ impl Tier {
             return;
         }
         let threads = self.threads.clone();
-        let life = async move { _ = stop.run_until_cancelled(Box::pin(self.work())).await };
+        let life = async move {
+            stop.run_until_cancelled(Box::pin(self.work())).await;
+            self.report_stop().await;
+        };
         if let Err(error) = threads.run("tier", life).await {
             tracing::error!(%error, "cannot start the thread for the bucket");
         }
@@ -152,6 +163,7 @@ impl Tier {
             expiry::run(self),
             audit::run(self),
             eviction::run(self),
+            topic_restore::run(self),
         );
     }
 

@@ -45,7 +45,10 @@ impl TierError {
             self,
             Self::NoUrl
                 | Self::Store(
-                    StoreError::Denied(_) | StoreError::Unsupported(_) | StoreError::Failed(_)
+                    StoreError::Denied(_)
+                        | StoreError::Unsupported(_)
+                        | StoreError::Misconfigured(_)
+                        | StoreError::Failed(_)
                 )
         )
     }
@@ -59,6 +62,7 @@ impl TierError {
             Self::Store(StoreError::TooNew(_)) => "TooNew",
             Self::Store(StoreError::Archived(_)) => "ObjectArchived",
             Self::Store(StoreError::Unsupported(_)) => "NotSupported",
+            Self::Store(StoreError::Misconfigured(_)) => "Misconfigured",
             Self::NoUrl => "NotConfigured",
             Self::Log(_) => "LogFailed",
             Self::Refused(reason, _) => reason,
@@ -116,6 +120,7 @@ pub(super) enum Work {
     Expiry,
     Sweep,
     Credentials,
+    Backup,
 }
 
 impl Work {
@@ -133,6 +138,7 @@ impl Work {
             Self::Credentials => {
                 "The broker keeps its old credentials, and its next start would fail"
             }
+            Self::Backup => "The backup is behind",
             Self::Sweep => "Unused objects are not deleted",
         }
     }

@@ -99,10 +99,12 @@ impl Tier {
                 cluster_id: it.cluster_id.clone(),
                 checkpoint: it.checkpoint,
                 created_ms: it.created_ms,
+                complete_ms: Some(it.complete_ms).filter(|it| 0 < *it),
                 topics: it.topics,
                 partitions: it.partitions,
                 notes: it.notes.clone(),
             }),
+            deletion: self.deletion_status(),
             ..TierStatus::default()
         };
         self.add_sizes(&mut status);
@@ -180,10 +182,11 @@ impl Tier {
                 value: self.replicas.cold().used_bytes(),
             },
         ];
+        gauges.extend(status.deletion.gauges());
         if status.backup_enabled {
             gauges.push(Gauge {
                 name: "odradek_backup_age_seconds",
-                help: "A disaster would lose this many seconds of the led partitions and metadata",
+                help: "A disaster would lose this many seconds of records, offsets and metadata",
                 value: self.backup_age().as_secs(),
             });
             gauges.push(Gauge {

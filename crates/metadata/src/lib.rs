@@ -9,19 +9,23 @@
 //!
 //! Other modules:
 //! - [`authorization`]: authorizes operations by ACLs
+//! - [`completeness`]: up to when a backup is complete
 //! - [`duty`]: whether a broker is cordoned, drained or leaving
 //! - [`features`]: which records all brokers of a cluster can read
+//! - [`origin`]: where a restored topic came from
 //! - [`topic_name`]: which names are legal, and which belong to the broker itself
 //!
 //! This crate uses no files, sockets, clocks or randomness. `odradek-quorum` stores the bytes, and
 //! the broker connects the two crates.
 
 pub mod authorization;
+pub mod completeness;
 pub mod decide;
 pub mod delta;
 pub mod duty;
 pub mod features;
 pub mod image;
+pub mod origin;
 pub mod records;
 pub mod tier_records;
 pub mod topic_name;

@@ -80,19 +80,6 @@ pub async fn verify_further(
     Ok(verified)
 }
 
-/// One sentence for each partition whose leader had reported that its backup is late.
-pub fn late_partitions(image: &MetadataImage) -> Vec<String> {
-    let late = image
-        .tier
-        .pointers()
-        .filter(|it| it.late_since_ms().is_some());
-    let each = late.map(|it| {
-        let (name, end, reached) = (name_of(image, it), it.backup_end(), it.late_end);
-        format!("{name}: the backup ends at offset {end}, but the partition had reached {reached}")
-    });
-    each.collect()
-}
-
 fn name_of(image: &MetadataImage, pointer: &Pointer) -> String {
     let topic = image.topic_by_id(pointer.topic_id);
     format!("{}-{}", topic.map_or("", |it| &it.name), pointer.partition)

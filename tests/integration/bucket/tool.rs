@@ -281,7 +281,7 @@ fn an_empty_prefix_and_incomplete_options_are_explained() {
         let text = backup(&bucket, arguments, 1);
         has(&text, &format!("{}: there is no backup here", bucket.url()));
     }
-    assert!(!bucket.share().exists());
+    assert!(!bucket.path().exists());
     for (arguments, expected) in [
         ("list", "tier.url is not set"),
         ("list --url /a/folder", "--url: tier.url: the kind of the"),

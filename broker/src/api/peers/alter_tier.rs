@@ -10,6 +10,10 @@ pub(in crate::api) async fn handle(
     request: AlterTierRequest,
 ) -> AlterTierResponse {
     let altered = ctx.services.metadata.alter_tier(request).await;
+    let altered = altered.map(|response| AlterTierResponse {
+        time_ms: ctx.services.tier.tell_time_ms(),
+        ..response
+    });
     altered.unwrap_or_else(|error| AlterTierResponse {
         error_code: error_code::of_change(&error).code,
         ..Default::default()

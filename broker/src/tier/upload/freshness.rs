@@ -1,120 +1,120 @@
-//! The age of the backup: how much a disaster would lose now, of the partitions that this broker
-//! leads and of the metadata.
+//! Up to when the bucket has all committed records of each partition that this broker leads. Pure.
 //!
-//! Each round of tails notes the high watermarks. The round is *safe* when the pointers have
-//! reached them, and a checkpoint has these pointers. The age counts from the start of the newest
-//! safe round, on the monotonic clock. A late partition also has its time in its pointer, so that a
-//! restart or a new leader does not reset the age.
+//! Each round of tails samples the high watermarks. A partition is complete up to the newest sample
+//! that its pointer has reached.
 
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::collections::{BTreeMap, VecDeque};
 
-use odradek_metadata::{MetadataImage, Phase};
-use odradek_protocol::LeaderEpoch;
-use odradek_replication::Purpose;
+use odradek_tier::names::Folder;
 use tokio::time::Instant;
 
-use crate::{
-    replica::Partition,
-    tier::{
-        Tier,
-        led::{Led, Uploads},
-    },
-};
+/// While this many samples wait, a new one replaces the newest of them.
+const SAMPLES_MAX: usize = 8;
 
-/// While this many rounds are unsafe, a new round replaces the newest of them.
-const ROUNDS_MAX: usize = 8;
-
-/// A partition whose committed records below `end` are not all in the bucket.
-#[derive(Debug, Clone)]
-pub(super) struct Goal {
-    pub(super) partition: Arc<Partition>,
-    pub(super) epoch: LeaderEpoch,
-    pub(super) end: i64,
+/// Samples of a growing number, which the backup follows.
+#[derive(Debug, Default)]
+pub(super) struct Samples {
+    waiting: VecDeque<(Instant, i64)>,
+    /// The newest sample that the backup has reached.
+    pub(super) reached: Option<(Instant, i64)>,
 }
 
-impl Goal {
-    /// `None` if the bucket has all committed records.
-    pub(super) fn of(led: Led) -> Option<Self> {
-        let (epoch, end) = (led.epoch, led.partition.high_watermark());
-        let partition = led.partition;
-        (led.pointer.backup_end() < end).then_some(Self {
-            partition,
-            epoch,
-            end,
-        })
+impl Samples {
+    pub(super) fn add(&mut self, at: Instant, value: i64) {
+        if self
+            .waiting
+            .back()
+            .or(self.reached.as_ref())
+            .is_none_or(|it| it.0 < at)
+        {
+            self.waiting.truncate(SAMPLES_MAX - 1);
+            self.waiting.push_back((at, value));
+        }
     }
 
-    /// The next leader measures the partition from then on.
-    fn is_open(&self, image: &MetadataImage) -> bool {
-        let pointer = image
-            .tier
-            .pointer(self.partition.identity().topic_id, self.partition.index());
-        let leads = self.partition.serves(Purpose::Upload) == Ok(self.epoch);
-        leads && pointer.is_none_or(|it| it.backup_end() < self.end)
+    pub(super) fn reach(&mut self, value: i64) {
+        self.reached.take_if(|it| value < it.1);
+        if let Some(newest) = self.waiting.iter().rposition(|it| it.1 <= value) {
+            self.reached = self.waiting.drain(..=newest).next_back();
+        }
     }
-}
-
-#[derive(Debug)]
-struct Round {
-    began: Instant,
-    goals: Vec<Goal>,
-    /// The revision of the metadata with which all goals were reached.
-    revision: Option<i64>,
 }
 
 /// See the module's documentation.
 #[derive(Debug, Default)]
 pub(in crate::tier) struct Freshness {
-    rounds: VecDeque<Round>,
-    /// The start of the newest safe round.
-    safe_at: Option<Instant>,
-    /// When the first round began, and the age of the newest checkpoint at that time.
-    first: Option<(Instant, Duration)>,
+    /// The start of the last round.
+    pub(super) round: Option<Instant>,
+    /// For each partition and leader epoch: the round before its first sample, and its samples.
+    pub(super) partitions: BTreeMap<(Folder, i32), (Option<Instant>, Samples)>,
+    /// The revisions of the metadata with which all partitions were complete.
+    pub(super) revisions: Samples,
+    /// The first look at the age, and the age of the newest checkpoint then, in milliseconds.
+    pub(super) first: Option<(Instant, i64)>,
 }
 
 impl Freshness {
-    pub(super) fn begin_round(&mut self, began: Instant, goals: Vec<Goal>) {
-        self.rounds.truncate(ROUNDS_MAX - 1);
-        let revision = None;
-        self.rounds.push_back(Round {
-            began,
-            goals,
-            revision,
-        });
+    /// `ends` has the led partitions with their leader epochs, and their high watermarks.
+    pub(super) fn begin_round(&mut self, began: Instant, ends: Vec<((Folder, i32), i64)>) {
+        let (mut known, before) = (
+            std::mem::take(&mut self.partitions),
+            self.round.replace(began),
+        );
+        for (key, end) in ends {
+            let mut entry = known
+                .remove(&key)
+                .unwrap_or_else(|| (before, Samples::default()));
+            entry.1.add(began, end);
+            self.partitions.insert(key, entry);
+        }
     }
 
-    fn age(&mut self, image: &MetadataImage, now_ms: i64) -> Duration {
-        let claim = image.tier.bucket();
-        for round in self.rounds.iter_mut().filter(|it| it.revision.is_none()) {
-            round.goals.retain(|goal| goal.is_open(image));
-            round.revision = round.goals.is_empty().then(|| image.tier.revision());
-        }
-        let owner = claim.filter(|it| it.phase() == Phase::Owner);
-        let written = owner.map_or(-1, |it| it.checkpoint_revision);
-        let is_safe = |round: &Round| round.revision.is_some_and(|it| it <= written);
-        if let Some(newest) = self.rounds.iter().rposition(is_safe) {
-            self.safe_at = self.rounds.drain(..=newest).next_back().map(|it| it.began);
-        }
-        let (first_at, first_age) = *self.first.get_or_insert_with(|| {
-            let written_ms = claim.map(|it| it.checkpoint_ms).filter(|it| 0 < *it);
-            let age_ms = written_ms.and_then(|it| u64::try_from(now_ms - it).ok());
-            (Instant::now(), Duration::from_millis(age_ms.unwrap_or(0)))
-        });
-        self.safe_at
-            .map_or_else(|| first_age + first_at.elapsed(), |it| it.elapsed())
+    /// Compares the samples with the ends of the backups. Returns the time up to which all
+    /// partitions are complete.
+    pub(super) fn update(&mut self, backup_end: impl Fn(Folder) -> i64) -> Option<Instant> {
+        let each = self
+            .partitions
+            .iter_mut()
+            .map(|((folder, _), (before, samples))| {
+                samples.reach(backup_end(*folder));
+                samples.reached.map(|it| it.0).or(*before)
+            });
+        each.fold(self.round, Option::min)
     }
 }
 
-impl Tier {
-    /// The age of the backup. Until the first checkpoint it counts from the broker's start.
-    pub(in crate::tier) fn backup_age(&self) -> Duration {
-        let now_ms = self.clock.now_ms();
-        let backed_up = self
-            .all_led()
-            .into_iter()
-            .filter(|it| it.uploads == Uploads::All);
-        let late_ms = backed_up.filter_map(|it| it.pointer.late_since_ms()).min();
-        let late = Duration::from_millis(late_ms.map_or(0, |it| (now_ms - it).max(0) as u64));
-        late.max(self.freshness.lock().age(&self.metadata.image(), now_ms))
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use uuid::Uuid;
+
+    use super::*;
+
+    #[test]
+    fn a_stuck_partition_keeps_its_time_and_hides_no_progress_of_another() {
+        let key = |partition| {
+            (
+                Folder {
+                    topic_id: Uuid::nil(),
+                    partition,
+                },
+                0,
+            )
+        };
+        let (start, mut freshness) = (Instant::now(), Freshness::default());
+        let at = |round: i64| start + Duration::from_secs(round as u64);
+        for round in 0..20 {
+            freshness.begin_round(at(round), vec![(key(0), round), (key(1), round)]);
+            let all = freshness.update(|it| if it.partition == 0 { 3 } else { round });
+            assert_eq!(all, Some(at(round.min(3))));
+            assert_eq!(
+                freshness.partitions[&key(1)].1.reached,
+                Some((at(round), round))
+            );
+        }
+        assert_eq!(freshness.update(|_| 19), Some(at(19)));
+        // The bucket has forgotten the partitions.
+        assert_eq!(freshness.update(|_| 0), None);
     }
 }

@@ -4,9 +4,11 @@
 //! - [`adoption`]: checks a backup copy before it becomes a history
 //! - [`queue`]: runs these steps, a few partitions at a time
 //! - [`objects`]: one upload of segment objects, with its manifest and its commit
+//! - [`repair`]: an upload that replaces lost objects
 //! - [`tails`]: the newest records of all partitions, in one object for each interval
 //! - [`batches`]: reads and verifies local batches for both
-//! - [`freshness`]: the age of the backup
+//! - [`freshness`]: up to when each partition is complete
+//! - [`progress`]: reports that, and tells the age of the backup
 //!
 //! **Invariant:** an uploader never deletes an object, not even its own after a failure. The commit
 //! may have succeeded, and only the sweeper can know that.
@@ -14,10 +16,12 @@
 mod adoption;
 mod batches;
 pub(super) mod freshness;
-mod objects;
+pub(super) mod objects;
 mod plan;
+mod progress;
 mod queue;
-mod tails;
+pub(super) mod repair;
+pub(super) mod tails;
 
 use std::sync::Arc;
 
@@ -28,5 +32,5 @@ const FOLD_BYTES: u64 = 16 << 20;
 
 pub(super) async fn run(tier: &Arc<Tier>) {
     // The simulation must be repeatable.
-    tokio::join!(biased; tails::run(tier), queue::run(tier));
+    tokio::join!(biased; tails::run(tier), queue::run(tier), progress::watch(tier));
 }

@@ -3,9 +3,12 @@
 //! A tail ends at the high watermark, so an open transaction does not hold the backup back. A busy
 //! partition is left to its segment objects, so its records are uploaded only once.
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, sync::Arc};
 
-use odradek_protocol::messages::alter_tier::{AlterTierRequest, TailChunk, TailObject};
+use odradek_protocol::{
+    LeaderEpoch,
+    messages::alter_tier::{AlterTierRequest, ObjectId, TailChunk, TailObject},
+};
 use odradek_tier::{
     formats::{
         seal,
@@ -14,34 +17,65 @@ use odradek_tier::{
     },
     names,
 };
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep_until};
 
-use super::{FOLD_BYTES, batches, freshness::Goal};
-use crate::tier::{
-    Tier,
-    led::{Led, Uploads},
-    problems::{TierError, Work},
+use super::{FOLD_BYTES, batches, progress};
+use crate::{
+    replica::Partition,
+    tier::{
+        Tier,
+        led::{Led, Uploads},
+        problems::{TierError, Work},
+    },
 };
 
 /// A tail ends with the chunk that reaches this size.
 const TAIL_BYTES_MAX: u64 = 16 << 20;
 
+/// A partition whose committed records below `end` are not all in the bucket.
+#[derive(Debug, Clone)]
+struct Goal {
+    partition: Arc<Partition>,
+    epoch: LeaderEpoch,
+    end: i64,
+}
+
+impl Goal {
+    /// `None` if the bucket has all committed records.
+    fn of(led: Led) -> Option<Self> {
+        let (epoch, end) = (led.epoch, led.partition.high_watermark());
+        let partition = led.partition;
+        (!led.is_held && led.pointer.backup_end() < end).then_some(Self {
+            partition,
+            epoch,
+            end,
+        })
+    }
+}
+
 pub(super) async fn run(tier: &Tier) {
     if tier.bucket.is_none() || !tier.config.tier.is_backup_enabled {
         return;
     }
+    let mut reported = None;
     loop {
-        let began = Instant::now();
-        let led = tier.all_led().into_iter();
-        let led = led.filter(|it| it.uploads == Uploads::All && !it.is_held);
-        let goals: Vec<_> = led.filter_map(Goal::of).collect();
-        tier.freshness.lock().begin_round(began, goals.clone());
+        let (began, mut led) = (Instant::now(), tier.all_led());
+        led.retain(|it| it.uploads == Uploads::All);
+        progress::begin_round(tier, began, &led);
+        let goals: Vec<_> = led.into_iter().filter_map(Goal::of).collect();
         let uploaded = upload(tier, &goals).await;
         tier.note(Work::Tails, &uploaded);
-        tier.backup_age();
-        match uploaded {
-            Ok(()) => sleep_until(began + tier.config.tier.interval).await,
-            Err(_) => sleep(tier.tick()).await,
+        let next = match uploaded {
+            Ok(()) => began + tier.config.tier.interval,
+            Err(_) => Instant::now() + tier.tick(),
+        };
+        // A busy partition reaches its goal later, and a failed report is repeated.
+        loop {
+            let _ = progress::report(tier, &mut reported).await;
+            sleep_until(next.min(Instant::now() + tier.tick())).await;
+            if next <= Instant::now() {
+                break;
+            }
         }
     }
 }
@@ -57,38 +91,46 @@ async fn upload(tier: &Tier, goals: &[Goal]) -> Result<(), TierError> {
         let wanted: VecDeque<_> = wanted.collect();
         let (tail, rest, failure) = tier.disk.run(move || collect(wanted)).await?;
         (waiting, result) = (rest, result.and(failure));
-        if tail.blocks.is_empty() {
-            continue;
+        if !tail.blocks.is_empty() {
+            write(tier, id, tail).await?;
         }
-        let (index, index_position) = (seal(&tail.index), tail.bytes() as i64);
-        let object = TailObject {
-            size: index_position + index.len() as i64,
-            created_ms: tier.clock.now_ms(),
-            index_position,
-            id,
-        };
-        let (bucket, mut parts) = (tier.bucket()?, tail.blocks);
-        parts.push(index);
-        bucket.write(names::tail(&object.id), parts).await?;
-        tier.check_place().await?;
-        tier.counters.uploaded_bytes.inc_by(object.size as u64);
-        let chunks = tail.index.chunks.iter().map(|chunk| TailChunk {
-            topic_id: chunk.topic_id,
-            partition: chunk.partition,
-            leader_epoch: chunk.leader_epoch,
-            start: chunk.start,
-            end: chunk.block.end,
-            last_epoch: chunk.block.last_epoch,
-        });
-        let (tail, chunks) = (Some(object), chunks.collect());
-        tier.commit(AlterTierRequest {
-            tail,
-            chunks,
-            ..Default::default()
-        })
-        .await?;
     }
     result
+}
+
+/// Writes a tail, and commits it.
+pub(in crate::tier) async fn write(
+    tier: &Tier,
+    id: ObjectId,
+    tail: TailBuilder,
+) -> Result<(), TierError> {
+    let (index, index_position) = (seal(&tail.index), tail.bytes() as i64);
+    let object = TailObject {
+        size: index_position + index.len() as i64,
+        created_ms: tier.clock.now_ms(),
+        index_position,
+        id,
+    };
+    let (bucket, mut parts) = (tier.bucket()?, tail.blocks);
+    parts.push(index);
+    bucket.write(names::tail(&object.id), parts).await?;
+    tier.check_place().await?;
+    tier.counters.uploaded_bytes.inc_by(object.size as u64);
+    let chunks = tail.index.chunks.iter().map(|chunk| TailChunk {
+        topic_id: chunk.topic_id,
+        partition: chunk.partition,
+        leader_epoch: chunk.leader_epoch,
+        start: chunk.start,
+        end: chunk.block.end,
+        last_epoch: chunk.block.last_epoch,
+    });
+    let (tail, chunks) = (Some(object), chunks.collect());
+    tier.commit(AlterTierRequest {
+        tail,
+        chunks,
+        ..Default::default()
+    })
+    .await
 }
 
 /// The partition with its newest pointer, if the next tail should have a chunk of it.

@@ -47,7 +47,13 @@ pub(super) fn findings(reports: &[Report], sees: Sees<'_>) -> Vec<Finding> {
     }
     for (reason, (ids, problem)) in by_reason {
         let who = if ids.len() == 1 { "broker" } else { "brokers" };
-        let title = format!("The bucket has a problem on {who} {}: {reason}", list(ids));
+        let title = match reason.as_str() {
+            // Every broker reports these, whichever causes them.
+            "BackupLate" | "PartitionOffline" | "FirstBackup" => {
+                format!("The backup is held up: {reason}")
+            }
+            _ => format!("The bucket has a problem on {who} {}: {reason}", list(ids)),
+        };
         findings.push(Finding::new(Tone::Bad, title).detail(message(problem, sees)));
     }
     let late = reports.iter().filter(|it| is_late(&it.1));

@@ -5,7 +5,7 @@
 //! **Invariant:** the records in the bucket are committed for ever. A leader whose log lacks them
 //! gets them back before it serves.
 
-use std::{ops::Range, sync::Arc};
+use std::{collections::BTreeSet, ops::Range, sync::Arc};
 
 use imbl::{OrdMap, ordmap::DiffItem};
 use odradek_protocol::messages::alter_tier::{TailChunk, TailObject};
@@ -98,8 +98,12 @@ impl TierImage {
 
     /// The number of the next tail.
     pub fn next_tail(&self) -> i64 {
-        let first = self.bucket().map_or(0, |bucket| bucket.first_tail);
-        self.tails.get_max().map_or(first, |(last, _)| last + 1)
+        let first = self
+            .bucket()
+            .map_or(0, |it| it.first_tail.max(it.next_tail));
+        self.tails
+            .get_max()
+            .map_or(first, |(last, _)| first.max(last + 1))
     }
 
     /// The partitions whose pointers are new or changed.
@@ -122,10 +126,29 @@ impl TierImage {
         {
             self.tails.remove(&first);
         }
+        // The claim in a snapshot has no predecessor, and so drops nothing.
+        if 0 < record.next_tail
+            && self
+                .bucket()
+                .is_some_and(|it| it.checkpoint < record.checkpoint)
+        {
+            self.drop_unneeded_tails();
+        }
         self.revision = record.revision;
         // The revision has one place, so that an image equals the image from its snapshot.
         let revision = 0;
         self.bucket = Some(Arc::new(BucketRecord { revision, ..record }));
+    }
+
+    /// An offline partition needs its tails for ever, and must not keep all later ones.
+    fn drop_unneeded_tails(&mut self) {
+        let mut unneeded: BTreeSet<_> = self.tails.keys().copied().collect();
+        for needed in self.pointers.values().flat_map(|it| it.needed_tails()) {
+            unneeded.extract_if(needed, |_| true).for_each(drop);
+        }
+        for number in unneeded {
+            self.tails.remove(&number);
+        }
     }
 
     pub(super) fn set_pointer(&mut self, pointer: Pointer) {
@@ -202,6 +225,21 @@ impl TierImage {
 }
 
 impl Pointer {
+    /// Whether the partition belongs to a restored topic, and still needs the restore point.
+    pub fn is_copying(&self) -> bool {
+        self.origin.as_ref().is_some_and(|it| !it.is_copied)
+    }
+
+    /// Whether the partition belongs to a restored topic, and its ISR may still lack records.
+    pub fn is_restoring(&self) -> bool {
+        self.origin.as_ref().is_some_and(|it| !it.is_done)
+    }
+
+    /// The records below this offset were produced to the source of a restored topic.
+    pub fn inherited_end(&self) -> i64 {
+        self.origin.as_ref().map_or(0, |it| it.end)
+    }
+
     /// The offsets of which the bucket may have the only copy; `None` if there are none.
     pub fn history(&self) -> Option<Range<i64>> {
         (self.start < self.tiered_end).then_some(self.start..self.tiered_end)
@@ -232,6 +270,15 @@ impl Pointer {
     /// The number of the first tail that the partition needs.
     pub fn first_tail(&self) -> Option<i64> {
         self.tails.first().map(|mark| mark.first_tail)
+    }
+
+    /// The numbers of the tails that may have its records. Only the oldest mark of a full list
+    /// stands for several tails.
+    pub fn needed_tails(&self) -> impl Iterator<Item = Range<i64>> {
+        let is_full = self.tails.len() == TAIL_MARKS_MAX;
+        let merged = is_full.then(|| self.tails[0].first_tail..self.tails[1].first_tail);
+        let single = self.tails.iter().map(|it| it.first_tail..it.first_tail + 1);
+        merged.into_iter().chain(single)
     }
 
     fn add_chunk(&mut self, first_tail: i64, chunk: &TailChunk) {

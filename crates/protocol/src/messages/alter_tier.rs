@@ -24,6 +24,8 @@ pub const FORGET_TAILS: i8 = 4;
 pub const FORGET: i8 = 5;
 /// The backup lacks records below `offset`, which were committed at `since_ms` or later.
 pub const LATE: i8 = 6;
+/// Reports the progress of a restored topic, as `restore` says.
+pub const RESTORE: i8 = 20;
 
 message! {
     /// The changes of one broker.
@@ -40,6 +42,46 @@ message! {
         pub chunks: Vec<TailChunk>;
         /// Sentences for the report of a restore.
         pub notes: Vec<String>;
+        /// From `metadata.version` 30 on, in a request of its own.
+        pub progress: Option<ProgressReport>, tag 0 in 0..;
+    }
+
+    /// Up to when the bucket has all records of a broker's partitions.
+    pub struct ProgressReport {
+        /// The broker, and the time of the report.
+        pub broker: BrokerReport;
+        /// Whether the broker stops. Then the ends are log ends, and the times have no meaning.
+        pub is_stopping: bool;
+        /// The led partitions whose backup was complete at some time.
+        pub partitions: Vec<PartitionProgress>;
+    }
+
+    /// The part of a report that the metadata keeps.
+    pub struct BrokerReport {
+        /// The broker.
+        pub broker_id: i32;
+        /// When it sampled its high watermarks, on the cluster clock.
+        pub time_ms: i64;
+        /// Its `tier.backup.interval.ms`.
+        pub interval_ms: i64;
+        /// Its wall clock is at least this far ahead of the cluster clock.
+        pub clock_ahead_ms: i64;
+        /// And at most this much further.
+        pub clock_error_ms: i64;
+    }
+
+    /// The newest sample of a high watermark that the backup has reached.
+    pub struct PartitionProgress {
+        /// The topic.
+        pub topic_id: Uuid;
+        /// The partition's number.
+        pub partition: i32;
+        /// The epoch in which the broker leads.
+        pub leader_epoch: i32;
+        /// The high watermark.
+        pub end: i64;
+        /// The time of the sample, on the cluster clock.
+        pub complete_ms: i64;
     }
 
     /// One change of one partition.
@@ -62,6 +104,20 @@ message! {
         pub since_ms: i64;
         /// For [`UPLOAD`].
         pub upload: Option<Upload>;
+        /// For [`RESTORE`].
+        pub restore: Option<RestoreReport>, tag 10 in 0..;
+    }
+
+    /// The progress of one partition of a restored topic.
+    pub struct RestoreReport {
+        /// The leader has copied all intact records of the source.
+        pub is_copied: bool;
+        /// The leader serves clients, and the ISR has all records.
+        pub is_done: bool;
+        /// Why the last step has failed; empty if it has not.
+        pub problem: String;
+        /// A sentence about lost records, or empty.
+        pub loss: String;
     }
 
     /// The facts about uploaded objects.
@@ -126,9 +182,13 @@ message! {
         pub index: i64;
         /// One for each change, and then one for each chunk.
         pub results: Vec<ErrorCode>;
+        /// The cluster clock, in milliseconds; 0 if the controller does not tell it.
+        pub time_ms: i64, tag 0 in 0..;
     }
 }
 
 impl Nullable for ObjectId {}
+impl Nullable for ProgressReport {}
+impl Nullable for RestoreReport {}
 impl Nullable for TailObject {}
 impl Nullable for Upload {}

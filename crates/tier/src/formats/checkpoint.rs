@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use odradek_metadata::{
     EntryId, MetadataImage,
+    completeness::{Completeness, Lagging},
     decide::tier::restore::checkpoint_records,
     records::{self, RecordError},
 };
@@ -31,6 +32,10 @@ message! {
         pub defaults: Vec<TopicDefault>;
         /// One batch of metadata records, compressed with zstd.
         pub metadata: Bytes;
+        /// The cluster clock at `created_ms`; 0 below `metadata.version` 30.
+        pub clock_ms: i64, tag 5 in 0..;
+        /// The backup is complete up to this time on that clock; 0 if no such time is known.
+        pub complete_ms: i64, tag 6 in 0..;
     }
 
     /// The value of a topic key for topics that do not set it.
@@ -50,9 +55,33 @@ impl Checkpoint {
         Self {
             cluster_id: image.cluster_id.as_deref().unwrap_or_default().to_owned(),
             revision: image.tier.revision(),
+            complete_ms: Completeness::of(image, 0).complete_ms.unwrap_or(0),
             metadata: metadata.expect("compression in memory cannot fail").into(),
             ..Self::default()
         }
+    }
+
+    /// Its time, on the clock of the brokers' reports.
+    pub const fn now_ms(&self) -> i64 {
+        if 0 < self.clock_ms {
+            self.clock_ms
+        } else {
+            self.created_ms
+        }
+    }
+
+    /// The wall time up to which the backup is complete, if one is known, and the partitions that
+    /// held it up. `image` is its metadata.
+    pub fn completeness(&self, image: &MetadataImage) -> (Option<i64>, Vec<Lagging>) {
+        if !self.is_complete {
+            return (None, Vec::new());
+        }
+        let found = Completeness::of(image, self.now_ms());
+        let age_ms = found.complete_ms.map(|it| self.now_ms().saturating_sub(it));
+        (
+            age_ms.map(|it| self.created_ms.saturating_sub(it)),
+            found.lagging,
+        )
     }
 
     /// The metadata, without brokers. `key` names the object in an error.

@@ -25,6 +25,9 @@ pub const BUCKET_USABLE: &str = "BucketUsable";
 /// `BackupCurrent`: the backup lacks only the newest data.
 pub const BACKUP_CURRENT: &str = "BackupCurrent";
 
+/// These problems of a broker hold the backup up, and say nothing about the bucket.
+const OF_BACKUP: [&str; 3] = ["PartitionOffline", "FirstBackup", LATE];
+
 /// The answer of one broker.
 #[derive(Debug, Clone)]
 pub(super) struct Answer<'a> {
@@ -80,7 +83,7 @@ pub(super) fn usable(
         return finding(false, obstacle.reason, obstacle.message.clone());
     }
     let mut problems = reports(answers).filter_map(|(pod, it)| Some((pod, it.problem.as_ref()?)));
-    if let Some((pod, problem)) = problems.next() {
+    if let Some((pod, problem)) = problems.find(|it| !OF_BACKUP.contains(&&*it.1.reason)) {
         return of_problem(cluster, pod, problem);
     }
     if let Some(Answer { pod, .. }) = answers.iter().find(|it| ignores_bucket(it)) {
@@ -100,7 +103,9 @@ pub(super) fn usable(
         return finding(false, "Fenced", message);
     }
     if let Some(url) = url_in(TierState::Active) {
-        return finding(true, "PrefixOwned", format!("this cluster owns {url}"));
+        let remarks = reports(answers).map(|(_, it)| it.deletion.remarks()).max();
+        let message = format!("this cluster owns {url}{}", remarks.unwrap_or_default());
+        return finding(true, "PrefixOwned", message);
     }
     if let Some(url) = url_in(TierState::Rehearsal) {
         return finding(true, "Rehearsal", format!("this cluster only reads {url}"));
@@ -166,15 +171,30 @@ pub(super) fn backup(cluster: &KafkaCluster, answers: &[Answer<'_>]) -> Finding 
                        BucketUsable";
         return lacking("BackupMissing", message);
     }
+    let has_problem = |reason: &str| {
+        tiers
+            .iter()
+            .filter_map(|it| it.problem.as_ref())
+            .any(|it| it.reason == reason)
+    };
+    if has_problem("ObjectLost") {
+        let message =
+            "the bucket has lost objects of the backup: look at the condition BucketUsable";
+        return lacking("BackupIncomplete", message);
+    }
     // The age rises and falls with each upload. With one limit, a slow store would change the
     // condition in every interval.
     let was_late = earlier(cluster, BACKUP_CURRENT).is_some_and(|it| it.reason == LATE);
     let limit = if was_late { age_max / 2 } else { age_max };
     let seconds = age_max.as_secs();
     if tiers.iter().any(|it| it.is_backup_older_than(limit)) {
+        let advice = match OF_BACKUP.into_iter().find(|it| has_problem(it)) {
+            Some(reason) => format!("the brokers report {reason}, and their logs have the details"),
+            None => "look at the condition BucketUsable, and at the logs of the brokers".to_owned(),
+        };
         let message = format!(
             "the backup has fallen more than {seconds} s behind, and a restore would lose the newer \
-             data: look at the condition BucketUsable, and at the logs of the brokers"
+             data: {advice}"
         );
         return lacking(LATE, &message);
     }

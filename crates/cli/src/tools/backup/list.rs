@@ -6,13 +6,13 @@ use odradek_tier::{
     bucket::Bucket,
     names::{self, CheckpointName, OWNERS},
     owners,
+    restore_points::format_time,
     store::{Listed, StoreError},
-    verify::late_partitions,
 };
 
 use super::{
     Failure,
-    words::{age, printable, time},
+    words::{age, completeness, printable, time},
 };
 use crate::{
     output,
@@ -30,6 +30,7 @@ struct Summary {
     topics: usize,
     partitions: usize,
     is_complete: bool,
+    complete_ms: Option<i64>,
     is_late: bool,
 }
 
@@ -112,13 +113,15 @@ async fn print_owners(bucket: &Bucket, limit: usize) -> Result<Option<i32>, Stor
 
 async fn summary(bucket: &Bucket, name: CheckpointName) -> Result<Summary, StoreError> {
     let (checkpoint, image) = bucket.checkpoint(name).await?;
+    let (complete_ms, lagging) = checkpoint.completeness(&image);
     Ok(Summary {
         cluster_id: printable(&checkpoint.cluster_id),
         created_ms: checkpoint.created_ms,
         topics: image.topics.len(),
         partitions: image.topics.iter().map(|it| it.partitions.len()).sum(),
         is_complete: checkpoint.is_complete,
-        is_late: !late_partitions(&image).is_empty(),
+        complete_ms,
+        is_late: !lagging.is_empty(),
     })
 }
 
@@ -146,8 +149,11 @@ fn row(name: CheckpointName, summary: &Summary) -> Vec<String> {
         name.sequence.to_string(),
         name.generation.to_string(),
         summary.cluster_id.clone(),
-        time(summary.created_ms),
-        age(summary.created_ms, Timestamp::now()),
+        format_time(summary.created_ms),
+        age(
+            summary.complete_ms.unwrap_or(summary.created_ms),
+            Timestamp::now(),
+        ),
         summary.topics.to_string(),
         summary.partitions.to_string(),
         content.to_owned(),
@@ -174,7 +180,9 @@ fn print_advice(name: CheckpointName, summary: &Summary, newest_owner: Option<i3
             "Generation {owner} owns the prefix, but has no backup of its own yet."
         ));
     }
-    if !summary.is_complete {
+    if summary.is_complete {
+        output::line(&completeness(summary.complete_ms));
+    } else {
         output::line(super::TIERED_ONLY);
     }
     output::line(&format!(

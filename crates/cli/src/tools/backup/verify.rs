@@ -12,12 +12,12 @@ use odradek_tier::{
     bucket::Bucket,
     names::{CheckpointName, OWNERS},
     store::StoreError,
-    verify::{Depth, Verified, late_partitions, verify_further},
+    verify::{Depth, Verified, verify_further},
 };
 
 use super::{
     Failure, TIERED_ONLY,
-    words::{age, printable, time},
+    words::{age, completeness, printable, time},
 };
 use crate::{output, tools::plural};
 
@@ -91,14 +91,17 @@ async fn check(
         time(checkpoint.created_ms),
         age(checkpoint.created_ms, Timestamp::now())
     ));
-    if !checkpoint.is_complete {
+    let (complete_ms, lagging) = checkpoint.completeness(&image);
+    if checkpoint.is_complete {
+        output::line(&completeness(complete_ms));
+    } else {
         output::line(TIERED_ONLY);
     }
     output::flush();
     let mut verified = verify_further(bucket, &image, depth, sound).await?;
-    if checkpoint.is_complete {
-        verified.problems.extend(late_partitions(&image));
-    }
+    verified
+        .problems
+        .extend(lagging.iter().map(ToString::to_string));
     Ok(verified)
 }
 

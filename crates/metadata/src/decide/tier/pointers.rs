@@ -18,7 +18,7 @@ use odradek_protocol::{
 };
 use uuid::Uuid;
 
-use super::{add_note, configs};
+use super::{add_note, configs, progress, topic_restore};
 use crate::{
     image::{MetadataImage, Phase},
     records::Record,
@@ -40,6 +40,18 @@ pub fn alter_tier(
         response.error_code = ErrorCode::InvalidUpdateVersion;
         return (response, Vec::new());
     };
+    match &request.progress {
+        Some(report) => (response, progress::report(image, bucket, report)),
+        None => alter_pointers(image, bucket, request),
+    }
+}
+
+fn alter_pointers(
+    image: &MetadataImage,
+    bucket: BucketRecord,
+    request: &AlterTierRequest,
+) -> (AlterTierResponse, Vec<Record>) {
+    let mut response = AlterTierResponse::default();
     let (mut pointers, mut seen) = (Vec::new(), BTreeSet::new());
     let mut pointer_of = |topic_id, partition, epoch| {
         check_leader(
@@ -57,7 +69,10 @@ pub fn alter_tier(
         let result = pointer_of(change.topic_id, change.partition, change.leader_epoch);
         let result = result.and_then(|before| {
             check_keys(image, &before, change.kind)?;
-            let after = changed(before.clone(), change, &bucket)?;
+            let after = match &change.restore {
+                Some(it) => topic_restore::reported(before.clone(), it, image.tier.next_tail()),
+                None => changed(before.clone(), change, &bucket)?,
+            };
             pointers.extend((after != before).then_some(Record::from(after)));
             Ok(())
         });
@@ -68,7 +83,7 @@ pub fn alter_tier(
     let mut chunks = Vec::new();
     let refusal = request.chunks.iter().find_map(|chunk| {
         match pointer_of(chunk.topic_id, chunk.partition, chunk.leader_epoch) {
-            Ok(pointer) if tail.is_some() && chunk.start <= pointer.backup_end() => {
+            Ok(pointer) if tail.is_some() && is_continued(&pointer, chunk.start) => {
                 // An upload may have overtaken the chunk.
                 chunks.extend((pointer.backup_end() < chunk.end).then(|| chunk.clone()));
                 None
@@ -129,10 +144,16 @@ fn check_keys(image: &MetadataImage, pointer: &Pointer, kind: i8) -> Result<(), 
     let fits = match kind {
         ENABLE => is_tiered,
         DISABLE => !is_tiered,
+        FORGET | FORGET_TAILS if pointer.is_restoring() => false,
         FORGET => !is_tiered || !pointer.rules_log_start(),
         _ => true,
     };
     fits.then_some(()).ok_or(ErrorCode::InvalidUpdateVersion)
+}
+
+/// Only the copy of a restored topic may leave a gap, where its source has lost records.
+fn is_continued(pointer: &Pointer, start: i64) -> bool {
+    start <= pointer.backup_end() || pointer.is_copying()
 }
 
 fn may_add(bucket: &BucketRecord, object: &ObjectId) -> bool {
@@ -195,6 +216,9 @@ fn drop_unneeded(pointer: &mut Pointer) {
     if pointer.start == pointer.end {
         (pointer.manifest, pointer.bytes, pointer.max_timestamp) = (None, 0, -1);
     }
+    for restored in &mut pointer.restored_ends {
+        restored.aborted.retain(|it| pointer.start <= it.last);
+    }
     let end = pointer.end;
     pointer.tails.retain(|mark| end < mark.end);
 }
@@ -230,11 +254,15 @@ fn uploaded(
 
 /// The pointer without objects. The sequence grows, so that no upload in flight is accepted.
 pub(super) fn forget(pointer: Pointer) -> Pointer {
-    Pointer {
+    let mut empty = Pointer {
         topic_id: pointer.topic_id,
         partition: pointer.partition,
         sequence: pointer.sequence + 1,
         restored_ends: pointer.restored_ends,
+        progress: progress::forgotten(pointer.progress),
+        origin: pointer.origin,
         ..Pointer::default()
-    }
+    };
+    topic_restore::interrupt(&mut empty);
+    empty
 }

@@ -1,0 +1,120 @@
+//! The clock on which brokers compare the progress of their backups.
+//!
+//! It begins at the wall time of the first controller, and then runs on monotonic clocks. Each
+//! broker asks the active controller before a report, so the next controller continues the same
+//! time. A wrong wall clock thus changes neither the age of the backup nor the order of reports.
+
+use odradek_protocol::messages::alter_tier::AlterTierRequest;
+use tokio::time::Instant;
+
+use super::{Tier, problems::TierError};
+
+/// The cluster clock showed `time_ms` at some moment from `asked` to `answered`.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Reading {
+    time_ms: i64,
+    asked: Instant,
+    answered: Instant,
+}
+
+impl Reading {
+    /// The cluster clock showed this time at `instant`, or a later one.
+    pub(super) fn earliest_ms(&self, instant: Instant) -> i64 {
+        self.time_ms + floor_ms(self.answered, instant)
+    }
+
+    /// The cluster clock showed an earlier time at `instant`. Both summands are rounded down.
+    pub(super) fn latest_ms(&self, instant: Instant) -> i64 {
+        self.time_ms + floor_ms(self.asked, instant) + 2
+    }
+}
+
+fn floor_ms(from: Instant, to: Instant) -> i64 {
+    let (after, before) = (to.duration_since(from), from.duration_since(to));
+    after.as_millis() as i64 - before.as_nanos().div_ceil(1_000_000) as i64
+}
+
+impl Tier {
+    /// The last reading. After a start it comes from the wall clock and this broker's last report.
+    pub(super) fn cluster_clock(&self) -> Reading {
+        let (image, now, kept) = (self.metadata.image(), Instant::now(), *self.reading.lock());
+        let reports = image.tier.bucket().map_or(&[][..], |it| &it.reports);
+        let newest_ms = reports.iter().map(|it| it.time_ms).max().unwrap_or(0);
+        kept.filter(|it| newest_ms <= it.latest_ms(now))
+            .unwrap_or_else(|| {
+                let own = reports
+                    .iter()
+                    .find(|it| it.broker_id == self.config.node_id.0);
+                let ahead_ms = own
+                    .or_else(|| reports.last())
+                    .map_or(0, |it| it.clock_ahead_ms);
+                let time_ms = newest_ms.max(self.clock.now_ms() - ahead_ms);
+                Reading {
+                    time_ms,
+                    asked: now,
+                    answered: now,
+                }
+            })
+    }
+
+    /// The time, for the active controller. Its own reading becomes the cluster clock.
+    pub(crate) fn tell_time_ms(&self) -> i64 {
+        let mut reading = self.cluster_clock();
+        reading.answered = reading.asked;
+        *self.reading.lock() = Some(reading);
+        reading.earliest_ms(Instant::now())
+    }
+
+    /// Gets a new reading from the active controller.
+    pub(super) async fn ask_time(&self) -> Result<Reading, TierError> {
+        if self.metadata.is_active_controller() {
+            self.tell_time_ms();
+            return Ok(self.cluster_clock());
+        }
+        let claim = self
+            .metadata
+            .image()
+            .tier
+            .bucket()
+            .ok_or(TierError::Outdated)?
+            .claim;
+        let (request, asked) = (
+            AlterTierRequest {
+                claim,
+                ..Default::default()
+            },
+            Instant::now(),
+        );
+        let time_ms = self.metadata.report_to_tier(request).await?.time_ms;
+        if time_ms == 0 {
+            // This broker has just become the controller.
+            return Err(TierError::Outdated);
+        }
+        let answered = Instant::now();
+        Ok(*self.reading.lock().insert(Reading {
+            time_ms,
+            asked,
+            answered,
+        }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn a_slow_answer_widens_the_bounds_in_both_directions() {
+        let asked = Instant::now();
+        let answered = asked + Duration::from_micros(10_500);
+        let reading = Reading {
+            time_ms: 1000,
+            asked,
+            answered,
+        };
+        let bounds = |at| (reading.earliest_ms(at), reading.latest_ms(at));
+        assert_eq!([asked, answered].map(bounds), [(989, 1002), (1000, 1012)]);
+    }
+}
