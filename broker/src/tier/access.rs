@@ -175,10 +175,9 @@ impl Tier {
         let image = self.metadata.image();
         let claim = image.tier.bucket().ok_or(TierError::Outdated)?;
         let owner = owners::read(&**self.bucket()?.store(), claim.generation).await?;
-        let original = claim
-            .restore
-            .as_ref()
-            .filter(|_| claim.phase() == Phase::Rehearsal);
+        let original = claim.restore.as_ref().filter(|it| {
+            it.is_rehearsal && matches!(claim.phase(), Phase::Restoring | Phase::Rehearsal)
+        });
         if owner.claim != claim.claim && original.is_none_or(|it| it.cluster_id != owner.cluster_id)
         {
             return Err(loss.clone().into());

@@ -33,7 +33,7 @@ fn notes_with(broker: &Broker, text: &str) {
     });
 }
 
-fn commit_offset(broker: &Broker, topic: &str, offset: i64) {
+pub(super) fn commit_offset(broker: &Broker, topic: &str, offset: i64) {
     let mut wire = Wire::connect(broker);
     find_coordinator(&mut wire, "g");
     wait::until("the offset is committed", || {
@@ -43,7 +43,7 @@ fn commit_offset(broker: &Broker, topic: &str, offset: i64) {
 }
 
 #[track_caller]
-fn check_offset(broker: &Broker, topic: &str, offset: i64) {
+pub(super) fn check_offset(broker: &Broker, topic: &str, offset: i64) {
     let mut wire = Wire::connect(broker);
     wait::until("the groups are loaded", || {
         is_loaded(&mut wire).then_some(())
@@ -109,14 +109,14 @@ async fn records_offsets_keys_users_and_acls_come_back_twice() {
     }
 }
 
-fn without_fillers(broker: &Broker) -> Vec<String> {
+pub(super) fn without_fillers(broker: &Broker) -> Vec<String> {
     let mut values = read_to_end(broker, "t", 0, &[]);
     values.retain(|it| it != "filler");
     values
 }
 
 /// A broker whose topic `t` has changed and was compacted after the store went down.
-async fn compacted_during_an_outage(bucket: &Bucket) -> Broker {
+pub(super) async fn compacted_during_an_outage(bucket: &Bucket) -> Broker {
     let setup = bucket.setup().set("log.cleaner.backoff.ms", "20");
     let broker = setup.set("tier.backup.fold.ms", "50").start();
     let keys = [
@@ -238,6 +238,8 @@ async fn a_lost_object_costs_only_its_records_and_the_report_names_them() {
     let bucket = Bucket::new();
     let broker = bucket.setup().start();
     create_topic(&broker, "t", 1, &[]).await;
+    commit_offset(&broker, "t", 0);
+    wait_for_backup(&broker);
     let mut tails = Vec::new();
     for number in 0..3 {
         append(&broker, "t", number..number + 1);
@@ -254,6 +256,43 @@ async fn a_lost_object_costs_only_its_records_and_the_report_names_them() {
     assert_eq!(read_to_end(&broker, "t", 0, &[]), ["0", "2"]);
     assert_eq!(watermarks(&broker, "t", 0), (0, 3));
     notes_with(&broker, "The offsets 1 to 1 of t-0 are lost");
+    notes_with(&broker, r#"The group \"g\" may be inconsistent"#);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_report_keeps_a_gap_when_the_store_fails_after_it() {
+    let bucket = Bucket::new();
+    let broker = bucket.setup().start();
+    create_topic(&broker, "t", 1, &[]).await;
+    let tails = [0, 1, 2].map(|number| {
+        let before = bucket.objects(".tail");
+        append(&broker, "t", number..number + 1);
+        wait_for_backup(&broker);
+        let mut new = bucket.objects(".tail");
+        new.retain(|it| !before.contains(it));
+        new
+    });
+    let id = destroy(broker);
+    for lost in &tails[0] {
+        fs::remove_file(lost).unwrap();
+    }
+    // A link to itself cannot be read, and is not missing.
+    for failing in &tails[2] {
+        fs::rename(failing, failing.with_extension("away")).unwrap();
+        std::os::unix::fs::symlink(failing, failing).unwrap();
+    }
+
+    let mut broker = bucket.restoring(&id).launch_on(|_| {});
+    broker.expect_error("are lost");
+    wait::until("the admin port is open", || {
+        odradek_tests::http::get(broker.admin_port(), "/readyz").ok()
+    });
+    problem(&broker, "Unreachable");
+    for failing in &tails[2] {
+        fs::rename(failing.with_extension("away"), failing).unwrap();
+    }
+    tier_when(&broker, "the end", |it| it["partitions_restoring"] == 0);
+    notes_with(&broker, "The offsets 0 to 0 of t-0 are lost");
 }
 
 #[tokio::test(flavor = "multi_thread")]

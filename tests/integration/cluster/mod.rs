@@ -30,6 +30,7 @@
 //! - [`encryption`]: a running cluster moves to TLS between brokers.
 //! - [`overload`]: clients that overload the brokers.
 
+mod backup_cut;
 mod balance;
 mod bucket;
 mod clocks;
@@ -43,6 +44,7 @@ mod failover;
 mod followers;
 mod grey_failures;
 mod host_names;
+mod last_copies;
 mod listeners;
 mod liveness;
 mod long_absence;
@@ -61,6 +63,7 @@ mod restored_and_moved;
 mod restored_volumes;
 mod scrub;
 mod static_quorum;
+mod topic_restore;
 mod transactions;
 mod voters;
 

@@ -3,12 +3,16 @@
 //! The backups of two partitions end at different moments. So a restored group may have a position
 //! that its partition has not reached, and would skip the new records below it.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use odradek_metadata::MetadataImage;
 
 use super::CommittedOffset;
 use crate::{coordinator::internal_topic::OFFSETS_TOPIC, metadata::MetadataHandle};
+
+/// The report waits about a minute for a controller. The next load sends it again.
+const REPORT_ATTEMPTS: usize = 60;
+const REPORT_PAUSE: Duration = Duration::from_secs(1);
 
 /// The old and the new offset for each group, topic and partition, during one load.
 #[derive(Debug, Default)]
@@ -59,7 +63,14 @@ impl Lowered {
         });
         let (notes, metadata) = (notes.collect::<Vec<_>>(), metadata.clone());
         if !notes.is_empty() {
-            tokio::spawn(async move { metadata.report_losses(notes).await });
+            tokio::spawn(async move {
+                for _ in 0..REPORT_ATTEMPTS {
+                    if metadata.report_losses(notes.clone()).await.is_ok() {
+                        break;
+                    }
+                    tokio::time::sleep(REPORT_PAUSE).await;
+                }
+            });
         }
     }
 }

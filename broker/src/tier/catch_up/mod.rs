@@ -19,7 +19,7 @@ use odradek_tier::names::Folder;
 use parking_lot::Mutex;
 use tokio::{
     sync::Notify,
-    time::{MissedTickBehavior, interval, sleep},
+    time::{MissedTickBehavior, interval},
 };
 
 use self::refill::Refill;
@@ -90,7 +90,7 @@ impl Stages {
             return VecDeque::new();
         }
         let (led, active) = (tier.all_led().into_iter(), self.active.lock());
-        led.filter(|it| it.is_held && !active.contains(&it.folder()))
+        led.filter(|it| it.is_held && !it.pointer.is_copying() && !active.contains(&it.folder()))
             .collect()
     }
 
@@ -103,14 +103,9 @@ impl Stages {
             for (folder, error) in failed {
                 self.end(tier, folder, &Err(error));
             }
-            let mut notes = Vec::new();
-            for mut refill in refills {
+            for refill in refills {
                 let finished = refill.finish(tier).await;
-                notes.append(&mut refill.notes);
                 self.end(tier, refill.led.folder(), &finished);
-            }
-            while !notes.is_empty() && tier.metadata.report_losses(notes.clone()).await.is_err() {
-                sleep(tier.tick()).await;
             }
         }
     }

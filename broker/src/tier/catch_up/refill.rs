@@ -21,6 +21,7 @@ use odradek_replication::state::permits::Cut;
 use odradek_storage::{
     history::HistoryState, producer_state::ProducerSummary, purge_point::PurgePoint,
 };
+use odradek_tier::cut::apply;
 
 use crate::{
     replica::{
@@ -39,8 +40,6 @@ use crate::{
 #[derive(Debug)]
 pub(super) struct Refill {
     pub(super) led: Led,
-    /// Sentences for the report of a restore.
-    pub(super) notes: Vec<String>,
     /// The purge point of the log from which the bucket's copy was made.
     purge_point: PurgePoint,
     /// Whether the log's last batch has still to be found in the bucket.
@@ -51,10 +50,9 @@ impl Refill {
     /// Empties or shortens the log, if it cannot be continued.
     pub(super) async fn begin(tier: &Tier, led: Led) -> Result<Self, TierError> {
         let (partition, pointer) = (Arc::clone(&led.partition), Arc::clone(&led.pointer));
-        let (view, notes, purge_point) = (partition.view(), Vec::new(), PurgePoint::default());
+        let (view, purge_point) = (partition.view(), PurgePoint::default());
         let mut refill = Self {
             led,
-            notes,
             purge_point,
             needs_proof: false,
         };
@@ -228,7 +226,8 @@ impl Refill {
             self.restart_at(tier, first.base_offset, None).await?;
         }
         self.needs_proof = false;
-        self.append(tier, block).await
+        self.append(tier, apply::batches(&self.led.pointer, block))
+            .await
     }
 
     /// Appends the batches that the log lacks.
@@ -286,14 +285,22 @@ impl Refill {
             "The offsets {from} to {last} of {partition} are lost: their object is missing or \
              damaged."
         );
+        let partial = open.iter().map(|it| {
+            format!(
+                "The transactions of producer {} may be inconsistent: one was open where the gap in \
+                 {partition} begins.",
+                it.producer_id
+            )
+        });
+        let notes = [note.clone()].into_iter().chain(partial).collect();
         // The next attempt would not see a gap that is filled, so the report comes first.
-        tier.metadata.report_losses(vec![note.clone()]).await?;
+        tier.metadata.report_losses(notes).await?;
         tracing::error!("{note}");
         self.append(tier, batches.freeze()).await
     }
 
     /// Ends the transactions that no coordinator knows, and lets the replica lead.
-    pub(super) async fn finish(&mut self, tier: &Tier) -> Result<(), TierError> {
+    pub(super) async fn finish(&self, tier: &Tier) -> Result<(), TierError> {
         let (partition, epoch) = (Arc::clone(&self.led.partition), self.led.epoch);
         let (end, last_epoch) = (
             self.led.pointer.backup_end(),
@@ -303,21 +310,19 @@ impl Refill {
         let open = partition
             .in_bucket()
             .inherited_transactions(partition.view());
-        self.append(
-            tier,
-            aborts(&open, self.log_end(), epoch.0, tier.clock.now_ms()).freeze(),
-        )
-        .await?;
+        let mut notes = Vec::new();
         for ProducerSummary {
             producer_id,
             transaction_start,
             ..
-        } in open
+        } in &open
         {
             let (partition, first) = (partition.identity(), transaction_start.unwrap_or_default());
             let tiered_end = self.led.pointer.tiered_end;
             // An object of the history knows the real outcome of each of its records.
-            let note = if first < tiered_end {
+            let is_cut = apply::ranges(&self.led.pointer)
+                .any(|it| (it.producer_id, it.first) == (*producer_id, first));
+            let note = if first < tiered_end && !is_cut {
                 format!(
                     "The transaction of producer {producer_id} in {partition}, from offset \
                      {first} on, may be incomplete: its records from offset {tiered_end} on are \
@@ -330,8 +335,17 @@ impl Refill {
                 )
             };
             tracing::warn!("restore: {note}");
-            self.notes.push(note);
+            notes.push(note);
         }
+        // The next attempt would not see a transaction that is aborted.
+        if !notes.is_empty() {
+            tier.metadata.report_losses(notes).await?;
+        }
+        self.append(
+            tier,
+            aborts(&open, self.log_end(), epoch.0, tier.clock.now_ms()).freeze(),
+        )
+        .await?;
         if !partition.update(|it| it.restored(epoch, partition.view())) {
             return Err(TierError::Outdated);
         }

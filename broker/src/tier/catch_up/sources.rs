@@ -38,7 +38,9 @@ pub(super) async fn read_objects(tier: &Tier, led: Led) -> Result<Refill, TierEr
         .iter()
         .filter(|it| refill.position() < it.end)
     {
-        let page = tier.unless_lost(|| bucket.page(folder, &page.id)).await?;
+        let page = tier
+            .unless_lost(|| bucket.objects_in(&pointer, page))
+            .await?;
         objects.extend(page.iter().flat_map(|it| it.objects.iter().cloned()));
     }
     for object in objects.iter().chain(&manifest.objects) {
