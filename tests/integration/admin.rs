@@ -195,9 +195,8 @@ fn what_clients_do_to_topics_is_one_line_each_with_the_topics_id_and_who_asked()
     }];
     let mut create = CreateTopicsRequest {
         topics,
-        timeout_ms: 10_000,
         validate_only: true,
-        restore: None,
+        ..Default::default()
     };
     let _: CreateTopicsResponse = wire.call(7, &create);
     create.validate_only = false;

@@ -84,6 +84,7 @@ pub(super) async fn take_over(
                     }
                 }
                 Ok(Job::Truncate(cut)) => cuts.push((key, followed, *cut)),
+                Err(_) if is_restoring(&followed.partition) => copied.push((key, Copied::Failed)),
                 Err(reason) => copied.push((key, failed(followed, &reason))),
             }
         }
@@ -208,6 +209,11 @@ fn outcome(followed: &Followed, done: Option<Result<i64, FollowError>>) -> Copie
             failed(followed, &ErrorChain(&error))
         }
     }
+}
+
+/// The leader of a restored topic refuses fetches until it has the records, which needs no warning.
+fn is_restoring(partition: &Partition) -> bool {
+    partition.pointer().is_some_and(|it| it.is_restoring())
 }
 
 /// Logs the error, unless the partition's leader or epoch has changed.
