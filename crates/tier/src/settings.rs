@@ -3,7 +3,7 @@
 //! Without credentials, the clients of all three clouds ask the machine's metadata address. So
 //! `tier.credentials` has no default, and a missing input is an error, never another way to log in.
 
-use std::path::PathBuf;
+use std::{net::Ipv4Addr, path::PathBuf};
 
 use odradek_text::Excerpt;
 
@@ -22,11 +22,13 @@ pub const CREDENTIAL_KINDS: &[&str] = &[
     "file",
     "aws-web-identity",
     "aws-pod-identity",
+    "aws-ecs-task",
     "azure-workload",
     "instance",
 ];
 
-const SET_BY_THE_CLOUD: &str = "the cloud sets it in a pod whose service account has an identity";
+const SET_BY_THE_CLOUD: &str =
+    "the cloud sets it in a pod whose service account has an identity, or a task with a role";
 
 /// Finds the value of a key or of a variable.
 pub type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
@@ -64,6 +66,11 @@ pub enum Credentials {
         agent: String,
         /// `AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE`.
         token_file: String,
+    },
+    /// The role of an ECS task.
+    AwsEcsTask {
+        /// `AWS_CONTAINER_CREDENTIALS_RELATIVE_URI`.
+        path: String,
     },
     /// Microsoft Entra Workload ID.
     AzureWorkload {
@@ -136,9 +143,18 @@ impl S3Settings {
                 "write it as https://host",
             ));
         }
+        let is_virtual_hosted = is("tier.s3.virtual.hosted.enable", "true");
+        if is_virtual_hosted && key(ENDPOINT).is_some_and(|it| has_ip_address(&it)) {
+            let remedy = "use a host name, or remove tier.s3.virtual.hosted.enable";
+            return Err(SettingError::new(
+                ENDPOINT,
+                "an IP address has no virtual hosts",
+                remedy,
+            ));
+        }
         Ok(Self {
             has_checksums: !is("tier.s3.checksum.enable", "false"),
-            is_virtual_hosted: is("tier.s3.virtual.hosted.enable", "true"),
+            is_virtual_hosted,
             kms_key: key("tier.s3.sse.kms.key.id"),
             sts_endpoint,
         })
@@ -224,6 +240,11 @@ fn is_endpoint(text: &str) -> bool {
     })
 }
 
+fn has_ip_address(endpoint: &str) -> bool {
+    let host = endpoint.split(['/', ':']).nth(3).unwrap_or_default();
+    host.starts_with('[') || host.parse::<Ipv4Addr>().is_ok()
+}
+
 fn parse_url(url: &str) -> Result<(Provider, String, String), SettingError> {
     let remedy = "write s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX or \
                   file:///FOLDER. The address of a server belongs in tier.endpoint";
@@ -265,8 +286,8 @@ fn credentials(
         };
         variable(name).ok_or_else(missing)
     };
-    let remedy = "use file or instance; for s3:// also aws-web-identity or aws-pod-identity; for \
-                  az:// also azure-workload";
+    let remedy = "use file or instance; for s3:// also aws-web-identity, aws-pod-identity or \
+                  aws-ecs-task; for az:// also azure-workload";
     Ok(match (key(CREDENTIALS).as_deref(), provider) {
         (_, Provider::Folder) => Credentials::None,
         (None, _) => {
@@ -289,6 +310,9 @@ fn credentials(
         (Some("aws-pod-identity"), Provider::S3) => Credentials::AwsPodIdentity {
             agent: needed("AWS_CONTAINER_CREDENTIALS_FULL_URI")?,
             token_file: needed("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE")?,
+        },
+        (Some("aws-ecs-task"), Provider::S3) => Credentials::AwsEcsTask {
+            path: needed("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")?,
         },
         (Some("azure-workload"), Provider::Azure) => Credentials::AzureWorkload {
             client: needed("AZURE_CLIENT_ID")?,

@@ -50,6 +50,15 @@ fn a_mistake_names_its_key_and_never_falls_back_to_another_login() {
             "tier.url=gs://logs tier.credentials=aws-pod-identity",
             CREDENTIALS,
         ),
+        (
+            "tier.url=s3://logs tier.credentials=aws-ecs-task",
+            CREDENTIALS,
+        ),
+        (
+            "tier.url=s3://logs tier.credentials=file tier.credentials.path=keys \
+             tier.endpoint=http://127.0.0.1:1 tier.s3.virtual.hosted.enable=true",
+            ENDPOINT,
+        ),
         ("tier.url=az://logs tier.credentials=instance", ACCOUNT),
         ("tier.url=s3://logs tier.endpoint=s3.example.com", ENDPOINT),
         (

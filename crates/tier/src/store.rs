@@ -32,6 +32,9 @@ pub enum StoreError {
     /// The store lacks a feature of the request.
     #[error("the store does not support a request: {0}")]
     Unsupported(String),
+    /// The store's certificate or region does not fit the settings.
+    #[error("the store does not fit tier.endpoint, tier.region or tier.ca.file: {0}")]
+    Misconfigured(String),
     /// Any other failure. A later attempt may succeed.
     #[error("the store fails: {0}")]
     Failed(String),

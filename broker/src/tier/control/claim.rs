@@ -43,9 +43,9 @@ pub(super) async fn create(
 ) -> Result<i32, TierError> {
     let store = &**tier.bucket()?.store();
     if !owners::has_create_only(store, tier.random.uuid()).await? {
-        let message = "the store lets several writers create the same object, so two clusters \
-                       could delete each other's records. Use a store with conditional writes \
-                       (If-None-Match)";
+        let message = "the store refuses or ignores create-only writes, so two clusters could \
+                       delete each other's records. Use a store with conditional writes \
+                       (If-None-Match), or a directory with hard links";
         return Err(TierError::Refused("NoCreateOnly", message.to_owned()));
     }
     let owner = Owner {

@@ -12,7 +12,7 @@ use rustls::{
     pki_types::{CertificateDer, ServerName, UnixTime},
 };
 
-use super::{Store, TlsError, TlsSettings, server::roots};
+use super::{Store, TlsError, TlsSettings, cryptography, server::roots};
 
 impl TlsSettings {
     /// Reads the files and builds a client configuration. Without a truststore, the client trusts
@@ -74,11 +74,32 @@ impl TlsSettings {
             usual,
             accepts_any_host: !self.check_host_name,
             pinned,
+            self_signed: Vec::new(),
         });
         Ok(builder
             .dangerous()
             .with_custom_certificate_verifier(verifier))
     }
+}
+
+/// A client that trusts `certificates` besides the CAs of the system. As with OpenSSL, a server may
+/// show one of them as its own even if it says `CA:TRUE`, as those of `openssl req -x509` do.
+pub fn also_trusting(certificates: Vec<CertificateDer<'static>>) -> Result<ClientConfig, TlsError> {
+    let mut trusted = rustls_native_certs::load_native_certs().certs;
+    trusted.extend_from_slice(&certificates);
+    let (provider, roots) = (Arc::new(cryptography()), Arc::new(roots(trusted)?));
+    let usual = WebPkiServerVerifier::builder_with_provider(roots, Arc::clone(&provider));
+    let verifier = Arc::new(WithExceptions {
+        usual: usual.build().map_err(|_| TlsError::NoRoots)?,
+        accepts_any_host: false,
+        pinned: None,
+        self_signed: certificates,
+    });
+    let builder = ClientConfig::builder_with_provider(provider);
+    let builder = builder.with_safe_default_protocol_versions()?.dangerous();
+    Ok(builder
+        .with_custom_certificate_verifier(verifier)
+        .with_no_client_auth())
 }
 
 /// Accepts more certificates than the usual verifier. The server must still prove that it has the
@@ -91,6 +112,8 @@ struct WithExceptions {
     accepts_any_host: bool,
     /// This certificate needs no issuer and no host name.
     pinned: Option<CertificateDer<'static>>,
+    /// These certificates may say `CA:TRUE`.
+    self_signed: Vec<CertificateDer<'static>>,
 }
 
 impl ServerCertVerifier for WithExceptions {
@@ -113,6 +136,14 @@ impl ServerCertVerifier for WithExceptions {
             Err(Error::InvalidCertificate(
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
             )) if self.accepts_any_host => Ok(ServerCertVerified::assertion()),
+            // The dates are checked before this flag. rustls does not export the error's type.
+            Err(Error::InvalidCertificate(CertificateError::Other(other)))
+                if format!("{:?}", other.0) == "CaUsedAsEndEntity"
+                    && self.self_signed.iter().any(|it| **it == **certificate) =>
+            {
+                rustls::client::verify_server_name(&certificate.try_into()?, name)?;
+                Ok(ServerCertVerified::assertion())
+            }
             verified => verified,
         }
     }

@@ -2,22 +2,25 @@
 //!
 //! No builder reads the environment, and each gets the inputs of exactly one way to log in.
 
-use std::{fs, sync::Arc, time::Duration};
+use std::{fs, path::Path, sync::Arc, time::Duration};
 
 use object_store::{
-    BackoffConfig, Certificate, ClientOptions, ObjectStore, RetryConfig,
+    BackoffConfig, ClientOptions, ObjectStore, RetryConfig,
     aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum},
     azure::MicrosoftAzureBuilder,
     gcp::GoogleCloudStorageBuilder,
     local::LocalFileSystem,
 };
+use rustls::{
+    ClientConfig,
+    pki_types::{CertificateDer, pem::PemObject},
+};
 
-use super::keys::Keys;
+use super::{
+    http::{CONNECT_TIME_MAX, Connector, REQUEST_TIME_MAX},
+    keys::Keys,
+};
 use crate::settings::{CA_FILE, Credentials, Provider, SettingError, StoreSettings, URL};
-
-/// A request has at most about 16 MiB, so this time allows 140 KiB/s.
-const REQUEST_TIME_MAX: Duration = Duration::from_mins(2);
-const CONNECT_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// The client repeats a request only briefly. The broker tries again later, and reports the failure
 /// meanwhile.
@@ -39,11 +42,12 @@ pub(super) fn build(
     // The HTTP client takes the provider of the process. An error means that it has one.
     #[expect(deprecated, reason = "the rest of the program uses ring too")]
     let _ = rustls::crypto::ring::default_provider().install_default();
-    let options = options(settings)?;
+    let tls = settings.ca_file.as_deref().map(tls).transpose()?;
+    let http = Connector { tls };
     let built = match settings.provider {
-        Provider::S3 => s3(settings, keys, options),
-        Provider::Google => google(settings, keys, options),
-        Provider::Azure => azure(settings, keys, options),
+        Provider::S3 => s3(settings, keys, http),
+        Provider::Google => google(settings, keys, http),
+        Provider::Azure => azure(settings, keys, http),
         Provider::Folder => return folder(&settings.bucket),
     };
     built.map_err(|error| {
@@ -55,37 +59,36 @@ pub(super) fn build(
     })
 }
 
-fn options(settings: &StoreSettings) -> Result<ClientOptions, SettingError> {
+fn options(settings: &StoreSettings) -> ClientOptions {
     let is_plain = settings
         .endpoint
         .as_deref()
         .is_some_and(|it| it.starts_with("http://"));
     // A plain server with keys needs no authorities, and a small image may have none.
     let needs_none = is_plain && matches!(settings.credentials, Credentials::File(_));
-    let options = ClientOptions::new()
+    ClientOptions::new()
         .with_allow_http(is_plain)
         .with_no_system_certificates(needs_none)
         .with_timeout(REQUEST_TIME_MAX)
-        .with_connect_timeout(CONNECT_TIME_MAX);
-    let Some(path) = &settings.ca_file else {
-        return Ok(options);
-    };
+        .with_connect_timeout(CONNECT_TIME_MAX)
+}
+
+fn tls(path: &Path) -> Result<ClientConfig, SettingError> {
     let refuse =
         |what: String| SettingError::new(CA_FILE, what, "name a PEM file with certificates");
     let text = odradek_text::read(path, 4 << 20);
     let text = text.map_err(|error| refuse(error.to_string()))?;
-    let certificates = Certificate::from_pem_bundle(text.as_bytes()).unwrap_or_default();
+    let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
+    let certificates = certificates.unwrap_or_default();
     if certificates.is_empty() {
         return Err(refuse(format!("{} has no certificate", path.display())));
     }
-    Ok(certificates
-        .into_iter()
-        .fold(options, ClientOptions::with_root_certificate))
+    odradek_security::tls::client::also_trusting(certificates).map_err(|it| refuse(it.to_string()))
 }
 
 type Built = object_store::Result<Arc<dyn ObjectStore>>;
 
-fn s3(settings: &StoreSettings, keys: Option<Keys>, options: ClientOptions) -> Built {
+fn s3(settings: &StoreSettings, keys: Option<Keys>, http: Connector) -> Built {
     use AmazonS3ConfigKey as Key;
     let (token, login) = match (keys, settings.credentials.clone()) {
         (Some(Keys::Aws { id, secret, token }), _) => (
@@ -105,6 +108,9 @@ fn s3(settings: &StoreSettings, keys: Option<Keys>, options: ClientOptions) -> B
                 None,
                 vec![(Key::ContainerCredentialsFullUri, agent), token_file],
             )
+        }
+        (_, Credentials::AwsEcsTask { path }) => {
+            (None, vec![(Key::ContainerCredentialsRelativeUri, path)])
         }
         _ => (None, Vec::new()),
     };
@@ -133,7 +139,8 @@ fn s3(settings: &StoreSettings, keys: Option<Keys>, options: ClientOptions) -> B
     let mut builder = AmazonS3Builder::new()
         .with_virtual_hosted_style_request(own.is_virtual_hosted)
         .with_bucket_name(&settings.bucket)
-        .with_client_options(options)
+        .with_client_options(options(settings))
+        .with_http_connector(http)
         .with_retry(RETRIES)
         // Not every server has the request that deletes many objects.
         .with_disable_bulk_delete(true);
@@ -150,10 +157,11 @@ fn s3(settings: &StoreSettings, keys: Option<Keys>, options: ClientOptions) -> B
     Ok(Arc::new(builder.build()?))
 }
 
-fn google(settings: &StoreSettings, keys: Option<Keys>, options: ClientOptions) -> Built {
+fn google(settings: &StoreSettings, keys: Option<Keys>, http: Connector) -> Built {
     let mut builder = GoogleCloudStorageBuilder::new()
         .with_bucket_name(&settings.bucket)
-        .with_client_options(options)
+        .with_client_options(options(settings))
+        .with_http_connector(http)
         .with_retry(RETRIES)
         .with_disable_bulk_delete(true);
     if let Some(Keys::Google(json)) = keys {
@@ -165,11 +173,12 @@ fn google(settings: &StoreSettings, keys: Option<Keys>, options: ClientOptions) 
     Ok(Arc::new(builder.build()?))
 }
 
-fn azure(settings: &StoreSettings, keys: Option<Keys>, options: ClientOptions) -> Built {
+fn azure(settings: &StoreSettings, keys: Option<Keys>, http: Connector) -> Built {
     let mut builder = MicrosoftAzureBuilder::new()
         .with_account(settings.account.clone().unwrap_or_default())
         .with_container_name(&settings.bucket)
-        .with_client_options(options)
+        .with_client_options(options(settings))
+        .with_http_connector(http)
         .with_retry(RETRIES);
     if let Some(Keys::Azure(key)) = keys {
         builder = builder.with_access_key(key);

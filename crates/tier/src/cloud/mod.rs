@@ -2,14 +2,16 @@
 //! folder.
 //!
 //! - `client`: builds the client of a store
+//! - `http`: time limits and TLS
 //! - `keys`: reads keys from files
 
 mod client;
+mod http;
 mod keys;
 
 use std::{
     error::Error,
-    fmt,
+    fmt, io,
     ops::Range,
     sync::Arc,
     time::{Duration, Instant},
@@ -34,15 +36,34 @@ const PART_BYTES: usize = 8 << 20;
 /// The parts of one object that are in flight.
 const PARTS_IN_FLIGHT: usize = 2;
 
-/// The time limit of a request without a body, and the rate at which its body may move.
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(20);
-const BYTES_PER_SECOND_MIN: u64 = 128 << 10;
-
 /// How often the files with the keys are read, while the store is used.
 const KEYS_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A message has at most this many characters of a server's answer.
 const ANSWER_CHARS_MAX: usize = 300;
+
+/// Words in the refusals that never end by themselves, by their causes.
+const DENIED: &[&str] = &[
+    "403 Forbidden",
+    "401 Unauthorized",
+    "ExpiredToken",
+    "InvalidToken",
+    "InvalidIdentityToken",
+    "TokenRefreshRequired",
+    "KMS.Disabled",
+    "KMS.NotFound",
+];
+const MISCONFIGURED: &[&str] = &[
+    "invalid peer certificate",
+    "incorrectly configured region",
+    "AuthorizationHeaderMalformed",
+];
+const UNSUPPORTED: &[&str] = &[
+    "501 Not Implemented",
+    "405 Method Not Allowed",
+    "InvalidRequest",
+    "InvalidArgument",
+];
 
 /// See the module's documentation. Its calls need a runtime of tokio.
 pub struct CloudStore {
@@ -125,15 +146,15 @@ impl CloudStore {
     }
 }
 
-/// Limits a request by its size, so that one dead connection does not make the backup late.
+/// Limits a whole call: also the body of an answer, and a share that hangs.
 fn limited<'a, T>(
     bytes: u64,
     call: impl Future<Output = Result<T, StoreError>> + Send + 'a,
 ) -> Call<'a, T> {
-    let limit = ANSWER_TIME_MAX + Duration::from_secs(bytes / BYTES_PER_SECOND_MIN);
     Box::pin(async move {
-        let answer = tokio::time::timeout(limit, call).await;
-        answer.map_err(|_| StoreError::Failed(format!("no answer within {} s", limit.as_secs())))?
+        http::in_time(bytes, call)
+            .await
+            .map_err(StoreError::Failed)?
     })
 }
 
@@ -167,7 +188,17 @@ impl Store for CloudStore {
             let created = client
                 .put_opts(&path, bytes.into(), PutMode::Create.into())
                 .await;
-            created.map(drop).map_err(|error| of_error(key, &error))
+            created
+                .map(drop)
+                .map_err(|error| match of_error(key, &error) {
+                    StoreError::Failed(text)
+                        if self.settings.provider == Provider::Folder
+                            && lacks_hard_links(&error) =>
+                    {
+                        StoreError::Unsupported(format!("a hard link: {text}"))
+                    }
+                    error => error,
+                })
         })
     }
 
@@ -337,23 +368,26 @@ fn of_failure(error: &object_store::Error) -> StoreError {
     use object_store::Error::{PermissionDenied, Unauthenticated};
     let text = describe(error);
     // The errors of a listing have their status only in their text.
-    let is_denied = matches!(error, PermissionDenied { .. } | Unauthenticated { .. })
-        || [
-            "403 Forbidden",
-            "401 Unauthorized",
-            "ExpiredToken",
-            "InvalidToken",
-            "TokenRefreshRequired",
-        ]
-        .iter()
-        .any(|it| text.contains(it));
-    if is_denied {
+    let has = |words: &[&str]| words.iter().any(|it| text.contains(it));
+    if matches!(error, PermissionDenied { .. } | Unauthenticated { .. }) || has(DENIED) {
         StoreError::Denied(text)
-    } else if text.contains("501 Not Implemented") {
+    } else if has(MISCONFIGURED) {
+        StoreError::Misconfigured(text)
+    } else if has(UNSUPPORTED) {
         StoreError::Unsupported(text)
     } else {
         StoreError::Failed(text)
     }
+}
+
+/// A create-only write to a folder makes a hard link, which some SMB and FUSE mounts refuse.
+fn lacks_hard_links(error: &object_store::Error) -> bool {
+    const EPERM: i32 = 1;
+    let mut chain = std::iter::successors(Some(error as &dyn Error), |it| (*it).source());
+    let cause = chain.find_map(|it| it.downcast_ref::<io::Error>());
+    cause.is_some_and(|it| {
+        it.kind() == io::ErrorKind::Unsupported || it.raw_os_error() == Some(EPERM)
+    })
 }
 
 /// The root cause of an error, in one line. It is the same for the same cause, and has no part of

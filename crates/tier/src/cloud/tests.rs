@@ -90,6 +90,10 @@ fn answering(
         .unwrap();
         head.unwrap()
     });
+    (open_s3(&endpoint, &folder, keys), serving, folder)
+}
+
+fn open_s3(endpoint: &str, folder: &tempfile::TempDir, keys: &[(&str, &str)]) -> CloudStore {
     let path = folder.path().join("keys");
     std::fs::write(
         &path,
@@ -98,11 +102,11 @@ fn answering(
     .unwrap();
     let common = [
         (URL, "s3://bucket/prefix"),
-        ("tier.endpoint", &endpoint),
+        ("tier.endpoint", endpoint),
         ("tier.credentials", "file"),
         ("tier.credentials.path", path.to_str().unwrap()),
     ];
-    (open(&[&common, keys].concat()), serving, folder)
+    open(&[&common, keys].concat())
 }
 
 async fn error_of(status: &'static str, code: &'static str) -> StoreError {
@@ -135,6 +139,10 @@ async fn a_share_that_is_not_mounted_gets_no_owner() {
 
 #[tokio::test]
 async fn a_refusal_that_never_ends_by_itself_names_its_cause() {
+    let wrong_region = error_of("301 Moved Permanently", "PermanentRedirect").await;
+    assert!(matches!(wrong_region, StoreError::Misconfigured(_)));
+    let wrong_header = error_of("400 Bad Request", "InvalidRequest").await;
+    assert!(matches!(wrong_header, StoreError::Unsupported(_)));
     assert!(matches!(
         error_of("400 Bad Request", "ExpiredToken").await,
         StoreError::Denied(_)
@@ -153,4 +161,96 @@ async fn an_upload_has_the_headers_for_object_lock_and_sse_kms() {
     let head = serving.join().unwrap();
     assert!(head.contains("x-amz-checksum-sha256: "), "{head}");
     assert!(head.contains("aws-kms-key-id: alias/kafka"), "{head}");
+}
+
+#[tokio::test]
+async fn a_listing_without_an_answer_ends_after_the_time_of_a_small_request() {
+    let server = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let endpoint = format!("http://{}", server.local_addr().unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let store = open_s3(&endpoint, &folder, &[]);
+    let listing = tokio::spawn(async move { store.list("a").await });
+    let (first, _) = server.accept().await.unwrap();
+    first.readable().await.unwrap();
+    tokio::time::pause();
+    let began = tokio::time::Instant::now();
+    assert!(matches!(listing.await.unwrap(), Err(StoreError::Failed(_))));
+    assert!(began.elapsed() < http::REQUEST_TIME_MAX);
+}
+
+/// Whether a client accepts a certificate with `CA:TRUE` for `host` that expires in `year`.
+async fn accepts_self_signed(host: &str, year: i32, is_in_ca_file: bool) -> bool {
+    let mut params = rcgen::CertificateParams::new([host.to_owned()]).unwrap();
+    params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    params.not_after = rcgen::date_time_ymd(year, 1, 1);
+    let keys = [(); 2].map(|()| rcgen::KeyPair::generate().unwrap());
+    let [own, other] = keys.each_ref().map(|it| params.self_signed(it).unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let ca_file = folder.path().join("ca");
+    std::fs::write(
+        &ca_file,
+        if is_in_ca_file {
+            own.pem()
+        } else {
+            other.pem()
+        },
+    )
+    .unwrap();
+    let server = TcpListener::bind("127.0.0.1:0").unwrap();
+    let endpoint = format!("https://{}", server.local_addr().unwrap());
+    let store = open_s3(
+        &endpoint,
+        &folder,
+        &[("tier.ca.file", ca_file.to_str().unwrap())],
+    );
+    let key = keys[0].serialize_der().try_into().unwrap();
+    let provider = rustls::crypto::CryptoProvider::get_default().unwrap();
+    let config = rustls::ServerConfig::builder_with_provider(Arc::clone(provider));
+    let config = config
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth();
+    let config = Arc::new(config.with_single_cert(vec![own.into()], key).unwrap());
+    std::thread::spawn(move || {
+        for stream in server.incoming() {
+            let tls = rustls::ServerConnection::new(Arc::clone(&config)).unwrap();
+            let mut stream = rustls::StreamOwned::new(tls, stream.unwrap());
+            if BufReader::new(&mut stream)
+                .lines()
+                .map_while(Result::ok)
+                .any(|it| it.is_empty())
+            {
+                write!(
+                    stream,
+                    "HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n"
+                )
+                .unwrap();
+            }
+        }
+    });
+    match store.read("k", None).await {
+        Err(StoreError::Missing(_)) => true,
+        Err(StoreError::Misconfigured(_)) => false,
+        other => panic!("{other:?}"),
+    }
+}
+
+#[tokio::test]
+async fn a_self_signed_certificate_needs_the_ca_file_the_host_name_and_valid_dates() {
+    assert!(accepts_self_signed("127.0.0.1", 3000, true).await);
+    assert!(!accepts_self_signed("127.0.0.1", 3000, false).await);
+    assert!(!accepts_self_signed("other", 3000, true).await);
+    assert!(!accepts_self_signed("127.0.0.1", 2000, true).await);
+}
+
+#[tokio::test]
+async fn incomplete_new_keys_are_reported_and_the_old_ones_stay() {
+    let (store, serving, folder) = answering("404 Not Found", "NoSuchKey", &[]);
+    assert_eq!(store.credentials_error(), None);
+    std::fs::write(folder.path().join("keys"), "AWS_ACCESS_KEY_ID=new\n").unwrap();
+    store.client.lock().keys_read -= super::KEYS_INTERVAL;
+    store.read("k", None).await.unwrap_err();
+    assert!(serving.join().unwrap().contains("Credential=id/"));
+    let error = store.credentials_error().unwrap();
+    assert!(error.contains("AWS_SECRET_ACCESS_KEY"), "{error}");
 }
