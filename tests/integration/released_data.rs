@@ -10,7 +10,10 @@ use std::{
 use odradek_tests::broker::{Broker, Setup};
 use tempfile::TempDir;
 
-use crate::{bucket::wait_for_backup, cli::said};
+use crate::{
+    bucket::{cluster_id, files_in, wait_for_backup, wait_until_tiered},
+    cli::said,
+};
 
 fn archives(prefix: &str) -> Vec<PathBuf> {
     let golden = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/golden")).unwrap();
@@ -47,25 +50,28 @@ fn the_folders_of_released_commits_open_with_records_offsets_and_settings() {
 }
 
 #[test]
-fn the_buckets_of_released_commits_serve_their_cluster_and_restore_a_new_one() {
+fn the_buckets_of_released_commits_are_read_continued_and_restored() {
     for archive in &archives("bucket-") {
         for has_disk in [true, false] {
             println!("{}, with its disk: {has_disk}", archive.display());
             let folder = TempDir::new().unwrap();
             unpack(archive, folder.path(), true);
             let old = folder.path().join("data");
-            let setup = setup()
-                .set(
-                    "tier.url",
-                    &format!("file://{}/bucket", folder.path().display()),
-                )
-                .set("tier.backup.interval.ms", "100");
-            let broker = if has_disk {
-                setup.start_on(|data| fs::rename(&old, data).unwrap())
+            let setup = || {
+                setup()
+                    .set(
+                        "tier.url",
+                        &format!("file://{}/bucket", folder.path().display()),
+                    )
+                    .set("tier.backup.interval.ms", "100")
+                    .set("tier.backup.fold.ms", "100")
+            };
+            let mut broker = if has_disk {
+                setup().start_on(|data| fs::rename(&old, data).unwrap())
             } else {
                 let meta = fs::read_to_string(old.join("meta.properties")).unwrap();
                 let id = meta.lines().find_map(|it| it.strip_prefix("cluster.id="));
-                setup.set("tier.restore.cluster.id", id.unwrap()).start()
+                setup().set("tier.restore.cluster.id", id.unwrap()).start()
             };
             check(&broker, archive);
             run(&broker, "console-producer --topic tiered", "5\n");
@@ -76,7 +82,26 @@ fn the_buckets_of_released_commits_serve_their_cluster_and_restore_a_new_one() {
             assert_eq!(run(&broker, member, ""), "2\n");
             let worker = "console-share-consumer --topic tiered --group workers --max-messages 1";
             assert_eq!(run(&broker, worker, ""), "5\n");
+            run(
+                &broker,
+                "configs --alter --topic tiered --add-config local.retention.bytes=0",
+                "",
+            );
+            wait_until_tiered(&broker, "tiered", 6);
             wait_for_backup(&broker);
+            let id = cluster_id(&broker);
+            broker.kill();
+
+            // Old and new objects restore together, also without their manifests.
+            let objects = files_in(&folder.path().join("bucket")).into_iter();
+            for object in
+                objects.filter(|it| has_disk && it.extension() == Some("manifest".as_ref()))
+            {
+                fs::remove_file(object).unwrap();
+            }
+            let restored = setup().set("tier.restore.cluster.id", &id).start();
+            check(&restored, archive);
+            assert_eq!(run(&restored, read, ""), "0\n1\n2\n3\n4\n5\n");
         }
     }
 }

@@ -1,118 +1,137 @@
-//! Compares the listing of a folder with the objects that the metadata names there. Pure.
+//! Compares a folder of the bucket with the objects that the metadata names there.
 
-use std::{collections::BTreeMap, ops::Range};
+use std::collections::{BTreeMap, BTreeSet};
 
 use odradek_metadata::{MetadataImage, tier_records::Pointer};
 use odradek_protocol::messages::alter_tier::ObjectId;
 use uuid::Uuid;
 
 use crate::{
-    bucket::{Named, folder_of},
-    names::{self, Kind},
-    store::Listing,
+    bucket::{Bucket, Named, folder_of},
+    formats::manifest::Entry,
+    names::{self, Kind, TAILS},
+    rebuild,
+    store::{Listed, StoreError},
 };
 
-/// An object that is missing, or has the wrong size.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Loss {
-    /// The object.
-    pub key: String,
-    /// The records that may depend on it.
-    pub offsets: Range<i64>,
-}
-
-/// The sizes of the objects in one folder.
+/// The state of the objects of one pointer.
 #[derive(Debug, Default)]
-pub struct Present(BTreeMap<Uuid, u64>);
-
-impl From<Listing> for Present {
-    fn from(listing: Listing) -> Self {
-        let objects = listing.objects.iter();
-        Self(
-            objects
-                .filter_map(|it| Some((names::parse(&it.name)?.unique, it.size)))
-                .collect(),
-        )
-    }
+pub struct Audit {
+    /// The objects that should exist.
+    pub named: Named,
+    /// The keys of the missing or corrupt manifests and pages.
+    pub lost_manifests: BTreeSet<String>,
+    /// The segment objects that are missing, or have a wrong size or a corrupt footer.
+    lost: BTreeSet<Uuid>,
+    listed: Vec<Listed>,
 }
 
-impl Present {
-    fn size(&self, id: &ObjectId) -> Option<u64> {
-        self.0.get(&id.unique).copied()
+impl Audit {
+    /// Lists the folder, and reads the manifests. Of the segment objects, it reads only the footer
+    /// of the one with the offset `suspect`.
+    pub async fn of(
+        bucket: &Bucket,
+        pointer: &Pointer,
+        suspect: Option<i64>,
+    ) -> Result<Self, StoreError> {
+        let (folder, mut audit) = (folder_of(pointer), Self::default());
+        let Some(root) = &pointer.manifest else {
+            return Ok(audit);
+        };
+        match bucket.named(pointer).await {
+            Err(StoreError::Missing(key) | StoreError::Damaged(key)) => {
+                let all = Entry::hole(pointer.start..pointer.end, pointer.max_timestamp);
+                (audit.named.objects, audit.named.rebuilt) = (vec![all], vec![key]);
+            }
+            named => audit.named = named?,
+        }
+        audit.lost_manifests.extend(audit.named.rebuilt.clone());
+        for page in &audit.named.pages {
+            if is_lost(bucket.check_page(folder, &page.id).await)? {
+                audit
+                    .lost_manifests
+                    .insert(folder.key(&page.id, Kind::Manifest));
+            }
+        }
+        if is_lost(bucket.check_page(folder, root).await)? {
+            audit
+                .lost_manifests
+                .insert(folder.key(root, Kind::Manifest));
+        }
+        audit.listed = bucket.store().list(&folder.to_string()).await?.objects;
+        let sizes = sizes(&audit.listed);
+        for object in &audit.named.objects {
+            let is_suspect = suspect.is_some_and(|it| object.offsets().contains(&it));
+            if sizes.get(&object.id.unique) != Some(&object.state_range().end)
+                || (is_suspect && is_lost(bucket.check_footer(folder, object).await)?)
+            {
+                audit.lost.insert(object.id.unique);
+            }
+        }
+        Ok(audit)
     }
 
-    /// The losses in the folder of `pointer`, lowest offset first. `named` may be from a cache.
-    pub fn lost_objects(&self, pointer: &Pointer, named: &Named) -> Vec<Loss> {
-        let folder = folder_of(pointer);
-        let manifests = pointer
-            .manifest
-            .iter()
-            .chain(named.pages.iter().map(|it| &it.id));
-        let manifests = manifests
-            .filter(|id| self.size(id).is_none())
-            .map(|id| Loss {
-                key: folder.key(id, Kind::Manifest),
-                offsets: pointer.start..pointer.end,
-            });
-        let objects = named
+    /// Whether nothing is lost.
+    pub fn is_clean(&self) -> bool {
+        self.lost.is_empty() && self.lost_manifests.is_empty()
+    }
+
+    /// Whether this segment object is lost.
+    pub fn is_lost(&self, object: &Entry) -> bool {
+        self.lost.contains(&object.id.unique)
+    }
+
+    /// The lost segment objects, lowest offset first.
+    pub fn lost_objects(&self) -> Vec<&Entry> {
+        self.named
             .objects
             .iter()
-            .filter(|it| self.size(&it.id) != Some(it.state_range().end));
-        let objects = objects.map(|it| Loss {
-            key: folder.key(&it.id, Kind::Segment),
-            offsets: it.start.max(pointer.start)..it.end,
-        });
-        manifests.chain(objects).collect()
+            .filter(|it| self.is_lost(it))
+            .collect()
     }
 
-    /// The newest lost tail, with its number. The listing must be newer than `image`.
-    pub fn lost_tail(&self, image: &MetadataImage) -> Option<(i64, String)> {
-        let lost = image
-            .tier
-            .tails_from(0)
-            .filter(|(_, it)| self.size(&it.id) != Some(it.size as u64));
-        lost.max_by_key(|(number, _)| *number)
-            .map(|(number, it)| (number, names::tail(&it.id)))
+    /// The intact objects that the manifest does not name, and that can replace lost ones: uploads
+    /// of followers, and objects that a person has put back. `next` is a name for the next upload.
+    pub async fn spares(
+        &self,
+        bucket: &Bucket,
+        pointer: &Pointer,
+        next: &ObjectId,
+    ) -> Result<Vec<Entry>, StoreError> {
+        let objects = &self.named.objects;
+        let named: BTreeSet<_> = objects.iter().map(|it| it.id.unique).collect();
+        let mut others = rebuild::candidates(folder_of(pointer), &self.listed, next, objects);
+        others.retain(|(id, _)| !self.lost.is_empty() && !named.contains(&id.unique));
+        let footers = bucket.footers(pointer, &others, next.generation).await?;
+        Ok(footers.into_iter().map(|it| it.entry).collect())
+    }
+}
+
+/// The number and the key of the newest tail of `image` that is missing or has a wrong size.
+pub async fn lost_tail(
+    bucket: &Bucket,
+    image: &MetadataImage,
+) -> Result<Option<(i64, String)>, StoreError> {
+    let sizes = sizes(&bucket.store().list(TAILS).await?.objects);
+    let tails = image.tier.tails_from(0);
+    let lost = tails.filter(|(_, it)| sizes.get(&it.id.unique) != Some(&(it.size as u64)));
+    Ok(lost
+        .last()
+        .map(|(number, it)| (number, names::tail(&it.id))))
+}
+
+fn sizes(listed: &[Listed]) -> BTreeMap<Uuid, u64> {
+    let size = |it: &Listed| Some((names::parse(&it.name)?.unique, it.size));
+    listed.iter().filter_map(size).collect()
+}
+
+fn is_lost(checked: Result<(), StoreError>) -> Result<bool, StoreError> {
+    match checked {
+        Err(error) if error.is_loss() => Ok(true),
+        checked => checked.map(|()| false),
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::formats::manifest::Entry;
-
-    #[test]
-    fn a_missing_or_short_object_is_a_loss_and_a_manifest_stands_for_all() {
-        let id = |number| ObjectId {
-            unique: Uuid::from_u128(number),
-            ..ObjectId::default()
-        };
-        let entry = |number, start| Entry {
-            id: id(number),
-            start,
-            end: start + 10,
-            bytes: 99,
-            ..Entry::default()
-        };
-        let pointer = Pointer {
-            start: 5,
-            end: 20,
-            manifest: Some(id(0)),
-            ..Pointer::default()
-        };
-        let named = Named {
-            pages: Vec::new(),
-            objects: vec![entry(1, 0), entry(2, 10)],
-        };
-        let lost = |sizes: &[(u128, u64)]| -> Vec<_> {
-            let present = Present(sizes.iter().map(|it| (id(it.0).unique, it.1)).collect());
-            let losses = present.lost_objects(&pointer, &named).into_iter();
-            losses
-                .map(|it| (it.offsets.start, it.offsets.end))
-                .collect()
-        };
-        assert_eq!(lost(&[(0, 1), (1, 99), (2, 99), (3, 7)]), []);
-        assert_eq!(lost(&[(0, 1), (2, 98)]), [(5, 10), (10, 20)]);
-        assert_eq!(lost(&[(1, 99), (2, 99)]), [(5, 20)]);
-    }
-}
+#[path = "audit_tests.rs"]
+mod tests;

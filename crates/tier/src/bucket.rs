@@ -1,8 +1,9 @@
 //! Reads and writes whole objects, with their checksums, and finds the object that has an offset.
 //!
-//! Manifests and indexes never change, so a small cache keeps them by their names.
+//! Manifests and indexes never change, so a small cache keeps them by their names. A lost manifest
+//! is [rebuilt](crate::rebuild) for each call, from a new listing and cached footers.
 
-use std::{any::Any, ops::Range, sync::Arc};
+use std::{any::Any, collections::BTreeSet, ops::Range, sync::Arc};
 
 use bytes::Bytes;
 use lru::LruCache;
@@ -23,6 +24,7 @@ use crate::{
         unseal,
     },
     names::{self, CHECKPOINTS, CheckpointName, Folder, Kind},
+    rebuild::{self, Footer},
     store::{Listed, Store, StoreError},
 };
 
@@ -36,11 +38,32 @@ pub struct Bucket {
     cache: Mutex<Cache>,
 }
 
+/// An object's id. For a footer also its size and time, which change if a person repairs it.
+type CacheKey = (Uuid, Option<(u64, i64)>);
+
 #[derive(Debug)]
 struct Cache {
-    entries: LruCache<Uuid, (Arc<dyn Any + Send + Sync>, usize)>,
+    entries: LruCache<CacheKey, (Arc<dyn Any + Send + Sync>, usize)>,
     bytes: usize,
     bytes_max: usize,
+}
+
+impl Cache {
+    fn get<T: Send + Sync + 'static>(&mut self, key: CacheKey) -> Option<Arc<T>> {
+        Arc::clone(&self.entries.get(&key)?.0).downcast().ok()
+    }
+
+    fn put<T: Send + Sync + 'static>(&mut self, key: CacheKey, value: T, len: usize) -> Arc<T> {
+        let (value, size) = (Arc::new(value), len + ENTRY_OVERHEAD_BYTES);
+        let replaced = self.entries.put(key, (Arc::clone(&value) as _, size));
+        self.bytes = self.bytes + size - replaced.map_or(0, |(_, size)| size);
+        while self.bytes_max < self.bytes
+            && let Some((_, (_, size))) = self.entries.pop_lru()
+        {
+            self.bytes -= size;
+        }
+        value
+    }
 }
 
 /// The objects that a pointer names, all above its start.
@@ -50,6 +73,11 @@ pub struct Named {
     pub pages: Vec<Entry>,
     /// The segment objects, in the order of their offsets.
     pub objects: Vec<Entry>,
+    /// The keys of the lost manifests and pages that were rebuilt.
+    pub rebuilt: Vec<String>,
+    /// Objects of a rebuilt manifest that the lost one may not have named. The sweeper may delete
+    /// them, so a new manifest needs copies of them.
+    pub unconfirmed: BTreeSet<Uuid>,
 }
 
 /// The folder with the objects of `pointer`.
@@ -91,34 +119,114 @@ impl Bucket {
         key: &str,
         range: Option<Range<u64>>,
     ) -> Result<Arc<T>, StoreError> {
-        let known = self.cache.lock().entries.get(&id.unique).cloned();
-        if let Some(known) = known.and_then(|(value, _)| value.downcast().ok()) {
+        if let Some(known) = self.cache.lock().get((id.unique, None)) {
             return Ok(known);
         }
         let bytes = self.store.read(key, range).await?;
-        let value = Arc::new(unseal::<T>(&bytes, key)?);
-        let (cache, size) = (&mut *self.cache.lock(), bytes.len() + ENTRY_OVERHEAD_BYTES);
-        let replaced = cache
-            .entries
-            .put(id.unique, (Arc::clone(&value) as _, size));
-        cache.bytes = cache.bytes + size - replaced.map_or(0, |(_, size)| size);
-        while cache.bytes_max < cache.bytes
-            && let Some((_, (_, size))) = cache.entries.pop_lru()
-        {
-            cache.bytes -= size;
-        }
-        Ok(value)
+        let value = unseal::<T>(&bytes, key)?;
+        Ok(self.cache.lock().put((id.unique, None), value, bytes.len()))
     }
 
-    /// The manifest of a pointer; empty if it has none.
+    /// The manifest of a pointer, rebuilt if it is lost; empty if the pointer has none.
     pub async fn manifest(&self, pointer: &Pointer) -> Result<Arc<Manifest>, StoreError> {
-        match &pointer.manifest {
-            Some(id) => self.page(folder_of(pointer), id).await,
-            None => Ok(Arc::default()),
+        self.read_or_rebuild(pointer, None, &mut Named::default())
+            .await
+    }
+
+    /// A page of the pointer's manifest, rebuilt if it is lost.
+    pub async fn objects_in(
+        &self,
+        pointer: &Pointer,
+        page: &Entry,
+    ) -> Result<Arc<Manifest>, StoreError> {
+        self.read_or_rebuild(pointer, Some(page), &mut Named::default())
+            .await
+    }
+
+    /// A page, or else the manifest. A loss is noted in `named`. It is an error only if the folder
+    /// is empty, as under a wrong prefix.
+    async fn read_or_rebuild(
+        &self,
+        pointer: &Pointer,
+        page: Option<&Entry>,
+        named: &mut Named,
+    ) -> Result<Arc<Manifest>, StoreError> {
+        let (id, offsets) = match (page, &pointer.manifest) {
+            (Some(page), _) => (&page.id, page.start.max(pointer.start)..page.end),
+            (None, Some(id)) => (id, pointer.start..pointer.end),
+            (None, None) => return Ok(Arc::default()),
+        };
+        let folder = folder_of(pointer);
+        let listed = match self.page(folder, id).await {
+            Err(error) if error.is_loss() => self.store.list(&folder.to_string()).await?.objects,
+            read => return read,
+        };
+        // The network can spoil one answer.
+        match self.page(folder, id).await {
+            Err(error) if error.is_loss() && !listed.is_empty() => {}
+            read => return read,
+        }
+        let candidates = rebuild::candidates(folder, &listed, id, &[]);
+        let footers = Box::pin(self.footers(pointer, &candidates, id.generation)).await?;
+        let (manifest, mut unconfirmed) = rebuild::manifest(pointer, offsets, footers);
+        named.rebuilt.push(folder.key(id, Kind::Manifest));
+        named.unconfirmed.append(&mut unconfirmed);
+        Ok(Arc::new(manifest))
+    }
+
+    /// See [`rebuild::usable`].
+    pub(crate) async fn footers(
+        &self,
+        pointer: &Pointer,
+        candidates: &[(ObjectId, &Listed)],
+        generation: i32,
+    ) -> Result<Vec<Footer>, StoreError> {
+        let each = candidates.iter();
+        let reads = each
+            .map(|it| self.footer(folder_of(pointer), &it.0, it.1))
+            .collect();
+        rebuild::usable(reads, pointer, generation).await
+    }
+
+    async fn footer(
+        &self,
+        folder: Folder,
+        id: &ObjectId,
+        listed: &Listed,
+    ) -> Result<Arc<Option<Footer>>, StoreError> {
+        let version = (id.unique, Some((listed.size, listed.modified_ms)));
+        if let Some(known) = self.cache.lock().get(version) {
+            return Ok(known);
+        }
+        let key = folder.key(id, Kind::Segment);
+        let read = || rebuild::read_footer(&*self.store, &key, id, listed);
+        let footer = match read().await {
+            Err(error) if error.is_loss() => read().await,
+            footer => footer,
+        };
+        match footer {
+            Err(error) if error.is_loss() => Ok(Arc::default()),
+            footer => Ok(self.cache.lock().put(version, footer?, 0)),
         }
     }
 
-    /// A manifest or a page, by its name.
+    /// Fails unless the store has this manifest or page now. The cache does not count.
+    pub async fn check_page(&self, folder: Folder, id: &ObjectId) -> Result<(), StoreError> {
+        let key = folder.key(id, Kind::Manifest);
+        unseal::<Manifest>(&self.store.read(&key, None).await?, &key).map(drop)
+    }
+
+    /// Fails unless the store has the index and the state at the end of this segment object now.
+    pub async fn check_footer(&self, folder: Folder, of: &Entry) -> Result<(), StoreError> {
+        let key = folder.key(&of.id, Kind::Segment);
+        let footer = of.index_range().start..of.state_range().end;
+        let mut state = self.store.read(&key, Some(footer)).await?;
+        let index = state.split_to(state.len().min(of.index_len as usize));
+        unseal::<SegmentIndex>(&index, &key)?;
+        unseal::<SegmentState>(&state, &key).map(drop)
+    }
+
+    /// A manifest or a page, by its name. It is never rebuilt.
     pub async fn page(&self, folder: Folder, id: &ObjectId) -> Result<Arc<Manifest>, StoreError> {
         self.cached(id, &folder.key(id, Kind::Manifest), None).await
     }
@@ -135,7 +243,7 @@ impl Bucket {
         let manifest = self.manifest(pointer).await?;
         for page in &manifest.pages {
             if is_wanted(page) {
-                let page = self.page(folder_of(pointer), &page.id).await?;
+                let page = self.objects_in(pointer, page).await?;
                 if let Some(found) = page.objects.iter().find(|it| is_wanted(it)) {
                     return Ok(Some(found.clone()));
                 }
@@ -146,21 +254,30 @@ impl Bucket {
 
     /// All pages and segment objects of a pointer.
     pub async fn named(&self, pointer: &Pointer) -> Result<Named, StoreError> {
-        let mut manifest = Manifest::clone(&*self.manifest(pointer).await?);
+        let mut named = Named::default();
+        let manifest = self.read_or_rebuild(pointer, None, &mut named).await?;
+        let mut manifest = Arc::unwrap_or_clone(manifest);
         manifest.trim(pointer.start);
-        let mut objects = Vec::new();
         for page in &manifest.pages {
-            let page = self.page(folder_of(pointer), &page.id).await?;
-            objects.extend(
-                page.objects
-                    .iter()
-                    .filter(|it| pointer.start < it.end)
-                    .cloned(),
-            );
+            let page = self
+                .read_or_rebuild(pointer, Some(page), &mut named)
+                .await?;
+            let objects = page.objects.iter().filter(|it| pointer.start < it.end);
+            named.objects.extend(objects.cloned());
         }
-        objects.append(&mut manifest.objects);
-        let pages = manifest.pages;
-        Ok(Named { pages, objects })
+        named.objects.append(&mut manifest.objects);
+        named.pages = manifest.pages;
+        Ok(named)
+    }
+
+    /// Like [`named`](Self::named), but proves that the pointer needs no other object. A lost
+    /// manifest is an error. So is a hole, whose objects a person may put back.
+    pub async fn named_exactly(&self, pointer: &Pointer) -> Result<Named, StoreError> {
+        let mut named = self.named(pointer).await?;
+        let hole = named.objects.iter().find(|it| it.is_hole());
+        let hole = hole.map(|it| format!("with offset {} in {}", it.start, folder_of(pointer)));
+        let lost = named.rebuilt.pop().or(hole);
+        lost.map_or(Ok(named), |it| Err(StoreError::Missing(it)))
     }
 
     /// The index of a segment object.

@@ -32,7 +32,7 @@ message! {
         pub id: ObjectId;
         /// The first offset that it stands for. The first batch may begin earlier or later.
         pub start: i64;
-        /// The offset after the last batch.
+        /// The offset after the last batch that counts. After a repair, more may follow.
         pub end: i64;
         /// The leader epoch of the last batch.
         pub last_epoch: i32;
@@ -50,6 +50,40 @@ message! {
 }
 
 impl Entry {
+    /// Stands for lost objects whose names were lost with their manifest. Its own name is that of
+    /// no object, so every reader finds it missing.
+    pub fn hole(offsets: Range<i64>, max_timestamp: i64) -> Self {
+        Self {
+            start: offsets.start,
+            end: offsets.end,
+            last_epoch: -1,
+            max_timestamp,
+            index_len: 1,
+            state_len: 1,
+            ..Self::default()
+        }
+    }
+
+    /// Whether this is a [`hole`](Self::hole).
+    pub const fn is_hole(&self) -> bool {
+        self.id.unique.is_nil()
+    }
+
+    /// The offsets that it stands for.
+    pub const fn offsets(&self) -> Range<i64> {
+        self.start..self.end
+    }
+
+    /// The same object for only its part of `offsets`, if it has one.
+    pub fn within(&self, offsets: &Range<i64>) -> Option<Self> {
+        let (start, end) = (self.start.max(offsets.start), self.end.min(offsets.end));
+        (start < end).then(|| Self {
+            start,
+            end,
+            ..self.clone()
+        })
+    }
+
     /// Where the index is in a segment object.
     pub fn index_range(&self) -> Range<u64> {
         self.bytes as u64..self.bytes as u64 + self.index_len as u64

@@ -60,3 +60,15 @@ pub fn unseal<T: Wire>(bytes: &Bytes, key: &str) -> Result<T, StoreError> {
         _ => Err(StoreError::TooNew(key.to_owned())),
     }
 }
+
+/// Takes the sealed structure off the end of `bytes`. Returns it with its length.
+pub(crate) fn unseal_last<T: Wire>(bytes: &mut Bytes) -> Option<(T, usize)> {
+    // Each try checksums all later bytes, and records may have these letters any number of times.
+    const TRIES_MAX: usize = 16;
+    let starts = (0..bytes.len())
+        .rev()
+        .filter(|it| bytes[*it..].starts_with(MAGIC));
+    let read = |start| Some((unseal(&bytes.slice(start..), "").ok()?, start));
+    let (value, start) = starts.take(TRIES_MAX).find_map(read)?;
+    Some((value, bytes.split_off(start).len()))
+}

@@ -29,6 +29,13 @@ message! {
         pub blocks: Vec<Block>;
         /// In the order of their markers.
         pub aborted: Vec<Aborted>;
+        /// The first offset that the object stands for; -1 if only its manifest has this field and
+        /// the next two.
+        pub start: i64 = -1, tag 0 in 0..;
+        /// As in the manifest.
+        pub purge_offset: i64, tag 1 in 0..;
+        /// As in the manifest.
+        pub purge_id: uuid::Uuid, tag 2 in 0..;
     }
 
     /// A run of batches in an object.

@@ -59,6 +59,7 @@ fn a_segment_keeps_its_bytes() {
         &SegmentIndex {
             blocks: vec![block()],
             aborted,
+            ..SegmentIndex::default()
         },
         "74 8deb2bdb",
     );
@@ -138,6 +139,8 @@ fn a_checkpoint_keeps_its_bytes_and_its_metadata() {
     let (cluster_id, metadata) = ("c".to_owned(), "m".into());
     check(
         &Checkpoint {
+            clock_ms: 0,
+            complete_ms: 0,
             id: ID,
             cluster_id,
             revision: 1,
@@ -172,6 +175,7 @@ fn a_reader_gets_the_aborted_transactions_whose_markers_it_will_see() {
     let index = SegmentIndex {
         blocks: Vec::new(),
         aborted: aborted.into(),
+        ..SegmentIndex::default()
     };
     let firsts = |offsets| {
         index
