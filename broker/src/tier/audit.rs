@@ -1,42 +1,99 @@
-//! Compares the bucket with the metadata, for the led partitions: soon after the start, and then
-//! every `tier.backup.fold.ms`. That costs one listing for each partition with objects.
+//! Compares the bucket with the metadata: soon after a start or an election, after a failed read,
+//! and every `tier.backup.fold.ms`. That costs a listing and a read for each partition.
 //!
-//! Lost records that the leader still has are uploaded again. Every loss is a problem until then.
+//! A leader reports each loss, and asks for a [`repair`]. A follower audits only while it has
+//! tiered records, which its leader may lack, and uploads them if their loss lasts.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use odradek_metadata::tier_records::Pointer;
 use odradek_tier::{
-    audit::{Loss, Present},
+    audit::{self, Audit},
     bucket::folder_of,
-    names::{Folder, TAILS},
-    store::StoreError,
+    names::{Folder, Kind},
 };
 use tokio::time::{Instant, sleep};
 
 use super::{
     Tier,
-    led::Led,
     problems::{TierError, Work},
+    upload::repair,
 };
+use crate::replica::Partition;
 
-/// Partitions with losses are looked at again after this many intervals of the backup.
+/// The pause between two passes, in intervals of the backup.
 const PAUSE_INTERVALS: u32 = 3;
 
-/// The partitions to look at soon. If an upload can repair one: the sequence of its pointer, and
-/// the offset at which that upload begins.
-pub(super) type Losses = BTreeMap<Folder, Option<(i64, i64)>>;
+/// Tails and old losses are looked at this many times in `tier.backup.fold.ms`.
+const LOOKS_PER_FOLD: u32 = 12;
 
-impl Tier {
-    /// See [`Led::lost_from`].
-    pub(super) fn lost_from(&self, pointer: &Pointer) -> Option<i64> {
-        let (sequence, from) = (*self.losses.lock().get(&folder_of(pointer))?)?;
-        (sequence == pointer.sequence).then_some(from.max(pointer.start))
+/// A follower leaves a loss to its leader for this many passes.
+const FOLLOWER_PASSES: u32 = 2;
+
+/// The problem names this many objects.
+const NAMES_MAX: usize = 3;
+
+/// The results of the audits.
+#[derive(Debug, Default)]
+pub(super) struct Losses {
+    partitions: BTreeMap<Folder, Audited>,
+    /// The number and the key of the newest lost tail.
+    tail: Option<(i64, String)>,
+}
+
+/// The last audit of one partition.
+#[derive(Debug, Default)]
+struct Audited {
+    /// When the next one is due; `None` for at once.
+    next: Option<Instant>,
+    as_leader: bool,
+    /// An offset whose object could not be read.
+    suspect: Option<i64>,
+    /// How many audits in a row have found a loss.
+    repeats: u32,
+    /// The first lost objects, for people. Only a leader has them.
+    names: Vec<String>,
+    wants_repair: bool,
+}
+
+impl Losses {
+    /// Asks for an audit, because the object with `offset` could not be read.
+    pub(super) fn suspect(&mut self, folder: Folder, offset: i64) {
+        let audited = self.partitions.entry(folder).or_default();
+        if audited.suspect.is_none_or(|_| audited.repeats == 0) {
+            audited.next = None;
+        }
+        audited.suspect = Some(offset);
+    }
+
+    /// Whether an audit has found a loss since the last repair began.
+    pub(super) fn wants_repair(&self, folder: Folder) -> bool {
+        self.partitions
+            .get(&folder)
+            .is_some_and(|it| it.wants_repair)
+    }
+
+    /// Returns the suspect offset. A repair is tried once for each audit, so it starves no upload.
+    pub(super) fn begin_repair(&mut self, folder: Folder) -> Option<i64> {
+        let audited = self.partitions.get_mut(&folder)?;
+        audited.wants_repair = false;
+        audited.suspect
+    }
+
+    /// Asks for an audit in the next pass.
+    pub(super) fn end_repair(&mut self, folder: Folder) {
+        self.partitions.entry(folder).or_default().next = None;
+    }
+
+    /// The key of a lost tail that may have records of `pointer`.
+    pub(super) fn tail_of(&self, pointer: &Pointer) -> Option<&str> {
+        let (number, key) = self.tail.as_ref()?;
+        (pointer.first_tail()? <= *number).then_some(key)
     }
 }
 
 pub(super) async fn run(tier: &Tier) {
-    let mut audited = BTreeMap::new();
+    let mut tails_at = None;
     loop {
         sleep(PAUSE_INTERVALS * tier.config.tier.interval).await;
         if tier
@@ -46,91 +103,165 @@ pub(super) async fn run(tier: &Tier) {
             .bucket()
             .is_some_and(|it| tier.may_write(it))
         {
-            let result = audit(tier, &mut audited).await;
-            tier.note(Work::Audit, &result);
+            let of_tails = audit_tails(tier, &mut tails_at).await;
+            let of_partitions = audit_partitions(tier).await;
+            tier.note(Work::Audit, &report(tier).and(of_tails).and(of_partitions));
         }
     }
 }
 
-/// Looks at the partitions that are due. `audited` has the time of each last look.
-async fn audit(tier: &Tier, audited: &mut BTreeMap<Folder, Instant>) -> Result<(), TierError> {
-    let led = tier
-        .all_led()
-        .into_iter()
-        .filter(|it| !it.is_held && 0 < it.pointer.backup_end());
-    let mut due: BTreeMap<_, _> = led.map(|it| (it.folder(), it.partition)).collect();
-    audited.retain(|_, at| at.elapsed() < tier.config.tier.fold_after);
+async fn audit_tails(tier: &Tier, last: &mut Option<Instant>) -> Result<(), TierError> {
+    let period = tier.config.tier.fold_after / LOOKS_PER_FOLD;
+    if last.is_some_and(|it| it.elapsed() < period)
+        || tier.all_led().iter().all(|it| it.pointer.tails.is_empty())
+    {
+        return Ok(());
+    }
+    let lost = audit::lost_tail(tier.bucket()?, &tier.metadata.image()).await?;
+    if lost.is_some() {
+        // A wrong prefix lacks every object.
+        tier.check_place().await?;
+    }
+    let losses = &mut *tier.losses.lock();
+    if losses.tail < lost {
+        // A rollback of the bucket has taken other objects too.
+        for audited in losses.partitions.values_mut() {
+            audited.next = None;
+        }
+    }
+    (losses.tail, *last) = (lost, Some(Instant::now()));
+    Ok(())
+}
+
+async fn audit_partitions(tier: &Tier) -> Result<(), TierError> {
+    let replicas = tier.replicas.online().into_iter().filter_map(|partition| {
+        let pointer = partition.pointer().filter(|it| it.manifest.is_some())?;
+        let leads = tier.led(&partition).is_some_and(|it| !it.is_held);
+        let has_tiered = pointer
+            .history()
+            .is_some_and(|it| partition.local_start().0 < it.end);
+        (leads || has_tiered).then(|| (folder_of(&pointer), (partition, leads)))
+    });
+    let (replicas, mut result) = (replicas.collect::<BTreeMap<_, _>>(), Ok(()));
+    // A follower's tiered records come and go, and must not cost an audit each time.
     tier.losses
         .lock()
-        .retain(|folder, _| due.contains_key(folder));
-    due.retain(|folder, _| {
-        !audited.contains_key(folder) || tier.losses.lock().contains_key(folder)
-    });
-    if due.is_empty() {
-        return Ok(());
-    }
-    let (image, began) = (tier.metadata.image(), Instant::now());
-    let lost_tail = Present::from(tier.bucket()?.store().list(TAILS).await?).lost_tail(&image);
-    let mut found = Vec::new();
-    for led in due.values().filter_map(|it| tier.led(it)) {
-        let losses = losses_of(tier, &led, lost_tail.as_ref()).await?;
-        audited.insert(led.folder(), began);
-        let Some(Loss { key, offsets }) = losses.first() else {
-            tier.losses.lock().remove(&led.folder());
-            continue;
-        };
-        // A wrong prefix lacks every object, and the sweeper deletes those of an old pointer.
-        tier.check_place().await?;
-        let state = |it: &Led| (it.pointer.sequence, it.pointer.start);
-        if tier
-            .led(&led.partition)
-            .is_none_or(|now| state(&now) != state(&led))
-        {
-            tier.losses.lock().insert(led.folder(), None);
-            continue;
+        .partitions
+        .retain(|folder, it| match replicas.get(folder) {
+            Some((_, leads)) => it.as_leader == *leads || it.next.is_none(),
+            None => !it.as_leader && Some(Instant::now()) < it.next,
+        });
+    for (folder, (partition, leads)) in replicas {
+        match audit_if_due(tier, folder, &partition, leads).await {
+            Err(error) if error.stops_all() => return Err(error),
+            Err(TierError::Outdated) => {}
+            audited => result = result.and(audited),
         }
-        let mut starts = losses.iter().map(|it| it.offsets.start);
-        let from = starts.find(|it| led.partition.local_start().0 <= *it);
-        tier.losses
-            .lock()
-            .insert(led.folder(), from.map(|it| (led.pointer.sequence, it)));
-        let (partition, first, last) = (led.partition.identity(), offsets.start, offsets.end - 1);
-        found.push(format!(
-            "the object {key} is missing or damaged, for offsets {first} to {last} of {partition}"
-        ));
     }
-    let Some(first) = found.first() else {
-        return Ok(());
+    result
+}
+
+async fn audit_if_due(
+    tier: &Tier,
+    folder: Folder,
+    partition: &Arc<Partition>,
+    leads: bool,
+) -> Result<(), TierError> {
+    let (bucket, began) = (tier.bucket()?, Instant::now());
+    let (suspect, repeats) = match tier.losses.lock().partitions.entry(folder).or_default() {
+        last if Some(began) < last.next => return Ok(()),
+        last => (last.suspect, last.repeats),
     };
+    let pointer = || partition.pointer().ok_or(TierError::Outdated);
+    let mut audit = Audit::of(bucket, &*pointer()?, suspect).await?;
+    if !audit.is_clean() && repeats == 0 {
+        // The network can spoil one answer, and the sweeper deletes the objects of an old pointer.
+        audit = Audit::of(bucket, &*pointer()?, suspect).await?;
+        tier.check_place().await?;
+    }
+    let (config, has_loss) = (&tier.config.tier, !audit.is_clean());
+    let repeats = if has_loss { repeats + 1 } else { 0 };
+    let audited = Audited {
+        next: Some(began + pause(repeats, config.interval, config.fold_after)),
+        as_leader: leads,
+        suspect: suspect.filter(|_| has_loss),
+        repeats,
+        names: if leads {
+            names(partition, folder, &audit)
+        } else {
+            Vec::new()
+        },
+        wants_repair: leads && has_loss,
+    };
+    tier.losses.lock().partitions.insert(folder, audited);
+    if !leads && FOLLOWER_PASSES < repeats {
+        Box::pin(repair::upload_spares(tier, partition, &audit)).await?;
+    }
+    Ok(())
+}
+
+/// The time until the next audit. A loss that lasts must not cost requests in every pass.
+fn pause(repeats: u32, interval: Duration, fold_after: Duration) -> Duration {
+    match repeats {
+        0 => fold_after,
+        _ => (interval.saturating_mul(repeats) / 2).min(fold_after / LOOKS_PER_FOLD),
+    }
+}
+
+fn names(partition: &Partition, folder: Folder, audit: &Audit) -> Vec<String> {
+    let name = partition.identity();
+    let objects = audit.lost_objects().into_iter().map(|it| {
+        let key = if it.is_hole() {
+            format!("objects in {folder}")
+        } else {
+            folder.key(&it.id, Kind::Segment)
+        };
+        format!("{key} (offsets {} to {} of {name})", it.start, it.end - 1)
+    });
+    let manifests = audit
+        .lost_manifests
+        .iter()
+        .map(|key| format!("{key} (a manifest of {name})"));
+    objects.chain(manifests).take(NAMES_MAX).collect()
+}
+
+/// The losses of the led partitions.
+fn report(tier: &Tier) -> Result<(), TierError> {
+    let (led, mut names, mut count) = (tier.all_led(), Vec::new(), 0);
+    let losses = tier.losses.lock();
+    for led in led {
+        let (before, pointer) = (names.len(), &led.pointer);
+        if let Some(audited) = losses.partitions.get(&led.folder()) {
+            names.extend_from_slice(&audited.names);
+        }
+        names.extend(losses.tail_of(pointer).map(|key| {
+            format!(
+                "{key} (offsets from {} of {})",
+                pointer.end,
+                led.partition.identity()
+            )
+        }));
+        count += usize::from(before < names.len());
+    }
+    if names.is_empty() {
+        return Ok(());
+    }
+    names.truncate(NAMES_MAX);
     let message = format!(
-        "{first}. {} partition(s) of this leader have losses, and it uploads again what it still has",
-        found.len()
+        "{count} partition(s) of this leader have missing or corrupt objects: {}. The replicas \
+         upload again what they still have. `odradek backup verify` lists all losses",
+        names.join(", ")
     );
     Err(TierError::Refused("ObjectLost", message))
 }
 
-async fn losses_of(
-    tier: &Tier,
-    led: &Led,
-    lost_tail: Option<&(i64, String)>,
-) -> Result<Vec<Loss>, TierError> {
-    let (bucket, pointer) = (tier.bucket()?, &*led.pointer);
-    let mut losses = match bucket.named(pointer).await {
-        Err(StoreError::Missing(key) | StoreError::Damaged(key)) => vec![Loss {
-            key,
-            offsets: pointer.start..pointer.end,
-        }],
-        Ok(_) if pointer.manifest.is_none() => Vec::new(),
-        named => {
-            let listing = bucket.store().list(&led.folder().to_string()).await?;
-            Present::from(listing).lost_objects(pointer, &named?)
-        }
-    };
-    let needed =
-        lost_tail.filter(|(number, _)| pointer.first_tail().is_some_and(|it| it <= *number));
-    losses.extend(needed.map(|(_, key)| Loss {
-        key: key.clone(),
-        offsets: pointer.end..pointer.backup_end(),
-    }));
-    Ok(losses)
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_new_loss_is_audited_in_each_pass_and_an_old_one_every_five_minutes() {
+        let seconds = |it| pause(it, Duration::from_secs(10), Duration::from_hours(1)).as_secs();
+        assert_eq!([0, 1, 6, 20, 9999].map(seconds), [3600, 5, 30, 100, 300]);
+    }
 }

@@ -34,15 +34,15 @@ pub(super) async fn run(tier: &Tier) {
             .map(|(partition, pointer, end)| async move {
                 let mut seen_end = partition.local_start().0.max(pointer.start);
                 let seen = see(tier, &pointer, &mut seen_end, end).await;
+                if matches!(&seen, Err(TierError::Store(it)) if it.is_loss()) {
+                    tier.losses.lock().suspect(folder_of(&pointer), seen_end);
+                }
                 tier.replicas.evict(partition, seen_end).await;
                 (folder_of(&pointer), seen)
             })
             .collect();
         let mut results = stream::iter(evictions).buffered(EVICTIONS_MAX);
         while let Some((folder, seen)) = results.next().await {
-            if matches!(&seen, Err(TierError::Store(it)) if it.is_loss()) {
-                tier.losses.lock().entry(folder).or_default();
-            }
             failed.extend(seen.err().map(|it| (folder, (Instant::now(), it))));
         }
         let first = failed.values().next();
@@ -101,14 +101,13 @@ async fn see(
     };
     let (bucket, folder) = (tier.bucket()?, folder_of(pointer));
     let key = folder.key(manifest, Kind::Manifest);
-    bucket.store().read(&key, Some(0..1)).await?;
+    bucket.check_page(folder, manifest).await?;
     while *seen_end < end {
         let object = bucket.find(pointer, *seen_end, i64::MIN).await?;
         let object = object
             .filter(|it| it.start <= *seen_end)
             .ok_or_else(|| StoreError::Damaged(key.clone()))?;
-        // The state has a checksum, and is at the end of the object.
-        bucket.state(folder, &object).await?;
+        bucket.check_footer(folder, &object).await?;
         *seen_end = object.end;
     }
     Ok(())

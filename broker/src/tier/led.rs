@@ -30,8 +30,6 @@ pub(super) struct Led {
     /// `remote.storage.enable`.
     pub(super) wants_tiering: bool,
     pub(super) is_held: bool,
-    /// The bucket has lost records, which this log can upload again from this offset on.
-    pub(super) lost_from: Option<i64>,
 }
 
 /// Which records of a partition go to the bucket.
@@ -63,8 +61,11 @@ impl Led {
         }
     }
 
-    /// Whether this broker still leads in the same epoch.
+    /// Whether this broker still leads in the same epoch, or still copies a restored topic.
     pub(super) fn is_current(&self) -> bool {
+        if self.pointer.is_copying() {
+            return self.partition.state(ReplicaState::restores_in) == Some(self.epoch);
+        }
         self.partition.serves(Purpose::Upload) == Ok(self.epoch)
     }
 }
@@ -99,9 +100,7 @@ impl Tier {
             Uploads::OnlyTiered
         };
         let pointer = image.tier.pointer(topic_id, index).cloned();
-        let lost_from = pointer.as_ref().and_then(|it| self.lost_from(it));
         Some(Led {
-            lost_from: lost_from.filter(|it| partition.local_start().0 <= *it),
             pointer: pointer
                 .unwrap_or_else(|| Arc::new(image.tier.pointer_or_new(topic_id, index))),
             wants_tiering: is_on(&configs, IS_TIERED),

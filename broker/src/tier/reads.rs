@@ -1,9 +1,9 @@
 //! Downloads the blocks that readers of tiered records wish for.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
-use odradek_tier::{names::Kind, store::StoreError};
+use odradek_tier::{cut::apply, names::Kind, store::StoreError};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{
@@ -67,6 +67,9 @@ async fn fulfil(tier: &Tier, wish: Wish) {
         error => matches!(error, TierError::NoUrl),
     });
     cache.end(wish, is_lost);
+    if is_lost == Some(true) {
+        tier.losses.lock().suspect(folder, wish.place.1);
+    }
     if !matches!(downloaded, Ok(false)) {
         tier.note(Work::Reads, &downloaded);
     }
@@ -113,10 +116,12 @@ async fn download(tier: &Tier, partition: &Partition, wish: Wish) -> Result<bool
         });
     }
     let read = bucket.block(&key, block).await;
-    let content = read
-        .as_ref()
-        .ok()
-        .map(|bytes| (bytes.clone(), Arc::clone(&index)));
+    let content = read.as_ref().ok().map(|bytes| {
+        (
+            apply::batches(&pointer, bytes.clone()),
+            apply::index(&pointer, &index, bytes),
+        )
+    });
     cache.fill((folder, block.end), permit, content);
     tier.counters.downloaded_bytes.inc_by(read?.len() as u64);
     Ok(true)

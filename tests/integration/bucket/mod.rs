@@ -2,16 +2,21 @@
 //!
 //! - [`tiering`]: clients notice nothing of where records are
 //! - [`deletion`]: retention, DeleteRecords, and the objects that they free
+//! - [`losses`]: the bucket loses objects
 //! - [`restore`]: a new cluster from the bucket alone
+//! - [`topic_restore`]: one topic comes back into the running cluster
 //! - [`owners`]: two clusters and one prefix
+//! - [`points`]: restore points, and the hold after a restore
 //! - [`tool`](mod@tool): `odradek backup`
 
 mod deletion;
 mod losses;
 mod owners;
+mod points;
 mod restore;
 mod tiering;
 mod tool;
+mod topic_restore;
 
 use std::{
     fs,
@@ -49,6 +54,7 @@ pub(crate) const TIERED: &[(&str, &str)] = &[
 /// The keys of a broker that does its work on the bucket without delay.
 pub(crate) const QUICK: &[(&str, &str)] = &[
     ("tier.backup.interval.ms", "100"),
+    ("tier.upload.pause.intervals", "0"),
     ("log.retention.check.interval.ms", "50"),
     ("log.segment.delete.delay.ms", "0"),
     ("offsets.topic.num.partitions", "2"),
@@ -130,7 +136,7 @@ impl Bucket {
     }
 }
 
-fn files_in(folder: &Path) -> Vec<PathBuf> {
+pub(crate) fn files_in(folder: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     let below = |path: PathBuf| {
         if path.is_dir() {

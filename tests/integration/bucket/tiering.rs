@@ -264,3 +264,37 @@ async fn an_upload_to_a_share_that_is_not_mounted_does_not_count() {
     wait_until_tiered(&broker, "t", 10);
     assert_eq!(read_to_end(&broker, "t", 0, &[]), numbers(0..10));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_timestamp_in_the_future_keeps_no_segment_on_the_disk() {
+    let bucket = Bucket::new();
+    let broker = bucket.setup().start();
+    create_topic(&broker, "t", 1, TIERED).await;
+    let mut wire = Wire::connect(&broker);
+    let id = topic_id(&mut wire, "t");
+    produce(&mut wire, id, 0, batch_at(now_ms() + 3_000_000, 1, 10)).unwrap();
+    wait_until_tiered(&broker, "t", 1);
+    assert_eq!(read_to_end(&broker, "t", 0, &[]).len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn local_retention_forces_one_upload_in_its_pause_and_the_backup_goes_on() {
+    let bucket = Bucket::new();
+    let broker = bucket
+        .setup()
+        .set("tier.upload.pause.intervals", "100000")
+        .start();
+    create_topic(&broker, "t", 1, TIERED).await;
+    append(&broker, "t", 0..1);
+    wait_until_tiered(&broker, "t", 1);
+    for number in 1..4 {
+        append(&broker, "t", number..number + 1);
+        super::wait_for_backup(&broker);
+    }
+    assert_eq!(bucket.objects(".segment").len(), 1);
+
+    // A closed segment does not wait.
+    configure(&broker, "t", "segment.ms=1");
+    append(&broker, "t", 4..5);
+    wait_until_tiered(&broker, "t", 4);
+}

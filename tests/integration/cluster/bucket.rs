@@ -12,14 +12,14 @@ use crate::{
     client::{read_to_end, send_all, values},
 };
 
-fn start(bucket: &Bucket, more: &[(&'static str, &'static str)]) -> Cluster {
+pub(super) fn start(bucket: &Bucket, more: &[(&'static str, &'static str)]) -> Cluster {
     let keys = [QUICK, &[("tier.url", &*bucket.url().leak())], more].concat();
     let of_node = |node| keys.iter().map(move |&(key, value)| (node, key, value));
     Cluster::start_with(&NODES.into_iter().flat_map(of_node).collect::<Vec<_>>())
 }
 
 /// Creates the tiered topic `t` on these brokers.
-async fn create(cluster: &Cluster, replicas: &[i32]) {
+pub(super) async fn create(cluster: &Cluster, replicas: &[i32]) {
     let topic = NewTopic {
         assignments: vec![replicas.to_vec()],
         ..NewTopic::new("t")
@@ -40,7 +40,7 @@ async fn create(cluster: &Cluster, replicas: &[i32]) {
         .await;
 }
 
-fn texts(prefix: &str, count: usize) -> Vec<String> {
+pub(super) fn texts(prefix: &str, count: usize) -> Vec<String> {
     values(prefix, count)
         .into_iter()
         .map(|(_, it)| it)
@@ -138,4 +138,33 @@ async fn the_followers_of_a_restored_partition_get_its_records_from_the_leader()
         assert_eq!(read, [texts(topic, 50), texts("new", 1)].concat());
         cluster.broker_mut(leader).start_again();
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_keeps_and_uploads_the_records_that_its_leader_and_the_bucket_lack() {
+    let bucket = Bucket::new();
+    let url = &*bucket.url().leak();
+    let keys = [QUICK, &[("tier.url", url), ("tier.backup.fold.ms", "100")]].concat();
+    let of_node = |node| keys.iter().map(move |&(key, value)| (node, key, value));
+    let keys = NODES
+        .into_iter()
+        .flat_map(of_node)
+        .chain([(1, "log.local.retention.ms", "1")]);
+    let cluster = Cluster::start_with(&keys.collect::<Vec<_>>());
+    let topic = NewTopic {
+        assignments: vec![NODES.to_vec()],
+        ..NewTopic::new("t").config("remote.storage.enable", "true")
+    };
+    let created = cluster.admin().create_topics(vec![topic]).await;
+    created.unwrap().remove(0).1.unwrap();
+    send_all(&cluster.producer(), "t", Some(0), &values("t", 20)).await;
+    wait_until_tiered(cluster.broker(1), "t", 20);
+
+    for object in bucket.objects(".segment") {
+        fs::remove_file(object).unwrap();
+    }
+    let leader = cluster.broker(1);
+    leader.wait_for_line("replaced objects that the bucket had lost");
+    tier_when(leader, "the problem ends", |it| it["problem"].is_null());
+    assert_eq!(read_to_end(leader, "t", 0, &[]), texts("t", 20));
 }

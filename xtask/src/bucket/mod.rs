@@ -32,6 +32,7 @@ const FIRST_PORT: u16 = 24192;
 
 const BROKER_SETTINGS: &[&str] = &[
     "tier.backup.interval.ms=500",
+    "tier.upload.pause.intervals=1",
     "tier.delete.delay.ms=2000",
     "log.retention.check.interval.ms=200",
     "offsets.topic.num.partitions=1",

@@ -2,12 +2,13 @@
 //!
 //! Replicas then delete their records. So the objects must exist, and must be equal to the log.
 
-use std::collections::BTreeSet;
-
 use odradek_protocol::messages::alter_tier::{FORGET, PointerChange};
-use odradek_tier::{names, store::StoreError};
+use odradek_tier::audit::Audit;
 
 use crate::tier::{Tier, led::Led, problems::TierError};
+
+/// The network can spoil one answer, so two audits must show a loss.
+const AUDITS_MAX: usize = 2;
 
 /// Returns `enable`, or the change that drops a copy that is unfit. It is then uploaded again.
 pub(super) async fn check(
@@ -24,35 +25,15 @@ pub(super) async fn check(
         return Ok(led.change(FORGET, 0));
     }
     tier.new_id(0, 0)?;
+    // A history is never given up. Eviction finds its losses, and a repair follows.
     if pointer.rules_log_start() {
-        return Ok(list(tier, led).await.map(|()| enable)?);
+        return Ok(enable);
     }
-    Ok(tier
-        .unless_lost(|| list(tier, led))
-        .await?
-        .map_or_else(|| led.change(FORGET, 0), |()| enable))
-}
-
-/// Fails unless the store has all objects of the pointer. A cache does not count.
-async fn list(tier: &Tier, led: &Led) -> Result<(), StoreError> {
-    let (Ok(bucket), folder) = (tier.bucket(), led.folder()) else {
-        return Err(StoreError::Failed("there is no tier.url".to_owned()));
-    };
-    let named = bucket.named(&led.pointer).await?;
-    let listed = bucket.store().list(&folder.to_string()).await?.objects;
-    let present: BTreeSet<_> = listed
-        .iter()
-        .filter_map(|it| Some(names::parse(&it.name)?.unique))
-        .collect();
-    let ids = named.pages.iter().chain(&named.objects).map(|it| &it.id);
-    match ids
-        .chain(&led.pointer.manifest)
-        .find(|id| !present.contains(&id.unique))
-    {
-        Some(id) => Err(StoreError::Missing(format!(
-            "{} in {folder}",
-            id.unique.simple()
-        ))),
-        None => Ok(()),
+    for _ in 0..AUDITS_MAX {
+        if Audit::of(tier.bucket()?, pointer, None).await?.is_clean() {
+            return Ok(enable);
+        }
+        tier.check_place().await?;
     }
+    Ok(led.change(FORGET, 0))
 }

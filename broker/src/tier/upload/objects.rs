@@ -14,12 +14,19 @@ use odradek_tier::{
         seal,
         segment::{Aborted, BLOCK_BYTES, Block, BlockBuilder, SegmentIndex, SegmentState},
     },
-    names::Kind,
+    names::{Folder, Kind},
     store::StoreError,
 };
 
-use super::{batches, plan::Due};
-use crate::tier::{Tier, led::Led, problems::TierError};
+use super::{
+    batches,
+    plan::{Cause, Due},
+    repair::{Repaired, repair},
+};
+use crate::{
+    replica::Partition,
+    tier::{Tier, led::Led, problems::TierError},
+};
 
 /// An object ends at this size, or at `segment.bytes`. An upload that is not a rewrite ends with
 /// the object that reaches this size.
@@ -29,45 +36,91 @@ const OBJECT_BYTES_MAX: u64 = 256 << 20;
 /// exist only on the bucket's thread.
 const READ_BYTES: usize = 1 << 20;
 
-/// Uploads the records that are due, or their first part.
+/// The log from which objects are made.
+pub(super) struct Source<'a> {
+    partition: &'a Arc<Partition>,
+    folder: Folder,
+    /// The purge point of the manifest.
+    pub(super) purge_point: PurgePoint,
+    /// See [`batches::read`].
+    copied_from: Option<PurgePoint>,
+}
+
+impl<'a> Source<'a> {
+    /// The log as it is now, also below its purge point.
+    pub(super) fn whole(partition: &'a Arc<Partition>, folder: Folder) -> Self {
+        let purge_point = partition.view().purge_point();
+        Self {
+            partition,
+            folder,
+            purge_point,
+            copied_from: Some(purge_point),
+        }
+    }
+}
+
+/// Uploads the records that are due, or their first part. A lost manifest is repaired instead.
 pub(super) async fn upload(tier: &Tier, led: &Led, due: Due) -> Result<(), TierError> {
-    let (pointer, view) = (&*led.pointer, led.partition.view());
-    let previous = if due.is_rewrite {
-        None
-    } else {
-        kept_objects(tier, led).await?
+    let intact = match (due.cause, &led.pointer.manifest) {
+        (Cause::Rewrite, _) => return append(tier, led, None, due.end).await,
+        (Cause::Loss, _) => None,
+        (_, None) => Some(Arc::default()),
+        (_, Some(id)) => match tier.bucket()?.page(led.folder(), id).await {
+            Err(error) if error.is_loss() => None,
+            read => Some(read?),
+        },
     };
+    if intact.is_none() && Box::pin(repair(tier, led)).await? == Repaired::Done {
+        return Ok(());
+    }
+    append(tier, led, intact, due.end).await
+}
+
+/// Adds objects to the manifest `previous`. Without one, the new objects replace all.
+async fn append(
+    tier: &Tier,
+    led: &Led,
+    previous: Option<Arc<Manifest>>,
+    due_end: i64,
+) -> Result<(), TierError> {
+    let (pointer, view) = (&*led.pointer, led.partition.view());
     let is_new = previous.is_none();
+    if is_new && pointer.rules_log_start() {
+        // The topic was tiered meanwhile, so its objects may have the only copy.
+        return Err(TierError::Outdated);
+    }
     // A tiered log is no longer compacted, and has no other source than this one.
     let copied_from = (is_new || pointer.rules_log_start()).then(|| view.purge_point());
-    let from = if is_new {
-        pointer.start
-    } else {
-        led.lost_from.unwrap_or(pointer.end)
-    };
+    let from = if is_new { pointer.start } else { pointer.end };
     let mut manifest = previous.map_or_else(Manifest::default, Arc::unwrap_or_clone);
     manifest.trim(pointer.start);
     if let Some(PurgePoint { offset, id }) = copied_from {
         (manifest.purge_offset, manifest.purge_id) = (offset, id);
     }
+    let source = Source {
+        partition: &led.partition,
+        folder: led.folder(),
+        purge_point: PurgePoint {
+            offset: manifest.purge_offset,
+            id: manifest.purge_id,
+        },
+        copied_from,
+    };
     let (mut next, mut bytes, mut last) = (from.max(view.local_start().0), 0, None);
     if from < next && pointer.rules_log_start() {
-        if from < pointer.end {
-            // The new manifest would lack objects that have the only copy.
-            return Err(TierError::Outdated);
-        }
         let partition = led.partition.identity();
         tracing::warn!(%partition, from, to = next, "records were removed before their upload");
     }
     // Compaction may remove a value meanwhile, so a new copy must reach the value that replaces it.
     let is_compacted = is_new && led.partition.config().cleanup_compact;
     let cleanable_end = || view.closed_end().min(led.partition.last_stable());
-    let end = || due.end.max(if is_compacted { cleanable_end() } else { 0 });
-    let replaces_copy = is_compacted && due.is_rewrite && 0 < pointer.backup_end();
+    let end = || due_end.max(if is_compacted { cleanable_end() } else { 0 });
+    let replaces_copy = is_compacted && 0 < pointer.backup_end();
     let check_source = || check_sound(led, if replaces_copy { cleanable_end() } else { 0 });
     check_source()?;
-    while next < end() && (is_new || next < pointer.end || bytes < OBJECT_BYTES_MAX) {
-        let Some(entry) = write_object(tier, led, next..end(), copied_from).await? else {
+    while next < end() && (is_new || bytes < OBJECT_BYTES_MAX) {
+        let Some(entry) = write_object(tier, &source, new_id(tier, led)?, next..end()).await?
+        else {
             break;
         };
         (next, bytes, last) = (
@@ -81,6 +134,17 @@ pub(super) async fn upload(tier: &Tier, led: &Led, due: Due) -> Result<(), TierE
     let Some(last_epoch) = last else {
         return Ok(());
     };
+    commit(tier, led, manifest, next, last_epoch).await
+}
+
+/// Writes the manifest, whose objects end at `end`, and commits it.
+pub(in crate::tier) async fn commit(
+    tier: &Tier,
+    led: &Led,
+    mut manifest: Manifest,
+    end: i64,
+    last_epoch: i32,
+) -> Result<(), TierError> {
     let upload = Upload {
         manifest: write_manifest(tier, led, &mut manifest).await?,
         last_epoch,
@@ -89,34 +153,17 @@ pub(super) async fn upload(tier: &Tier, led: &Led, due: Due) -> Result<(), TierE
             .map(|it| it.max_timestamp)
             .max()
             .unwrap_or(-1),
-        high_watermark: led.partition.high_watermark(),
+        high_watermark: led
+            .partition
+            .high_watermark()
+            .max(led.pointer.inherited_end()),
     };
     let change = PointerChange {
         bytes: manifest.entries().map(|it| it.bytes).sum(),
         upload: Some(upload),
-        ..led.change(UPLOAD, next)
+        ..led.change(UPLOAD, end)
     };
     tier.commit_changes(&[change]).await
-}
-
-/// The objects that an upload continues; `None` if it must replace all.
-async fn kept_objects(tier: &Tier, led: &Led) -> Result<Option<Arc<Manifest>>, TierError> {
-    let (bucket, pointer) = (tier.bucket()?, &*led.pointer);
-    if let Some(from) = led.lost_from.filter(|it| *it < pointer.end) {
-        let mut objects = bucket.named(pointer).await?.objects;
-        objects.retain(|it| it.end <= from);
-        let manifest = Arc::unwrap_or_clone(bucket.manifest(pointer).await?);
-        return Ok(Some(Arc::new(Manifest {
-            pages: Vec::new(),
-            objects,
-            ..manifest
-        })));
-    }
-    // The local log can replace a lost copy, but not a lost history.
-    if pointer.rules_log_start() {
-        return Ok(Some(bucket.manifest(pointer).await?));
-    }
-    tier.unless_lost(|| bucket.manifest(pointer)).await
 }
 
 /// Fails if the log is damaged below `end`. A copy ends at the damage, so it would lack each key
@@ -133,26 +180,28 @@ fn check_sound(led: &Led, end: i64) -> Result<(), TierError> {
 
 /// The id is made while this broker knows the topic, which tells the sweeper that the topic is
 /// older than the object.
-fn new_id(tier: &Tier, led: &Led) -> Result<ObjectId, TierError> {
+pub(in crate::tier) fn new_id(tier: &Tier, led: &Led) -> Result<ObjectId, TierError> {
     let id = tier.new_id(led.epoch.0, led.pointer.sequence + 1)?;
     led.is_current().then_some(id).ok_or(TierError::Outdated)
 }
 
 /// Writes one object from the start of `offsets`. `None` if there is no batch.
-async fn write_object(
+pub(super) async fn write_object(
     tier: &Tier,
-    led: &Led,
+    source: &Source<'_>,
+    id: ObjectId,
     offsets: Range<i64>,
-    copied_from: Option<PurgePoint>,
 ) -> Result<Option<Entry>, TierError> {
-    let (store, id) = (tier.bucket()?.store(), new_id(tier, led)?);
-    let key = led.folder().key(&id, Kind::Segment);
-    let bytes_max = OBJECT_BYTES_MAX.min(led.partition.config().segment_bytes.into());
+    let (store, key) = (
+        tier.bucket()?.store(),
+        source.folder.key(&id, Kind::Segment),
+    );
+    let bytes_max = OBJECT_BYTES_MAX.min(source.partition.config().segment_bytes.into());
     let (mut object, mut blocks) = (store.upload(key.clone()), Vec::<Block>::new());
     let (mut end, mut bytes) = (offsets.start, 0);
     while end < offsets.end && bytes < bytes_max {
         let room = bytes..bytes_max.min(bytes + BLOCK_BYTES as u64);
-        let read = read_block(tier, led, end..offsets.end, room, copied_from);
+        let read = read_block(tier, source, end..offsets.end, room);
         let Some((block, content)) = read.await? else {
             break;
         };
@@ -164,8 +213,15 @@ async fn write_object(
         return Ok(None);
     };
     let max_timestamp = blocks.iter().map(|it| it.max_timestamp).max().unwrap_or(-1);
-    let (aborted, state) = state_of(tier, led, offsets.start..end).await?;
-    let (index, state) = (seal(&SegmentIndex { blocks, aborted }), seal(&state));
+    let (aborted, state) = state_of(tier, source.partition, offsets.start..end).await?;
+    let index = SegmentIndex {
+        blocks,
+        aborted,
+        start: offsets.start,
+        purge_offset: source.purge_point.offset,
+        purge_id: source.purge_point.id,
+    };
+    let (index, state) = (seal(&index), seal(&state));
     let entry = Entry {
         id,
         start: offsets.start,
@@ -192,16 +248,15 @@ async fn write_object(
 /// Reads batches from the start of `offsets`, until they fill the bytes `room` of their object.
 async fn read_block(
     tier: &Tier,
-    led: &Led,
+    source: &Source<'_>,
     mut offsets: Range<i64>,
     room: Range<u64>,
-    copied_from: Option<PurgePoint>,
 ) -> Result<Option<(Block, Bytes)>, TierError> {
-    let wanted = (room.end - room.start) as usize;
+    let (wanted, copied_from) = ((room.end - room.start) as usize, source.copied_from);
     // The last batch may end beyond the room.
     let mut block = BlockBuilder::new(room.start as i64, wanted + wanted / 4);
     while !offsets.is_empty() && block.bytes() < wanted {
-        let (partition, rest) = (Arc::clone(&led.partition), offsets.clone());
+        let (partition, rest) = (Arc::clone(source.partition), offsets.clone());
         let bytes_max = READ_BYTES.min(wanted - block.bytes());
         let read = move || batches::read(&partition, rest, bytes_max, copied_from);
         let batches = tier.disk.run(read).await??;
@@ -217,10 +272,10 @@ async fn read_block(
 /// The aborted transactions in `offsets`, and the state at their end.
 async fn state_of(
     tier: &Tier,
-    led: &Led,
+    partition: &Partition,
     offsets: Range<i64>,
 ) -> Result<(Vec<Aborted>, SegmentState), TierError> {
-    let view = led.partition.view().clone();
+    let view = partition.view().clone();
     let read = move || {
         let aborted = view
             .aborted_transactions(&offsets)

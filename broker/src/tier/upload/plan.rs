@@ -32,8 +32,36 @@ const LATE_INTERVALS: u32 = 3;
 pub(super) struct Due {
     /// The offset after the last record.
     pub(super) end: i64,
-    /// Whether the new objects replace all objects of the partition.
-    pub(super) is_rewrite: bool,
+    pub(super) cause: Cause,
+}
+
+/// Why an upload is due.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Cause {
+    /// A closed segment, or the backup.
+    NewRecords,
+    /// The local retention wants to delete the active segment.
+    LocalRetention,
+    /// New objects must replace all objects of a backup copy.
+    Rewrite,
+    /// The bucket has lost objects.
+    Loss,
+}
+
+/// The times since this leader's uploads of a partition.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Since {
+    /// The last rewrite, or less.
+    pub(super) rewrite: Duration,
+    /// The last upload for the local retention.
+    pub(super) forced: Option<Duration>,
+}
+
+impl Since {
+    /// Whether the local retention may force another upload.
+    fn may_force(self, pause: Duration, is_disk_full: bool) -> bool {
+        is_disk_full || self.forced.is_none_or(|it| pause <= it)
+    }
 }
 
 /// The change that needs no store. `has_orphans` is true if an upload has failed since the last
@@ -93,7 +121,7 @@ pub(super) fn lateness(tier: &Tier, led: &Led, age: Duration) -> Option<PointerC
 }
 
 /// Whether [`upload`] may find something. Does not block.
-pub(super) fn may_upload(led: &Led) -> bool {
+pub(super) fn may_upload(tier: &Tier, led: &Led) -> bool {
     let is_wanted = match led.uploads {
         Uploads::All => true,
         Uploads::OnlyTiered => led.pointer.is_tiered,
@@ -101,7 +129,8 @@ pub(super) fn may_upload(led: &Led) -> bool {
     };
     let has_news = led.pointer.end < led.partition.high_watermark();
     let is_whole = !led.is_held && led.partition.missing_start().is_none();
-    is_wanted && is_whole && (has_news || led.lost_from.is_some() || is_compacted_since(led))
+    let has_loss = tier.losses.lock().wants_repair(led.folder());
+    is_wanted && is_whole && (has_news || has_loss || is_compacted_since(led))
 }
 
 /// Whether compaction has removed records that the copy has.
@@ -110,36 +139,36 @@ fn is_compacted_since(led: &Led) -> bool {
     is_copy && led.partition.view().size_bytes() < led.pointer.bytes as u64
 }
 
-/// The upload that is due. `copy_age` is the time since the last rewrite, or less. Blocks.
-pub(super) fn upload(tier: &Tier, led: &Led, copy_age: Duration) -> Result<Option<Due>, TierError> {
+/// The upload that is due. Blocks.
+pub(super) fn upload(tier: &Tier, led: &Led, since: Since) -> Result<Option<Due>, TierError> {
     let (pointer, view) = (&*led.pointer, led.partition.view());
     let (stable, fold_after) = (led.partition.last_stable(), tier.config.tier.fold_after);
     let purged_to = view.purge_point().offset;
     // A new leader does not know yet that all these records are committed.
-    if stable < pointer.end.max(purged_to) || !may_upload(led) {
+    if stable < pointer.end.max(purged_to) || !may_upload(tier, led) {
         return Ok(None);
     }
     let is_copy = !pointer.rules_log_start();
     if is_copy && pointer.end < view.local_start().0 {
         return Ok(None);
     }
-    let due = |end, is_rewrite| Ok(Some(Due { end, is_rewrite }));
-    if let Some(from) = led.lost_from.filter(|it| *it < stable) {
-        return due(stable, from <= pointer.start || is_copy && from < purged_to);
+    let due = |end, cause| Ok(Some(Due { end, cause }));
+    if tier.losses.lock().wants_repair(led.folder()) {
+        return due(stable, Cause::Loss);
     }
     let is_large = 2 * view.size_bytes() + REWRITE_SLACK_BYTES < pointer.bytes as u64;
-    let is_old = fold_after.saturating_mul(REWRITE_AFTER_FOLDS) <= copy_age;
+    let is_old = fold_after.saturating_mul(REWRITE_AFTER_FOLDS) <= since.rewrite;
     if is_copy
         && (pointer.backup_end() < purged_to || (is_compacted_since(led) && (is_large || is_old)))
     {
-        return due(stable, true);
+        return due(stable, Cause::Rewrite);
     }
     // Neither a tail nor an upload can end inside the part that was compacted.
     if pointer.end < purged_to && pointer.rules_log_start() {
-        return due(stable, false);
+        return due(stable, Cause::NewRecords);
     }
     let tiered_end = if pointer.is_tiered {
-        tiered_end(tier, led, stable)?
+        tiered_end(tier, led, stable, since)?
     } else {
         0
     };
@@ -150,6 +179,7 @@ pub(super) fn upload(tier: &Tier, led: &Led, copy_age: Duration) -> Result<Optio
             .and_then(|it| image.tier.tails_from(it).next());
         let age_ms = first.map_or(0, |(_, tail)| tail.created_ms.abs_diff(tier.clock.now_ms()));
         fold_after <= Duration::from_millis(age_ms)
+            || tier.losses.lock().tail_of(pointer).is_some()
             || FOLD_BYTES <= view.estimate_bytes(pointer.end, stable)
     };
     let end = match led.uploads {
@@ -159,12 +189,20 @@ pub(super) fn upload(tier: &Tier, led: &Led, copy_age: Duration) -> Result<Optio
     if end <= pointer.end.max(view.local_start().0) {
         return Ok(None);
     }
-    due(end, is_copy && pointer.end < purged_to)
+    let cause = if is_copy && pointer.end < purged_to {
+        Cause::Rewrite
+    } else if view.closed_end().max(pointer.end) < tiered_end {
+        Cause::LocalRetention
+    } else {
+        Cause::NewRecords
+    };
+    due(end, cause)
 }
 
 /// The offset up to which the topic's keys want the records in the bucket. The active segment
-/// counts only if the local retention wants to delete it. Blocks.
-fn tiered_end(tier: &Tier, led: &Led, stable: i64) -> Result<i64, TierError> {
+/// counts only if the local retention wants to delete it, and not too often: a quiet partition
+/// would get two objects for each record. Blocks.
+fn tiered_end(tier: &Tier, led: &Led, stable: i64, since: Since) -> Result<i64, TierError> {
     let (view, tiering) = (led.partition.view(), led.partition.config().tiering);
     let (closed, now_ms) = (view.closed_end().min(stable), Some(tier.clock.now_ms()));
     let lag = tiering.copy_lag;
@@ -174,6 +212,24 @@ fn tiered_end(tier: &Tier, led: &Led, stable: i64) -> Result<i64, TierError> {
     } else {
         view.expired_end(lag, Offset(closed), now_ms)?
     };
-    let expired = view.expired_end(tiering.local_retention, Offset(stable), now_ms)?;
+    let pause = tier.config.tier.upload_pause_intervals * tier.config.tier.interval;
+    let may_force = since.may_force(pause, tier.replicas.space().is_low());
+    let upper = if may_force { stable } else { closed };
+    let expired = view.expired_end(tiering.local_retention, Offset(upper), now_ms)?;
     Ok(lagged.max(expired).min(stable))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_first_upload_and_a_full_disk_need_no_pause() {
+        let may_force = |seconds: Option<u64>, is_disk_full| {
+            let (rewrite, forced) = (Duration::ZERO, seconds.map(Duration::from_secs));
+            Since { rewrite, forced }.may_force(Duration::from_mins(5), is_disk_full)
+        };
+        assert!(may_force(None, false) && may_force(Some(300), false) && may_force(Some(0), true));
+        assert!(!may_force(Some(299), false));
+    }
 }

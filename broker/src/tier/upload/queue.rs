@@ -21,7 +21,7 @@ use tokio::{
 
 use super::{
     adoption, objects,
-    plan::{self, Due},
+    plan::{self, Cause, Due, Since},
 };
 use crate::tier::{
     Tier,
@@ -53,6 +53,7 @@ struct State {
 struct Known {
     tried_at: Instant,
     rewritten_at: Instant,
+    forced_at: Option<Instant>,
     is_running: bool,
     /// The sequence of the pointer when an upload last failed, and the error.
     failed: Option<(i64, TierError)>,
@@ -88,7 +89,7 @@ impl Queue {
             BTreeMap::new()
         };
         let (mut changes, mut waiting, mut adopted) = (Vec::new(), Vec::new(), Ok(()));
-        let age = (claim.phase() == Phase::Owner).then(|| tier.backup_age());
+        let age = (claim.phase() == Phase::Owner).then(|| tier.upload_age());
         for (led, known) in led.iter().zip(&known) {
             let (due, failed) = (due.get(&led.folder()), known.failed.as_ref());
             let failed = failed.filter(|(sequence, _)| *sequence == led.pointer.sequence);
@@ -137,6 +138,7 @@ impl Queue {
         let new = || Known {
             tried_at: now,
             rewritten_at: now,
+            forced_at: None,
             is_running: false,
             failed: None,
         };
@@ -193,12 +195,19 @@ impl Queue {
 
     fn end(&self, tier: &Tier, led: &Led, due: Due, uploaded: Result<(), TierError>) {
         tier.note(Work::Uploads, &uploaded);
+        let after = tier.led(&led.partition);
+        let has_grown = after
+            .as_ref()
+            .is_none_or(|it| led.pointer.end < it.pointer.end);
         let (state, now) = (&mut *self.state.lock(), Instant::now());
         if let Some(known) = state.known.get_mut(&led.folder()) {
             (known.is_running, known.tried_at) = (false, now);
             known.failed = uploaded.clone().err().map(|it| (led.pointer.sequence, it));
-            if due.is_rewrite && uploaded.is_ok() {
-                known.rewritten_at = now;
+            match (due.cause, &uploaded) {
+                (Cause::Rewrite, Ok(())) => known.rewritten_at = now,
+                // A repair may have taken its turn.
+                (Cause::LocalRetention, Ok(())) if has_grown => known.forced_at = Some(now),
+                _ => {}
             }
         }
         let progressed = |it: &Led| (led.pointer.end + 1..due.end).contains(&it.pointer.end);
@@ -206,11 +215,11 @@ impl Queue {
             Err(error) if error.stops_all() => state.waiting.clear(),
             Err(_) => {}
             Ok(()) => {
-                let rest = tier.led(&led.partition).filter(progressed);
-                let is_rewrite = false;
+                let rest = after.filter(progressed);
+                let cause = Cause::NewRecords;
                 state
                     .waiting
-                    .extend(rest.map(|led| (led, Due { is_rewrite, ..due })));
+                    .extend(rest.map(|led| (led, Due { cause, ..due })));
             }
         }
     }
@@ -242,17 +251,21 @@ async fn find_due(tier: &Arc<Tier>, led: &[Led], known: &[Known]) -> BTreeMap<Fo
     let idle = led
         .iter()
         .zip(known)
-        .filter(|(led, known)| !known.is_running && plan::may_upload(led));
+        .filter(|(led, known)| !known.is_running && plan::may_upload(tier, led));
     let idle: Vec<_> = idle
-        .map(|(led, known)| (led.clone(), known.rewritten_at.elapsed()))
+        .map(|(led, known)| {
+            let rewrite = known.rewritten_at.elapsed();
+            let forced = known.forced_at.map(|it| it.elapsed());
+            (led.clone(), Since { rewrite, forced })
+        })
         .collect();
     if idle.is_empty() {
         return BTreeMap::new();
     }
     let planner = Arc::clone(tier);
     let find = move || {
-        let each = idle.iter().filter_map(|(led, copy_age)| {
-            let due = plan::upload(&planner, led, *copy_age);
+        let each = idle.iter().filter_map(|(led, since)| {
+            let due = plan::upload(&planner, led, *since);
             if due.is_err() {
                 planner.note(Work::Uploads, &due);
             }

@@ -91,6 +91,7 @@ impl<'a> Subject<'a> {
         let mut settings: Vec<_> = SETTINGS.iter().map(|&it| it.to_owned()).collect();
         if is_tiered {
             settings.extend(server.settings(&name, server.address()));
+            settings.push("tier.upload.pause.intervals=0".to_owned());
         }
         let mut cluster = site(setup, &setup.folder.join(&name), 1, &settings)?.start()?;
         cluster.add()?;
