@@ -3,11 +3,15 @@
 //! A read never waits here. It gets the batches or leaves a wish, and `tier/reads.rs` downloads the
 //! block. So a cold partition never holds back the other partitions of a fetch.
 //!
+//! A replay of more partitions than the cache has blocks finishes some blocks before it gets the
+//! others. A block that is not read to its end makes room only if its reader seems gone. Each wrong
+//! guess suspends such guesses for [`DOWNLOADS_PER_REPEAT`] downloads, which bounds the waste.
+//!
 //! **Invariant:** the blocks take at most `tier.cache.bytes`, or one block. A block counts from the
 //! start of its download until the last response that uses it is sent.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, VecDeque},
     io::{self, IoSlice},
     ops::Range,
     os::fd::BorrowedFd,
@@ -35,12 +39,25 @@ const BLOCKS_AHEAD: usize = 4;
 /// The most wishes. A reader without a wish asks again with its next fetch.
 const WISHES_MAX: usize = 4096;
 
-/// A block stays this long after it was read to its end, for other readers. Any block may make room
+/// A block stays this long after it was read to its end, for other readers. A reader may be gone
 /// after this time, and a failed download is not repeated earlier.
 const SHORT_STAY: Duration = Duration::from_secs(1);
 
-/// A block stays this long without a reader.
-const LONG_STAY: Duration = Duration::from_secs(30);
+/// A reader counts as gone after this time, whatever the earlier guesses were.
+const READER_PAUSE_MAX: Duration = Duration::from_secs(30);
+
+/// A block stays this long without a reader, if no other needs its room. This is the default of
+/// `max.poll.interval.ms`.
+const LONG_STAY: Duration = Duration::from_mins(5);
+
+/// See the module's documentation.
+const DOWNLOADS_PER_REPEAT: usize = 8;
+
+/// The least time between two guesses, so that few are made before the first proves wrong.
+const GUESS_INTERVAL: Duration = Duration::from_millis(125);
+
+/// The cache remembers this many displaced blocks.
+const DISPLACED_MAX: usize = 256;
 
 /// A partition and an offset.
 pub(crate) type Place = (Folder, i64);
@@ -83,10 +100,21 @@ pub(crate) struct ColdCache {
 struct State {
     /// By the offset after the block.
     slots: BTreeMap<Place, Slot>,
-    /// Each with whether its download has begun.
-    wishes: BTreeMap<Place, (Wish, bool)>,
+    wishes: BTreeMap<Place, Asked>,
+    /// The blocks that have made room before they were read to their end, and when.
+    displaced: VecDeque<(Place, Instant)>,
+    /// The downloads until the next guess.
+    suspended_for: usize,
     /// When each download failed, and whether the records are lost.
     failures: BTreeMap<Place, (Instant, bool)>,
+}
+
+#[derive(Debug)]
+struct Asked {
+    wish: Wish,
+    first_at: Instant,
+    last_at: Instant,
+    has_begun: bool,
 }
 
 #[derive(Debug)]
@@ -167,7 +195,8 @@ impl ColdCache {
         };
         let found = block.read(request);
         slot.used_at = Instant::now();
-        slot.is_finished = matches!(&found, Cold::Batches(it, _) if it.end_offset == Some(end));
+        slot.is_finished =
+            matches!(&found, Cold::Batches(it, _) if Some(end.min(cold_end)) <= it.end_offset);
         let mut ahead = if slot.is_ahead { BLOCKS_AHEAD } else { 1 };
         place.1 = end;
         while 0 < ahead
@@ -194,10 +223,22 @@ impl ColdCache {
     }
 
     fn add_wish(&self, state: &mut State, wish: Wish) {
-        let is_new =
-            !state.wishes.contains_key(&wish.place) && !state.failures.contains_key(&wish.place);
-        if is_new && wish.place.1 < wish.cold_end && state.wishes.len() < WISHES_MAX {
-            state.wishes.insert(wish.place, (wish, false));
+        let now = Instant::now();
+        if let Some(asked) = state.wishes.get_mut(&wish.place) {
+            asked.last_at = now;
+        } else if wish.place.1 < wish.cold_end
+            && state.wishes.len() < WISHES_MAX
+            && !state.failures.contains_key(&wish.place)
+        {
+            state.wishes.insert(
+                wish.place,
+                Asked {
+                    wish,
+                    first_at: now,
+                    last_at: now,
+                    has_begun: false,
+                },
+            );
             self.has_wishes.notify_one();
         }
     }
@@ -210,17 +251,14 @@ impl ColdCache {
     /// The next wish, first those for which a reader waits. The caller must [`end`](Self::end) it.
     pub(crate) fn begin_next(&self) -> Option<Wish> {
         let mut state = self.state.lock();
-        let waiting = state
-            .wishes
-            .values_mut()
-            .filter(|(_, has_begun)| !has_begun);
-        let (wish, has_begun) = waiting.min_by_key(|(wish, _)| wish.ahead)?;
-        *has_begun = true;
-        Some(*wish)
+        let waiting = state.wishes.values_mut().filter(|it| !it.has_begun);
+        let next = waiting.min_by_key(|it| (it.wish.ahead, it.first_at))?;
+        next.has_begun = true;
+        Some(next.wish)
     }
 
     /// Reserves memory for the block with these offsets. A block that is read ahead uses only half
-    /// of the cache, and displaces only finished blocks.
+    /// of the cache, and is worth no guess.
     pub(crate) fn admit(&self, wish: Wish, offsets: &Range<i64>, bytes: u64) -> Admission {
         let (state, now) = (&mut *self.state.lock(), Instant::now());
         let (key, is_ahead) = ((wish.place.0, offsets.end), 0 < wish.ahead);
@@ -228,17 +266,17 @@ impl ColdCache {
             slot.start = slot.start.min(offsets.start);
             return Admission::Known(slot.block.is_some());
         }
+        if let Some(index) = state.displaced.iter().position(|it| it.0 == key) {
+            state.displaced.remove(index);
+            state.suspended_for += DOWNLOADS_PER_REPEAT;
+        }
         let bytes_max = self.bytes_max / if is_ahead { 2 } else { 1 };
         while 0 < self.used_bytes() && bytes_max < self.used_bytes() + bytes {
-            let is_idle = |slot: &Slot| !is_ahead && SHORT_STAY <= now - slot.used_at;
-            let slots = state.slots.iter().filter(|(_, it)| it.block.is_some());
-            let slots = slots.filter(|(_, it)| it.is_finished || is_idle(it));
-            let Some((&oldest, _)) = slots.min_by_key(|(_, it)| (!it.is_finished, it.used_at))
-            else {
+            if !state.make_room(wish, now) {
                 return Admission::NoRoom;
-            };
-            state.slots.remove(&oldest);
+            }
         }
+        state.suspended_for = state.suspended_for.saturating_sub(1);
         let slot = Slot {
             start: offsets.start,
             block: None,
@@ -282,6 +320,14 @@ impl ColdCache {
     pub(crate) fn expire(&self) -> Option<Instant> {
         let (state, now) = (&mut *self.state.lock(), Instant::now());
         state.failures.retain(|_, (at, _)| now - *at < SHORT_STAY);
+        state.displaced.retain(|(_, at)| now - *at < LONG_STAY);
+        if state
+            .slots
+            .values()
+            .all(|it| READER_PAUSE_MAX <= now - it.used_at)
+        {
+            state.suspended_for = 0;
+        }
         state.slots.retain(|_, slot| {
             let stay = if slot.is_finished {
                 SHORT_STAY
@@ -295,13 +341,44 @@ impl ColdCache {
 }
 
 impl State {
+    /// Drops one block for `wish`, if one may go.
+    fn make_room(&mut self, wish: Wish, now: Instant) -> bool {
+        let slots = self.slots.iter().filter(|(_, it)| it.block.is_some());
+        let Some((&key, slot)) = slots.min_by_key(|(_, it)| (!it.is_finished, it.used_at)) else {
+            return false;
+        };
+        if !slot.is_finished {
+            // A consumer that pauses neither asks nor reads, so it never displaces its own blocks.
+            let asked_at = self.wishes.get(&wish.place).map_or(now, |it| it.last_at);
+            let may_guess = wish.ahead == 0
+                && self.suspended_for == 0
+                && self
+                    .displaced
+                    .back()
+                    .is_none_or(|(_, at)| GUESS_INTERVAL <= now - *at);
+            let stay = if may_guess {
+                SHORT_STAY
+            } else {
+                READER_PAUSE_MAX
+            };
+            if asked_at < slot.used_at + stay {
+                return false;
+            }
+            if self.displaced.len() == DISPLACED_MAX {
+                self.displaced.pop_front();
+            }
+            self.displaced.push_back((key, now));
+        }
+        self.slots.remove(&key).is_some()
+    }
+
     /// The block with this offset, and its end.
     fn slot_with(&mut self, (folder, offset): Place) -> Option<(i64, &mut Slot)> {
         let mut later = self
             .slots
             .range_mut((folder, offset + 1)..=(folder, i64::MAX));
-        let ((_, end), slot) = later.next()?;
-        (slot.start <= offset).then_some((*end, slot))
+        let ((_, end), slot) = later.find(|(_, it)| it.start <= offset)?;
+        Some((*end, slot))
     }
 }
 

@@ -99,3 +99,46 @@ async fn a_failed_download_is_repeated_only_after_a_pause() {
     assert!(matches!(read(&cache, 0), Cold::Pending));
     assert_eq!(download(&cache), Some((0, true)));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_block_whose_reader_is_gone_makes_room_after_a_second() {
+    let cache = ColdCache::new(BYTES);
+    read(&cache, 0);
+    download(&cache);
+    for has_room in [false, true] {
+        read(&cache, 50);
+        advance(SHORT_STAY).await;
+        assert_eq!(download(&cache), Some((50, has_room)));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_readers_of_more_blocks_than_the_cache_holds_download_few_twice() {
+    const READERS: i64 = 16;
+    const BLOCKS: i64 = 8;
+    for pause_seconds in [1, 3, 20] {
+        let (cache, mut downloads) = (ColdCache::new(4 * BYTES), 0);
+        let mut left: Vec<_> = (0..READERS)
+            .map(|it| 100 * it..100 * it + 2 * BLOCKS)
+            .collect();
+        while left.iter().any(|it| !it.is_empty()) {
+            for offsets in &mut left {
+                advance(Duration::from_secs(pause_seconds) / READERS as u32).await;
+                let request = ReadRequest {
+                    offset: offsets.start,
+                    upper_offset: offsets.end,
+                    max_bytes: 1,
+                    at_least_one: true,
+                };
+                if let Cold::Batches(..) = cache.read(FOLDER, &request, offsets.end) {
+                    offsets.start += 1;
+                }
+                while let Some((_, has_room)) = download(&cache) {
+                    downloads += i64::from(has_room);
+                }
+                cache.expire();
+            }
+            assert!(10 * downloads <= 13 * READERS * BLOCKS, "{pause_seconds} s");
+        }
+    }
+}
