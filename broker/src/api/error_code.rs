@@ -150,7 +150,9 @@ const fn of_write(failure: WriteFailure) -> ErrorCode {
 /// Why records could not be found or read.
 pub(crate) fn of_read(error: &ReadError) -> ErrorCode {
     match error {
-        ReadError::Io(_) | ReadError::Corrupt { .. } => ErrorCode::KafkaStorageError,
+        ReadError::Io(_) | ReadError::Corrupt { .. } | ReadError::Missing { .. } => {
+            ErrorCode::KafkaStorageError
+        }
     }
 }
 

@@ -4,7 +4,7 @@
 //! lookup that needs the disk, which runs on the disk pool. Tiered records that are not in memory
 //! are left out, and the partition is read again when they have arrived.
 
-use std::{cmp::Ordering, sync::Arc, time::Duration};
+use std::{cmp::Ordering, io::ErrorKind, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use odradek_protocol::{BrokerId, ErrorCode, LeaderEpoch};
@@ -39,6 +39,8 @@ pub(crate) enum Reader {
     ReadUncommitted,
     /// Up to the last stable offset.
     ReadCommitted,
+    /// Up to the high watermark, for another replica that repairs its log.
+    Scrub,
     /// Up to the log end offset. The follower's fetch offset shows how much it has copied.
     Follower(FollowerIdentity),
 }
@@ -167,11 +169,13 @@ impl Reading {
                 }
                 if matches!(reader, Reader::Follower(_)) {
                     // The purge point would make the follower drop the only sound copy.
-                    if self.purge_point.is_some() && partition.sound_end() < wanted.offset {
+                    if self.purge_point.is_some() && partition.is_damaged_below(wanted.offset) {
                         return Err(ErrorCode::KafkaStorageError);
                     }
                     self.first_batch_epoch = partition.view().epoch_at(slice.first_offset);
                     self.is_verified = verify_gaps(partition, wanted.offset, &slice, pool).await?;
+                } else if reader == Reader::Scrub {
+                    partition.scrub_reads(wanted.offset..slice.end_offset.unwrap_or(i64::MAX));
                 } else {
                     partition.consumer_reads(wanted.offset);
                 }
@@ -245,9 +249,17 @@ pub(crate) async fn read(
     room: Room,
     pool: &DiskPool,
 ) -> Reading {
+    if let (Reader::Scrub, Ok(partition)) = (reader, &candidate.partition)
+        && let Some((error, log_start)) =
+            absence(partition, candidate.wanted.fetch_offset, pool).await
+    {
+        return Reading {
+            log_start,
+            ..Reading::error(error)
+        };
+    }
     let mut reading = look(candidate, reader, nearest, room, pool).await;
     if let (ErrorCode::OffsetOutOfRange, Ok(partition)) = (reading.error, &candidate.partition)
-        && !nearest.reads_followers
         && partition.missing_start().is_some()
     {
         // The reader would skip or drop records that another replica may still have.
@@ -272,6 +284,30 @@ pub(crate) async fn read(
     reading
 }
 
+/// Tells a scrub why this log lacks `offset`, and where its next records begin. `CorruptMessage`
+/// stands for a hole or for corrupt batches.
+async fn absence(
+    partition: &Arc<Partition>,
+    offset: i64,
+    pool: &DiskPool,
+) -> Option<(ErrorCode, i64)> {
+    let view = partition.view().clone();
+    if let Some(missing) = partition.missing_start().filter(|it| offset < it.end) {
+        return Some(if offset < missing.start {
+            (ErrorCode::OffsetOutOfRange, missing.start)
+        } else {
+            (ErrorCode::CorruptMessage, missing.end)
+        });
+    }
+    if !(view.log_start_offset()..view.log_end_offset()).contains(&offset) {
+        return Some((ErrorCode::OffsetOutOfRange, view.log_start_offset()));
+    }
+    let step = pool.submit(move || view.scrub(&(offset..offset + 1), u64::MAX));
+    let damaged = step.await.ok()?.ok()?.corrupt?.offsets();
+    partition.repair_later(damaged.start);
+    Some((ErrorCode::CorruptMessage, damaged.end))
+}
+
 /// The result for a follower that begins anew at `offset`.
 async fn move_to(partition: &Arc<Partition>, offset: i64, room: Room, pool: &DiskPool) -> Reading {
     let mut reading = Reading::error(ErrorCode::OffsetMovedToTieredStorage);
@@ -289,7 +325,7 @@ async fn move_to(partition: &Arc<Partition>, offset: i64, room: Room, pool: &Dis
 fn first_offset(partition: &Partition, reader: Reader) -> i64 {
     match reader {
         Reader::Follower(_) => partition.local_start().0,
-        Reader::ReadUncommitted | Reader::ReadCommitted => partition.log_start(),
+        Reader::ReadUncommitted | Reader::ReadCommitted | Reader::Scrub => partition.log_start(),
     }
 }
 
@@ -448,7 +484,7 @@ fn request(wanted: &Wanted, reader: Reader, room: Room, reading: &Reading) -> Re
     ReadRequest {
         offset: wanted.fetch_offset,
         upper_offset: match reader {
-            Reader::ReadUncommitted => reading.high_watermark,
+            Reader::ReadUncommitted | Reader::Scrub => reading.high_watermark,
             Reader::ReadCommitted => reading.last_stable,
             Reader::Follower(_) => i64::MAX,
         },
@@ -474,6 +510,10 @@ async fn locate(
     let job = pool.read(is_follower, move || view.locate_on_disk(&request));
     match job.await {
         Ok(Ok(located)) => Ok(located),
+        Ok(Err(_)) if reader == Reader::Scrub => {
+            partition.repair_later(request.offset);
+            Err(ErrorCode::KafkaStorageError)
+        }
         Ok(Err(error)) => Err(report(partition, request.offset, &error)),
         Err(_) => Err(ErrorCode::KafkaStorageError),
     }
@@ -503,9 +543,14 @@ async fn verify_gaps(
 }
 
 fn report(partition: &Arc<Partition>, offset: i64, error: &ReadError) -> ErrorCode {
-    let is_damage = matches!(error, ReadError::Corrupt { .. });
-    if is_damage {
-        partition.examine(offset);
+    let is_damage = error.is_damage();
+    match error {
+        ReadError::Corrupt { .. } => partition.examine(offset),
+        ReadError::Missing { offsets, .. } => partition.examine(offsets.start),
+        ReadError::Io(it) if it.source.kind() == ErrorKind::NotFound => {
+            partition.repair_later(offset);
+        }
+        ReadError::Io(_) => {}
     }
     // In a replicated partition, the examination reports whether a person must act.
     if !is_damage

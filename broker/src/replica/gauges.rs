@@ -97,7 +97,12 @@ fn of_disk(replicas: &Replicas) -> [Gauge; 5] {
                 .online()
                 .iter()
                 .filter(|it| it.is_corrupt())
-                .count() as u64,
+                .count() as u64
+                + replicas
+                    .offline()
+                    .iter()
+                    .filter(|it| it.1.is_damaged)
+                    .count() as u64,
         },
         Gauge {
             name: "odradek_storage_free_bytes",

@@ -113,6 +113,7 @@ impl Replicas {
                 isr_due: Arc::default(),
                 resigning: Arc::default(),
                 disputes: Arc::default(),
+                to_repair: Arc::default(),
                 file_errors: Arc::default(),
                 cold: Arc::new(ColdCache::new(config.tier.cache_bytes)),
             },

@@ -14,6 +14,9 @@
 //! **Invariant:** a replica drops damaged records only after the end of the leader epoch in which
 //! it found them. The leader of that epoch still counts the replica's old fetches, and would take
 //! the replica into the in-sync set again.
+//!
+//! **Invariant:** a replica drops corrupt records, and the sound ones after them, only after it has
+//! read them intact from its leader. It may have the last sound copy of a later batch.
 
 use odradek_protocol::LeaderEpoch;
 
@@ -38,16 +41,19 @@ pub enum LogHealth {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub struct Damage {
     /// The first batch that the disk has changed.
-    corrupt_from: Option<i64>,
+    corrupt: Option<i64>,
+    /// The first record that is readable, but may differ from that of the leader.
+    diverged: Option<i64>,
     /// The recovery point at the time of a failed sync.
-    unsynced_from: Option<i64>,
+    unsynced: Option<i64>,
 }
 
 impl Damage {
     fn start(self) -> Option<i64> {
-        self.corrupt_from
+        self.corrupt
             .into_iter()
-            .chain(self.unsynced_from)
+            .chain(self.diverged)
+            .chain(self.unsynced)
             .min()
     }
 }
@@ -66,21 +72,47 @@ impl LogHealth {
     /// A sync has failed before this start, with the recovery point at `offset`.
     pub(crate) fn unsynced(&mut self, offset: i64) {
         self.set(Damage {
-            unsynced_from: Some(offset),
+            unsynced: Some(offset),
             ..self.damage()
         });
     }
 
     /// The batch at `offset` is corrupt. Returns whether that is new.
     pub(crate) fn corrupt(&mut self, offset: i64, epoch: LeaderEpoch) -> bool {
+        self.mark(offset, epoch, |it| &mut it.corrupt)
+    }
+
+    /// The records from `offset` on may differ from the leader's. Returns whether that is new.
+    pub(crate) fn diverged(&mut self, offset: i64, epoch: LeaderEpoch) -> bool {
+        self.mark(offset, epoch, |it| &mut it.diverged)
+    }
+
+    /// The first offset that the disk has changed or lost.
+    pub fn corrupt_from(self) -> Option<i64> {
+        self.damage().corrupt
+    }
+
+    pub(crate) fn forget_corruption(&mut self) {
+        self.set(Damage {
+            corrupt: None,
+            ..self.damage()
+        });
+    }
+
+    fn mark(
+        &mut self,
+        offset: i64,
+        epoch: LeaderEpoch,
+        kind: fn(&mut Damage) -> &mut Option<i64>,
+    ) -> bool {
         let known = self.damage();
-        if known.corrupt_from.is_some_and(|from| from <= offset) {
+        let mut damage = known;
+        if kind(&mut damage)
+            .replace(offset)
+            .is_some_and(|from| from <= offset)
+        {
             return false;
         }
-        let damage = Damage {
-            corrupt_from: Some(offset),
-            ..known
-        };
         if damage.start() == known.start() {
             self.set(damage);
         } else {
@@ -105,7 +137,7 @@ impl LogHealth {
         let (damage, found_in) = (self.damage(), Some(epoch));
         *self = Self::Suspect { damage, found_in };
         self.set(Damage {
-            unsynced_from: None,
+            unsynced: None,
             ..damage
         });
     }
@@ -114,8 +146,9 @@ impl LogHealth {
     pub(crate) fn truncated_at(&mut self, offset: i64) {
         let known = self.damage();
         self.set(Damage {
-            corrupt_from: known.corrupt_from.filter(|from| *from < offset),
-            unsynced_from: known.unsynced_from.filter(|from| *from < offset),
+            corrupt: known.corrupt.filter(|from| *from < offset),
+            diverged: known.diverged.filter(|from| *from < offset),
+            unsynced: known.unsynced.filter(|from| *from < offset),
         });
     }
 

@@ -258,6 +258,14 @@ impl Leader {
         followers.any(|it| it.replica.broker == broker && Some(log_end) < it.log_end())
     }
 
+    /// The log end that the follower on `broker` has shown in this epoch.
+    pub fn log_end_of(&self, broker: BrokerId) -> Option<i64> {
+        self.followers
+            .iter()
+            .find(|it| it.replica.broker == broker)?
+            .log_end()
+    }
+
     /// Whether every follower has shown in this epoch that its log ends at or below `offset`.
     pub(crate) fn no_follower_has(&self, offset: i64) -> bool {
         let mut ends = self.followers.iter().map(Follower::log_end);

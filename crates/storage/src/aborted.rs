@@ -19,7 +19,7 @@
 //! - An entry whose marker is at or above the newest producer snapshot may or may not be in a file.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     io::{self, IoSlice},
     ops::Range,
     path::Path,
@@ -195,12 +195,15 @@ impl AbortedTransactions {
     pub(crate) fn load(disk: &dyn Disk, dir: &Path, names: &[DirEntry]) -> Result<Loaded, IoError> {
         let mut loaded = Loaded::default();
         let entries = &mut loaded.aborted.entries;
-        for entry in names {
-            let Some(base_offset) = base_offset_in(&entry.name, TRANSACTION_INDEX_SUFFIX) else {
-                continue;
-            };
-            let path = dir.join(&entry.name);
-            let bytes = read_file(disk, &path).map_err(IoError::on("read", &path))?;
+        // A checksum without its index shows a lost file.
+        let base_offsets = names.iter().filter_map(|it| {
+            base_offset_in(&it.name, TRANSACTION_INDEX_SUFFIX)
+                .or_else(|| base_offset_in(&it.name, CHECKSUM_SUFFIX))
+        });
+        for base_offset in base_offsets.collect::<BTreeSet<_>>() {
+            let path = segment_path(dir, base_offset, TRANSACTION_INDEX_SUFFIX);
+            let bytes =
+                unless_missing(read_file(disk, &path)).map_err(IoError::on("read", &path))?;
             let path = segment_path(dir, base_offset, CHECKSUM_SUFFIX);
             let checksum = unless_missing(read_file(disk, &path));
             let checksum = checksum.map_err(IoError::on("read", &path))?;

@@ -131,6 +131,8 @@ fn a_damaged_index_costs_time_and_nothing_else() {
     log.close_clean(NOW_MS).unwrap();
     let index = place.file("00000000000000000000.txnindex");
     let content = std::fs::read(&index).unwrap();
+    std::fs::remove_file(&index).unwrap();
+    assert_eq!(aborted(&place.open(), 0..7), [(0, 2), (5, 6)]);
     std::fs::write(&index, &content[1..]).unwrap();
     let log = place.open();
     assert_eq!(aborted(&log, 0..7), [(0, 2), (5, 6)]);

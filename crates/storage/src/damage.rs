@@ -222,22 +222,39 @@ fn empty_batch(
         .handle()?
         .read_exact_at(&mut body, u64::from(positions.start) + HEADER_LEN as u64)
         .map_err(|source| segment.error("read", source))?;
+    Ok(Some(empty_header(
+        offsets.start,
+        last_offset_delta,
+        epoch,
+        NO_TIMESTAMP,
+        &body,
+    )))
+}
+
+/// The header of a batch without records. Readers ignore its `body`.
+pub(crate) fn empty_header(
+    base_offset: i64,
+    last_offset_delta: i32,
+    epoch: i32,
+    max_timestamp: i64,
+    body: &[u8],
+) -> BatchHeader {
     let mut header = BatchHeader {
-        base_offset: offsets.start,
-        length: (positions.len() - LENGTH_PREFIX_LEN) as i32,
+        base_offset,
+        length: (HEADER_LEN + body.len() - LENGTH_PREFIX_LEN) as i32,
         partition_leader_epoch: epoch,
         crc: 0,
         attributes: Attributes::default(),
         last_offset_delta,
         base_timestamp: NO_TIMESTAMP,
-        max_timestamp: NO_TIMESTAMP,
+        max_timestamp,
         producer_id: -1,
         producer_epoch: -1,
         base_sequence: -1,
         record_count: 0,
     };
-    header.crc = header.checksum(&body);
-    Ok(Some(header))
+    header.crc = header.checksum(body);
+    header
 }
 
 #[cfg(test)]

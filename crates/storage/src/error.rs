@@ -4,6 +4,7 @@
 
 use std::{
     io,
+    ops::Range,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -152,6 +153,21 @@ pub enum ReadError {
         #[source]
         source: BatchError,
     },
+    /// A segment does not end where the next one begins.
+    #[error("offsets {offsets:?} are missing after {}", path.display())]
+    Missing {
+        /// The file before the hole.
+        path: PathBuf,
+        /// The hole.
+        offsets: Range<i64>,
+    },
+}
+
+impl ReadError {
+    /// Whether the disk has changed or lost records.
+    pub const fn is_damage(&self) -> bool {
+        matches!(self, Self::Corrupt { .. } | Self::Missing { .. })
+    }
 }
 
 /// Why a change other than an append failed: roll, flush, truncate, retention, delete, close.
@@ -211,7 +227,15 @@ pub enum OpenError {
     Io(#[from] IoError),
     /// Data that had been synced is damaged. This is data loss, not a torn tail. `position` is the
     /// start of the unreadable batch.
-    #[error("{} is corrupt at position {position}, below the recovery point", path.display())]
+    #[error(
+        "{} is corrupt at position {position}, below the recovery point{}",
+        path.display(),
+        if matches!(source, BatchError::Incomplete { available: 0, .. }) {
+            ", or the next segment file is missing"
+        } else {
+            ""
+        }
+    )]
     Corrupt {
         /// The segment's file.
         path: PathBuf,
@@ -230,6 +254,9 @@ impl From<ReadError> for OpenError {
     fn from(error: ReadError) -> Self {
         match error {
             ReadError::Io(error) => Self::Io(error),
+            ReadError::Missing { path, .. } => Self::Io(IoError::on("read the file after", &path)(
+                io::ErrorKind::NotFound.into(),
+            )),
             ReadError::Corrupt {
                 path,
                 position,

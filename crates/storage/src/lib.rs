@@ -53,6 +53,7 @@ mod aborted;
 mod context;
 mod copy;
 mod group;
+mod holes;
 mod open_options;
 mod pending_deletion;
 mod preallocation;

@@ -13,6 +13,7 @@ use odradek_protocol::LeaderEpoch;
 use crate::{
     disk::DiskFile,
     error::ReadError,
+    holes::check_no_hole,
     index::transaction::AbortedTransaction,
     leader_epoch::EpochEnd,
     positions::{BatchStart, Found, Wanted},
@@ -261,9 +262,12 @@ impl LogView {
             let upper = log_end_offset.min(request.upper_offset);
             let covers_segment = segments.end_offset(index, log_end_offset) <= upper;
             let Some(start) = find_start(segment, &wanted, request.offset, is_follower)? else {
+                check_no_hole(segment)?;
                 continue;
             };
-            let is_passed = !is_follower && !has_records_from(segment, start)?;
+            let is_passed = !is_follower
+                && !has_records_from(segment, start)?
+                && check_no_hole(segment).is_ok();
             let upper = (!covers_segment).then_some(upper);
             let found = find_end(segment, start, request, upper, cuts)?;
             if !matches!(found, Located::Slice(_)) {

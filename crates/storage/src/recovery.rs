@@ -20,6 +20,7 @@
 mod epochs;
 mod files;
 mod offsets;
+mod start;
 mod swaps;
 mod writes;
 
@@ -80,8 +81,9 @@ pub(crate) fn open(
 ) -> Result<(Arc<LogState>, SegmentWriter, Recovery), OpenError> {
     let disk = context.disk().as_ref();
     finish_swaps(&context.files, &options.dir)?;
+    let mut epochs = LeaderEpochCache::load(disk, &options.dir)?;
+    start::finish_retention(context, options, &mut epochs)?;
     let found = find_segments(disk, &options.dir)?;
-    let epochs = LeaderEpochCache::load(disk, &options.dir)?;
     let mut opening = Opening {
         context,
         options,
@@ -98,14 +100,7 @@ pub(crate) fn open(
         .first()
         .base_offset()
         .max(options.log_start_offset);
-    // After a crash the checkpoint may be old. But retention also shortens the leader epochs.
-    let epochs = opening.epochs.entries();
-    let had_more = options.previous_stop == PreviousStop::Clean
-        || epochs
-            .first()
-            .is_some_and(|it| it.start_offset < log_start_offset);
-    opening.recovery.missing_from =
-        Some(options.log_start_offset).filter(|it| had_more && *it < log_start_offset);
+    opening.recovery.missing_from = start::missing_from(options, &opening.epochs, log_start_offset);
     let tail = if tail.end_offset < log_start_offset {
         // Every record that is left was deleted before the crash.
         opening.remove_segments(&tail.segments)?;
@@ -498,6 +493,11 @@ impl Opening<'_> {
             position: active.size(),
         });
         let first_known = self.first_known(segments.first().base_offset())?;
+        // The next start must find a missing start again.
+        let first_known = match self.options.history_start {
+            None => first_known.min(self.recovery.missing_from.unwrap_or(first_known)),
+            Some(_) => first_known,
+        };
         self.trim_epochs(first_known..end_offset)?;
         let replayed = replay_producers(self.context, dir, &segments, end_offset)?;
         self.recovery.bytes_replayed = replayed.bytes;

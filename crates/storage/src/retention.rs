@@ -122,7 +122,7 @@ impl Log {
         Ok(Some(pending))
     }
 
-    fn sync_names(&self) -> Result<(), LogError> {
+    pub(crate) fn sync_names(&self) -> Result<(), LogError> {
         let (state, dir) = (&self.state, self.state.dir());
         let synced = state.disk().sync_dir(dir).map_err(IoError::on("sync", dir));
         synced.map_err(|error| state.poison(error))
@@ -207,7 +207,11 @@ fn count_expired(
             let Some((age_max_ms, now_ms)) = limits.ms.zip(now_ms) else {
                 return Ok(false);
             };
-            let age_ms = now_ms.saturating_sub(segment.newest_ms(state.disk())?);
+            let mut newest_ms = segment.newest_ms(state.disk())?;
+            if limits.ignores_future && now_ms < newest_ms {
+                newest_ms = segment.modified_ms(state.disk())?;
+            }
+            let age_ms = now_ms.saturating_sub(newest_ms);
             Ok::<_, IoError>(u64::try_from(age_ms).is_ok_and(|age_ms| age_max_ms < age_ms))
         };
         if !(is_deleted || limits.bytes.is_some_and(is_excess) || is_old()?) {

@@ -58,7 +58,68 @@ impl CorruptRange {
     }
 }
 
+/// The kinds of damage, by their remedy.
+#[derive(Debug)]
+pub enum Finding {
+    /// A patch may fit.
+    Corrupt(CorruptRange),
+    /// The file with these offsets was missing at the start.
+    Hole(Range<i64>),
+    /// The file with this offset is lost or unreadable, or the damage is below the log start.
+    Unreadable(i64),
+}
+
+impl Finding {
+    /// The first damaged offset.
+    pub const fn offset(&self) -> i64 {
+        match self {
+            Self::Corrupt(CorruptRange { offsets, .. }) | Self::Hole(offsets) => offsets.start,
+            Self::Unreadable(offset) => *offset,
+        }
+    }
+}
+
+impl std::fmt::Display for Finding {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let first = self.offset();
+        match self {
+            Self::Corrupt(it) => write!(f, "offsets {first} to {} are corrupt", it.offsets.end - 1),
+            Self::Hole(it) => write!(f, "offsets {first} to {} are missing", it.end - 1),
+            Self::Unreadable(_) => {
+                write!(
+                    f,
+                    "the segment file with offset {first} is missing, short or unreadable"
+                )
+            }
+        }
+    }
+}
+
 impl LogView {
+    /// The first damage from about `offset` to the end of its segment.
+    pub fn diagnose(&self, offset: i64) -> Result<Option<Finding>, ReadError> {
+        let start = self.state.local_start();
+        let offsets = offset.max(start)..offset.max(start) + 1;
+        let Some(segment) = self.segments_with(&offsets).pop() else {
+            return Ok(None);
+        };
+        let first = segment.base_offset().max(start);
+        if self.lost_files().contains(&first) {
+            return Ok(Some(Finding::Unreadable(first)));
+        }
+        let Some(found) = self.find_damage(&offsets)? else {
+            return Ok(None);
+        };
+        let first = found.max(start);
+        if let Some(end) = self.end_of_hole(first) {
+            return Ok(Some(Finding::Hole(first..end)));
+        }
+        let range = self.scrub(&(first..first + 1), u64::MAX)?.corrupt;
+        Ok(Some(
+            range.map_or(Finding::Unreadable(found), Finding::Corrupt),
+        ))
+    }
+
     /// The first offset of each segment whose file is missing or too short.
     pub fn lost_files(&self) -> Vec<i64> {
         let look = || -> Vec<_> {

@@ -8,6 +8,7 @@ use odradek_protocol::{
 
 use crate::{
     error::ReadError,
+    holes::check_no_hole,
     read::LogView,
     scan::{BatchAt, BatchWalk},
     segment::Segment,
@@ -104,7 +105,16 @@ impl LogView {
             let walk = segment.walk_to(from_offset)?;
             let found = first_record(segment, walk, timestamp, Offset(log_start_offset))?;
             // This segment's matching record may be below the log start offset.
-            if found.is_some() {
+            if let Some(first) = found {
+                if first.offset == segment.base_offset() && log_start_offset < first.offset {
+                    // A lost record before this segment may match too.
+                    let before = self.segments_with(&(first.offset - 1..first.offset));
+                    if let Some(Err(error @ ReadError::Missing { .. })) =
+                        before.first().map(|it| check_no_hole(it))
+                    {
+                        return Err(error);
+                    }
+                }
                 return Ok(found);
             }
         }

@@ -106,6 +106,14 @@ impl Log {
         for segment in old.iter().rev() {
             remove_files(state.disk(), segment)?;
         }
+        // Old epochs below the new segment would look like lost files after a crash.
+        if old.first().base_offset() < offset {
+            self.sync_names()?;
+            match self.change_epochs(|epochs| epochs.truncate_from_end(0)) {
+                Err(error) if error.is_no_space() => {}
+                saved => saved?,
+            }
+        }
         let segment = self.create_segment(offset)?;
         self.writer = SegmentWriter::new(Arc::clone(&segment), now_ms, None)?;
         state.replace_segments(Segments::new(vec![segment]));

@@ -88,6 +88,17 @@ impl<'a> CheckedWalk<'a> {
         self.end_offset
     }
 
+    /// Fails if a [hole](crate::holes) follows the last batch. The walk must be at its end.
+    pub(crate) fn check_end(&self) -> Result<(), ReadError> {
+        if self.end_offset <= self.next_offset {
+            return Ok(());
+        }
+        Err(ReadError::Missing {
+            path: self.segment.log().path(),
+            offsets: self.next_offset..self.end_offset,
+        })
+    }
+
     /// The position of the next batch.
     pub(crate) fn position(&self) -> u32 {
         self.walk.position()
@@ -186,7 +197,14 @@ impl<'a> CheckedWalk<'a> {
             header.base_offset = self.segment.base_offset() + i64::from(known);
         } else if !follows && batch.end_position() == self.end_position {
             let count = header.next_offset() - header.base_offset;
-            header.base_offset = self.next_offset.max(self.end_offset - count);
+            let right = self.next_offset.max(self.end_offset - count);
+            // Moving the last batch before a hole would hide the hole.
+            let precedes_hole = self.segment.is_sealed()
+                && (self.next_offset..right).contains(&header.base_offset)
+                && 1 < (header.base_offset ^ right).count_ones();
+            if !precedes_hole {
+                header.base_offset = right;
+            }
         } else if !follows
             && (header.base_offset < self.next_offset || self.overlaps_next(&header)?)
         {

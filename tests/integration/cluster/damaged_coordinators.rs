@@ -88,6 +88,7 @@ async fn if_every_replica_is_damaged_the_coordinator_serves_the_other_records() 
     for node in NODES {
         flip(&cluster, node);
         cluster.broker_mut(node).allow_error("records are damaged");
+        cluster.broker_mut(node).allow_error("no reachable replica");
     }
     let leader = cluster.leader(OFFSETS).await;
     assert!(cluster.broker_mut(leader).stop().success());

@@ -93,6 +93,7 @@ fn reader(ctx: &RequestContext, request: &FetchRequest) -> Result<Reader, ErrorC
     let claimed = request.replica_id.max(request.replica_state.replica_id);
     let Some(broker) = BrokerId::from_wire(claimed) else {
         return Ok(match request.isolation_level {
+            _ if ctx.is_scrub(request) => Reader::Scrub,
             1 => Reader::ReadCommitted,
             _ => Reader::ReadUncommitted,
         });
@@ -399,7 +400,7 @@ fn partition_data(index: i32, reading: &Reading, reader: Reader) -> PartitionDat
             .as_ref()
             .map_or(Records::Empty, |slice| Records::Gap(slice.len)),
         compacted: match reader {
-            Reader::Follower(_) => compacted(reading),
+            Reader::Follower(_) | Reader::Scrub => compacted(reading),
             Reader::ReadCommitted | Reader::ReadUncommitted => Compacted::default(),
         },
         ..Default::default()

@@ -20,7 +20,7 @@ use odradek_protocol::{
         ListOffsetsTopicResponse, MAX_TIMESTAMP,
     },
 };
-use odradek_replication::Purpose;
+use odradek_replication::{Purpose, Unserved};
 use odradek_storage::timestamps::{TimestampOffset, TimestampQuery};
 
 use crate::{
@@ -216,9 +216,19 @@ impl Lookup {
     }
 
     async fn finish(self, tier: &Tier, time_max: Duration) -> Found {
-        use TimestampQuery::{AtOrAfter, Latest, MaxTimestamp};
+        use TimestampQuery::{AtOrAfter, Earliest, Latest, MaxTimestamp};
         let (end, knows_end) = self.end;
+        let lacks_start =
+            self.partition.serves(Purpose::EarliestOffset) == Err(Unserved::MissingStart);
+        let is_start = |it: TimestampOffset| it.offset <= self.partition.local_start().0;
         let visible = match self.query {
+            // Another replica may have a better answer.
+            Query::Log(MaxTimestamp) if !knows_end => None,
+            Query::Log(Earliest | AtOrAfter(_))
+                if lacks_start && self.local?.is_none_or(is_start) =>
+            {
+                return Err(self.not_available);
+            }
             Query::Log(Latest) => self.local?.filter(|_| knows_end),
             // A record is visible only after it is committed.
             Query::Log(query @ (AtOrAfter(_) | MaxTimestamp)) => {

@@ -433,6 +433,8 @@ impl LeaderEndpoint for Dialler {
             allowed.await.unwrap();
             self.network.check(self.me, leader)?;
             let listening = Arc::clone(&self.network.listening.lock()[&leader]);
+            let mut nearest = Nearest::default();
+            nearest.reads_followers = kind == FetcherKind::Scrub;
             let parts = FetchParts {
                 end_poll: &tokio::sync::Notify::new(),
                 replicas: &listening.replicas,
@@ -440,7 +442,7 @@ impl LeaderEndpoint for Dialler {
                 disk: &listening.disk,
                 now_ms: 0,
                 response_bytes_max: i32::MAX,
-                nearest: &Nearest::default(),
+                nearest: &nearest,
                 is_rack_aware: false,
                 may_read: &|_| Ok(()),
             };
@@ -448,6 +450,11 @@ impl LeaderEndpoint for Dialler {
                 broker: BrokerId(request.replica_state.replica_id),
                 broker_epoch: u64::try_from(request.replica_state.replica_epoch).ok(),
             });
+            let reader = if nearest.reads_followers {
+                Reader::Scrub
+            } else {
+                reader
+            };
             let (mut response, slices) = answer(parts, true, Ok(reader), request).await;
             fill(&mut response, slices)?;
             self.network.check(self.me, leader)?;

@@ -128,7 +128,8 @@ pub(in crate::replica) fn put_away(
 }
 
 /// Whether other brokers have every committed record of the stray in the directory `name`. The
-/// topic id must match, another broker must lead, and all other replicas must be in sync.
+/// topic id must match, another broker must lead, and all other replicas must be in sync. A leader
+/// from which only this replica copies may be corrupt, so it is not enough.
 fn is_spare(log_dir: &LogDir, name: &str, index: i32, image: &MetadataImage, me: BrokerId) -> bool {
     let stored = PartitionMetadata::read(&**log_dir.disk(), &log_dir.path().join(name));
     let topic = stored
@@ -141,6 +142,7 @@ fn is_spare(log_dir: &LogDir, name: &str, index: i32, image: &MetadataImage, me:
     let mut others = partition.replicas.iter().filter(|id| **id != me);
     partition.leader.is_some_and(|leader| leader != me)
         && !partition.is_recovering
+        && (1 < partition.isr.len() || !partition.replicas.contains(&me))
         && others.all(|id| partition.isr.contains(id))
 }
 

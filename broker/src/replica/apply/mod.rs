@@ -81,6 +81,8 @@ struct State {
     /// Logs that were deleted because they were damaged, by topic id and partition. If the new log
     /// cannot be opened either, it is not deleted again.
     replaced: BTreeSet<(Uuid, i32)>,
+    /// The old folders of those logs, until the new copies are in sync.
+    kept: Vec<(Place, String)>,
     /// Whether the start left logs offline, so that the directory is not marked as recovered.
     is_recovering: bool,
 }
@@ -89,6 +91,8 @@ struct State {
 #[derive(Debug, Default)]
 struct LogWork {
     ended: Vec<(TopicPartition, Slot)>,
+    /// The ended logs whose folders must be kept.
+    damaged: Vec<Place>,
     arriving: Vec<Place>,
     reconfigured: Vec<Arc<TopicImage>>,
 }
@@ -207,6 +211,8 @@ impl Applier {
         if replicas.checkpoints.may_list_deleted() && work.ended.is_empty() && stored.is_empty() {
             replicas.forget_deleted().await;
         }
+        self.release_kept(&image).await;
+        self.keep(work.damaged).await;
         self.delete(work.ended).await;
         let recovery = self.open(work.arriving, stored).await;
         self.configure(&image, &work.reconfigured).await;
@@ -215,7 +221,7 @@ impl Applier {
         recovery
     }
 
-    /// Schedules the replacement of a damaged log that cannot be opened: the log is deleted, and
+    /// Schedules the replacement of a damaged log that cannot be opened: the log is set aside, and
     /// copied again. Another replica must lead. No committed record is lost: this replica is
     /// neither in sync nor eligible, and the leader has seen no fetch from the damaged log.
     fn replace_damaged(&self, state: &mut State, place: &Place) {
@@ -243,6 +249,7 @@ impl Applier {
             state
                 .logs
                 .end(&topic.name, index, slot, &AppendError::NotLeader);
+            state.logs.damaged.push(place.clone());
             state.logs.arriving.push(place.clone());
             self.work.notify_one();
         }
@@ -537,7 +544,10 @@ fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recovery) {
                 partition
                     .update(|it| it.doubt_from(to_open.stored.recovery_point, partition.view()));
             }
-            if let Some(offset) = recovery.missing_from {
+            // An eviction leaves no other trace until the next checkpoint of the log starts.
+            let tiered_end = partition.pointer().map_or(0, |it| it.tiered_end);
+            let is_evicted = partition.local_start().0 <= tiered_end;
+            if let Some(offset) = recovery.missing_from.filter(|_| !is_evicted) {
                 if to_open.assignment.others.is_empty() {
                     tracing::warn!(
                         partition = %to_open.identity,

@@ -2,10 +2,17 @@
 
 use std::sync::Arc;
 
+use odradek_metadata::MetadataImage;
 use odradek_protocol::TopicPartition;
 use odradek_replication::Failure;
+use odradek_storage::retention::PendingDeletion;
 
-use super::{Applier, changes::Place, local_log::OpenLogError};
+use super::{
+    Applier,
+    changes::Place,
+    local_log::{OpenLogError, rename_to_stray, sync_renames},
+    strays,
+};
 use crate::{
     diagnostics::error_chain::ErrorChain,
     replica::{
@@ -41,6 +48,58 @@ impl Applier {
         if let Some(Err(error)) = marked.await {
             let error = ErrorChain(&error);
             tracing::warn!(%error, "cannot mark the recovery as done: the next start repeats it");
+        }
+    }
+
+    /// Sets the folders of damaged logs aside. Each may have the last sound copy of a batch.
+    pub(super) async fn keep(&self, damaged: Vec<Place>) {
+        for place in damaged {
+            let partition = TopicPartition::new(&*place.topic.name, place.index);
+            let renamed = self.replicas.blocking(move |replicas| {
+                // The folder may be missing. The deletion that follows reports other failures.
+                let folder = rename_to_stray(&replicas.logs, &partition).ok()?;
+                tracing::warn!(
+                    %partition,
+                    folder,
+                    "the damaged log stays until its copy is in sync"
+                );
+                if let Err(error) = sync_renames(&replicas.logs) {
+                    tracing::warn!(
+                        %partition,
+                        error = %ErrorChain(&error),
+                        "cannot set a log aside"
+                    );
+                }
+                Some(folder)
+            });
+            if let Some(folder) = renamed.await.flatten() {
+                self.state.lock().kept.push((place, folder));
+            }
+        }
+    }
+
+    /// Deletes the [kept](Self::keep) folders of replicas that are in sync again.
+    pub(super) async fn release_kept(&self, image: &MetadataImage) {
+        let is_in_sync = |(place, _): &mut (Place, String)| {
+            let partition = image
+                .topic_by_id(place.topic.id)
+                .and_then(|it| it.partition(place.index));
+            partition.is_some_and(|it| {
+                1 < it.isr.len() && it.isr.contains(&self.replicas.config.node_id)
+            })
+        };
+        let released: Vec<_> = self.state.lock().kept.extract_if(.., is_in_sync).collect();
+        for (place, folder) in released {
+            let partition = TopicPartition::new(&*place.topic.name, place.index);
+            let deleted = self
+                .replicas
+                .blocking(move |it| strays::delete(&it.logs, &folder, &partition));
+            let paths = deleted.await.flatten().into_iter().collect();
+            self.replicas.deletions.add(PendingDeletion {
+                due_ms: self.replicas.now_ms(),
+                paths,
+                bytes: 0,
+            });
         }
     }
 

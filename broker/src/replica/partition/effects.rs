@@ -36,10 +36,12 @@ impl Partition {
             Effect::Resign => services.resign(partition),
             Effect::Dispute(offset) => self.dispute(offset),
             Effect::Examine(offset) => self.examine(offset),
+            Effect::Repair(offset) => self.repair_later(offset),
             Effect::WarnOfDamage(offset) if self.is_alone_in_sync() => tracing::error!(
                 %partition,
                 offset,
-                "records are damaged, and no other replica in sync has them"
+                "records are damaged, and no other replica in sync has them: start the other \
+                 replicas' brokers, or give the records up with DeleteRecords"
             ),
             Effect::WarnOfDamage(offset) => tracing::warn!(
                 %partition,

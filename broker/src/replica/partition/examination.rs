@@ -2,16 +2,17 @@
 //!
 //! | Who has the records | Remedy |
 //! |---|---|
-//! | another in-sync replica | this replica resigns and copies them |
+//! | another in-sync replica | this replica resigns, and the scrub repairs it |
 //! | only this replica is in sync, and the checksum is right | the header is restored in place |
 //! | perhaps a replica that is not in sync | this replica resigns when that one is in sync |
-//! | no replica | nothing, except that a coordinator gives the records up |
+//! | no replica | holes, and the records of a coordinator, are given up |
 //!
 //! An examination reads whole segments, so it runs on a thread that may block.
 
-use std::{ops::Range, sync::Arc};
+use std::{collections::BTreeSet, ops::Range, sync::Arc};
 
 use odradek_protocol::records::RecordBatch;
+use odradek_replication::state::permits::WriteOffPermit;
 use odradek_storage::{error::LogError, scrub::CorruptRange};
 use rustix::io::Errno;
 use tokio::time::Instant;
@@ -30,7 +31,67 @@ pub(crate) enum Fate {
     Lost,
 }
 
+/// The most places in one log that wait for a repair. The next scrub finds the others again.
+const UNREPAIRED_MAX: usize = 16;
+
+/// The work of the task that repairs a log.
+#[derive(Debug, Default, Clone, PartialEq, Eq)]
+pub(crate) struct Unrepaired {
+    /// Where damage was seen.
+    pub(crate) offsets: BTreeSet<i64>,
+    pub(crate) has_task: bool,
+    /// A resignation has not helped, so readers cause no further one.
+    pub(crate) stays_in_sync: bool,
+}
+
 impl Partition {
+    /// Asks for a repair of the damage at `offset`, if there is any.
+    pub(crate) fn repair_later(self: &Arc<Self>, offset: i64) {
+        let mut unrepaired = self.unrepaired.lock();
+        if unrepaired.offsets.len() < UNREPAIRED_MAX {
+            unrepaired.offsets.insert(offset);
+        }
+        if !std::mem::replace(&mut unrepaired.has_task, true) {
+            self.add_to(&self.services.to_repair);
+        }
+    }
+
+    /// Checks records that another replica needs for its repair, on a disk thread.
+    pub(crate) fn scrub_reads(self: &Arc<Self>, offsets: Range<i64>) {
+        let partition = Arc::clone(self);
+        self.services.pool.spawn(move || {
+            if partition.view.verify(&offsets).is_err() {
+                partition.repair_later(offsets.start);
+            }
+        });
+    }
+
+    /// Whether damage is known below `offset`.
+    pub(crate) fn is_damaged_below(&self, offset: i64) -> bool {
+        self.sound_end() < offset
+            || self
+                .unrepaired
+                .lock()
+                .offsets
+                .range(..offset)
+                .next()
+                .is_some()
+    }
+
+    /// Lets readers pass a hole. Returns whether it was still there. Blocks.
+    pub(crate) fn write_off_hole(&self, permit: &WriteOffPermit) -> Result<bool, LogError> {
+        let now_ms = self.services.clock.now_ms();
+        self.lock_log()
+            .map_or(Ok(false), |mut log| log.write_off_hole(permit, now_ms))
+    }
+
+    /// Keeps new records out of a deleted file. Blocks.
+    pub(crate) fn leave_lost_file(&self) -> Result<(), LogError> {
+        let now_ms = self.services.clock.now_ms();
+        self.lock_log()
+            .map_or(Ok(()), |mut log| log.leave_lost_file(now_ms))
+    }
+
     /// Checks the batch with `offset` on a disk thread, because a reader had a problem with it.
     pub(crate) fn examine(self: &Arc<Self>, offset: i64) {
         let partition = Arc::clone(self);
@@ -84,11 +145,7 @@ impl Partition {
             self.look_for_damage(offsets);
             return Fate::Elsewhere;
         }
-        tracing::error!(
-            partition = %self.identity,
-            ?offsets,
-            "records are damaged, and no replica has them: the coordinator goes on without them"
-        );
+        self.report_write_off(offsets);
         // Followers cannot copy beyond a damaged batch, so nothing would be committed any more. A
         // log without followers stays as it is, and a person can still repair it.
         if self.replica_counts().is_some_and(|it| 1 < it.replicas) {
@@ -97,11 +154,30 @@ impl Partition {
         Fate::Lost
     }
 
+    /// Restores the headers of corrupt batches that no replica has, or gives them up. Blocks.
+    pub(crate) fn write_off_batches(&self, permit: &WriteOffPermit) -> Result<(), LogError> {
+        if let Some(mut log) = self.lock_log()
+            && log.restore_headers(permit.offsets())? == 0
+            && 0 < log.write_off(permit)?
+        {
+            self.report_write_off(permit.offsets());
+        }
+        Ok(())
+    }
+
+    fn report_write_off(&self, offsets: &Range<i64>) {
+        tracing::error!(
+            partition = %self.identity,
+            ?offsets,
+            "records are damaged, and no replica has them: the coordinator goes on without them"
+        );
+    }
+
     /// Whether the log has known damage.
     pub(crate) fn is_corrupt(&self) -> bool {
         self.state(|it| it.health().damaged_from().is_some())
             || self.missing_start().is_some()
-            || !self.unrepaired.lock().is_empty()
+            || !self.unrepaired.lock().offsets.is_empty()
     }
 
     /// Overwrites corrupt batches with those of another replica. Returns whether they fit. Blocks.
@@ -129,7 +205,11 @@ impl Partition {
         if found.is_some() && self.restore_headers(offsets) {
             found = self.find_damage(offsets);
         }
-        if let Some(offset) = found {
+        let Some(offset) = found else { return };
+        let stays_in_sync = self.unrepaired.lock().stays_in_sync;
+        if let Some(partition) = self.this.upgrade().filter(|_| stays_in_sync) {
+            partition.repair_later(offset);
+        } else {
             self.update(|it| it.found_damage(offset, &self.view));
         }
     }

@@ -84,6 +84,14 @@ impl GuardedLog {
         self.0.write_off(permit.offsets())
     }
 
+    pub(super) fn write_off_hole(
+        &mut self,
+        permit: &WriteOffPermit,
+        now_ms: i64,
+    ) -> Result<bool, LogError> {
+        self.0.write_off_hole(permit.offsets(), now_ms)
+    }
+
     pub(super) fn delete(
         self,
         _: &DeletionPermit,
@@ -127,6 +135,10 @@ impl GuardedLog {
         copies: &[RecordBatch],
     ) -> Result<bool, LogError> {
         self.0.patch(range, copies)
+    }
+
+    pub(super) fn leave_lost_file(&mut self, now_ms: i64) -> Result<(), LogError> {
+        self.0.leave_lost_file(now_ms)
     }
 
     pub(super) fn flush(&mut self, now_ms: i64) -> Result<i64, LogError> {

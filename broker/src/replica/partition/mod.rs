@@ -48,7 +48,6 @@ pub(super) mod worklist;
 pub(super) mod writer;
 
 use std::{
-    collections::BTreeSet,
     ops::Range,
     sync::{
         Arc, Weak,
@@ -130,6 +129,8 @@ pub(crate) struct PartitionServices {
     pub(crate) resigning: Arc<Worklist<PartitionIdentity>>,
     /// Partitions whose replica here refuses to follow its leader.
     pub(crate) disputes: Arc<Worklist<PartitionIdentity>>,
+    /// Partitions that need a task to repair their log.
+    pub(crate) to_repair: Arc<Worklist<Partition>>,
     /// Limits the log lines about appends that could not open or create a file.
     pub(crate) file_errors: Arc<LogLimiter>,
     /// Tiered records in memory.
@@ -172,8 +173,7 @@ pub(crate) struct Partition {
     /// The replication throttles that apply to this partition.
     limited: Mutex<Limited>,
     rereads: Mutex<Rereads>,
-    /// The offsets of damage for which the scrub has found no remedy yet.
-    pub(super) unrepaired: Mutex<BTreeSet<i64>>,
+    pub(super) unrepaired: Mutex<examination::Unrepaired>,
     /// The drain holds this lock during its I/O. Other work on the log, such as retention, takes
     /// the lock between two writes. `None` once the log is closed or deleted.
     log: Mutex<Option<GuardedLog>>,

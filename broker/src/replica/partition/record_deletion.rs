@@ -9,6 +9,7 @@
 //!
 //! **Invariant:** a log start never passes the high watermark.
 
+use odradek_replication::{Purpose, ReplicaState};
 use odradek_storage::error::LogError;
 
 use super::Partition;
@@ -35,7 +36,7 @@ pub(crate) enum DeleteRecordsError {
     /// The partition was deleted or closed meanwhile.
     #[error("the partition is closed")]
     Closed,
-    /// The broker lost the leadership while the request waited for the disk.
+    /// The broker has lost the leadership, or does not know yet what is committed.
     #[error("this broker no longer leads the partition")]
     NotLeader,
     /// The log cannot be changed, or the change cannot be made durable.
@@ -50,6 +51,14 @@ impl Partition {
         if config.cleanup_compact && !config.cleanup_delete {
             return Err(DeleteRecordsError::OnlyCompacted);
         }
+        let purpose = match below {
+            DeleteBelow::Offset(offset) if offset <= self.high_watermark() => {
+                Purpose::DeleteRecords
+            }
+            _ => Purpose::LatestOffset,
+        };
+        self.serves(purpose)
+            .map_err(|_| DeleteRecordsError::NotLeader)?;
         let high_watermark = self.high_watermark();
         let offset = match below {
             DeleteBelow::HighWatermark => high_watermark,
@@ -80,6 +89,9 @@ impl Partition {
             }
             DeleteRecordsError::Storage
         })?;
+        if self.missing_start().is_some_and(|it| it.end <= offset) {
+            self.update(ReplicaState::give_up_start);
+        }
         if moved {
             self.assert_offsets_in_order();
             self.watchers.notify();

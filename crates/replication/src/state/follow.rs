@@ -97,6 +97,12 @@ pub enum Unusable {
     /// See [`health`](crate::health).
     #[error("the damaged replica may still be elected")]
     Suspect,
+    /// See [`ReplicaState::found_intact`].
+    #[error("this replica is corrupt, and the leader's records are not known to be intact")]
+    Unverified,
+    /// See [`ReplicaState::keep_records`].
+    #[error("the log was repaired during the fetch")]
+    Stale,
 }
 
 impl ReplicaState {
@@ -144,6 +150,10 @@ impl ReplicaState {
     ) -> Result<Demand, Unusable> {
         let demand = match self.role {
             _ if self.leader_epoch != epoch => return Err(Unusable::EpochOver),
+            Role::Follower { .. } if self.is_fetch_stale => {
+                self.is_fetch_stale = false;
+                Err(Unusable::Stale)
+            }
             Role::Follower { .. } => self.demand(data, log),
             Role::Disputing => Err(Unusable::Disputed),
             Role::Restoring(_) | Role::Leader(_) | Role::Closed => return Err(Unusable::EpochOver),
@@ -153,7 +163,17 @@ impl ReplicaState {
             self.cannot_append();
             return Err(Unusable::Suspect);
         }
-        demand
+        let demand = demand?;
+        // Diverged records go in any case.
+        if let Some(first) = self.health.corrupt_from()
+            && data.diverging_epoch.end_offset < 0
+        {
+            let intact_end = self.leader.and_then(|it| self.intact_end(it, first));
+            if intact_end < Some(data.high_watermark.min(log.end())) {
+                return Err(Unusable::Unverified);
+            }
+        }
+        Ok(demand)
     }
 
     /// The log ends at `log_end`, after a response in `epoch`. The permit is for the log start of
@@ -203,8 +223,10 @@ impl ReplicaState {
             code @ ErrorCode::OffsetOutOfRange
                 if Some(self.leader_epoch) < log.epoch_below(end) =>
             {
-                if let Some(possible) = log.end_of_epoch(self.leader_epoch) {
-                    self.found_damage(possible.end_offset, log);
+                if let Some(possible) = log.end_of_epoch(self.leader_epoch)
+                    && self.suspect_from(possible.end_offset, log)
+                {
+                    self.effects.push(Effect::WarnOfDamage(possible.end_offset));
                 }
                 return Err(Unusable::Error(code));
             }

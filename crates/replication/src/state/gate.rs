@@ -27,6 +27,10 @@ pub enum Purpose {
     EpochEnd(i64),
     /// Somebody takes the high watermark for the end of all committed records.
     LatestOffset,
+    /// Somebody takes the log start for the first record that nobody has deleted.
+    EarliestOffset,
+    /// A client moves the log start. A log that is replaced later would bring the records back.
+    DeleteRecords,
     /// A coordinator builds its state from the whole log.
     Coordinator,
     /// A share group compares its progress with the log.
@@ -46,6 +50,8 @@ pub enum Unserved {
     Unconfirmed,
     /// Records of earlier leaders are not known to be committed.
     CatchingUp,
+    /// See [`ReplicaState::missing_start`].
+    MissingStart,
 }
 
 impl ReplicaState {
@@ -73,6 +79,13 @@ impl ReplicaState {
             Unserved::CatchingUp,
         );
         match purpose {
+            Purpose::EarliestOffset | Purpose::Coordinator | Purpose::ShareGroup
+                if !self.missing_start.is_empty() =>
+            {
+                Err(Unserved::MissingStart)
+            }
+            Purpose::EarliestOffset => Ok(self.leader_epoch),
+            Purpose::DeleteRecords => confirmed,
             Purpose::Replication | Purpose::Upload => begun,
             // A consumer that is ahead may have read another replica. It keeps its position.
             Purpose::Fetch(offset) | Purpose::NearestFetch(offset) => {

@@ -52,6 +52,10 @@ pub struct ReplicaState {
     complete: SmallVec<[(BrokerId, u64); 2]>,
     role: Role,
     health: LogHealth,
+    /// See [`Self::found_intact`].
+    intact: Option<(BrokerId, Range<i64>)>,
+    /// A fetch in flight may have asked for a lower offset than the sound end.
+    is_fetch_stale: bool,
     /// See [`Self::missing_start`].
     missing_start: Range<i64>,
     failure: Option<Failure>,
@@ -108,6 +112,8 @@ pub enum Effect {
     Dispute(i64),
     /// Look for damage at this offset.
     Examine(i64),
+    /// Patch the records at this offset, or find an [intact](ReplicaState::found_intact) copy.
+    Repair(i64),
     /// Tell the operator that the records from this offset on are damaged.
     WarnOfDamage(i64),
     /// Tell the operator that a reassignment waits for this broker.
@@ -139,6 +145,8 @@ impl ReplicaState {
             complete: SmallVec::new(),
             role: Role::Closed,
             health: LogHealth::Sound,
+            intact: None,
+            is_fetch_stale: false,
             missing_start: 0..0,
             failure: None,
             high_watermark: high_watermark.clamp(log.local_start(), log.end()),
@@ -238,6 +246,9 @@ impl ReplicaState {
             .as_ref()
             .map_or(0, |it| it.start.max(it.tiered_end));
         self.missing_start = offset.max(needed_from)..log.local_start();
+        if !self.missing_start.is_empty() {
+            self.effects.push(Effect::Repair(self.missing_start.end));
+        }
     }
 
     /// The records before the log start that nobody has decided to delete. Until they are back or
@@ -252,18 +263,42 @@ impl ReplicaState {
         self.effects.push(Effect::WakeReaders);
     }
 
-    /// The records from `offset` on count as damaged. Returns whether that is new.
+    /// The records from `offset` on may differ from the leader's. Returns whether that is new.
     pub fn suspect_from(&mut self, offset: i64, log: &impl LogFacts) -> bool {
         self.health
-            .corrupt(offset.max(log.local_start()), self.leader_epoch)
+            .diverged(offset.max(log.local_start()), self.leader_epoch)
     }
 
     /// The disk has changed or lost the records at `offset`.
     pub fn found_damage(&mut self, offset: i64, log: &impl LogFacts) {
-        if self.suspect_from(offset, log) {
-            self.effects.push(Effect::WarnOfDamage(offset));
+        let first = offset.max(log.local_start());
+        if self.health.corrupt(first, self.leader_epoch) {
+            self.effects
+                .extend([Effect::WarnOfDamage(offset), Effect::Repair(first)]);
         }
         self.cannot_append();
+    }
+
+    /// This broker has read `offsets` from the replica on `broker`, and they are intact. That lets
+    /// a corrupt log drop them while `broker` leads.
+    pub fn found_intact(&mut self, broker: BrokerId, offsets: Range<i64>) {
+        self.intact = self.health.corrupt_from().map(|_| (broker, offsets));
+    }
+
+    /// Up to where the records from `first` on were [found intact](Self::found_intact) on `broker`.
+    pub fn intact_end(&self, broker: BrokerId, first: i64) -> Option<i64> {
+        let (source, offsets) = self.intact.as_ref()?;
+        (*source == broker && offsets.start <= first).then_some(offsets.end)
+    }
+
+    /// The log keeps its records from the corruption at `offset` on, and may be in sync again: it
+    /// is patched, or no other replica has a better log.
+    pub fn keep_records(&mut self, offset: i64) {
+        if self.health.corrupt_from() == Some(offset) {
+            self.health.forget_corruption();
+            (self.intact, self.is_fetch_stale) = (None, true);
+            self.effects.push(Effect::WakeReaders);
+        }
     }
 
     /// The replica was deleted, moved away or taken offline.
@@ -352,7 +387,7 @@ impl ReplicaState {
             Role::Leader(leader())
         };
         (self.leader, self.leader_epoch) = (assignment.leader, assignment.leader_epoch);
-        self.source_high_watermark = 0;
+        (self.source_high_watermark, self.is_fetch_stale) = (0, false);
     }
 
     /// Draws the conclusions from a new role or a new in-sync set.

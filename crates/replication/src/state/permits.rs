@@ -20,7 +20,7 @@ use odradek_protocol::LeaderEpoch;
 use odradek_storage::config::{LogConfig, Retention};
 
 use super::{Effect, ReplicaState, Role};
-use crate::{log::LogFacts, trust::Trust};
+use crate::{Purpose, log::LogFacts, trust::Trust};
 
 /// The records that a truncation removes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -114,7 +114,7 @@ pub struct Eviction {
     pub is_disk_full: bool,
 }
 
-/// Allows a leader to give up damaged records that no other replica has.
+/// Allows a replica to give up damaged records that no other replica has.
 #[derive(Debug)]
 pub struct WriteOffPermit(Range<i64>);
 
@@ -147,9 +147,11 @@ impl ReplicaState {
         LogStartPermit(offset.min(self.high_watermark))
     }
 
-    /// For DeleteRecords; `None` unless this replica leads.
+    /// For DeleteRecords; `None` unless this replica leads with a confirmed log.
     pub fn permit_delete_records(&self, below: i64) -> Option<LogStartPermit> {
-        self.leading().map(|_| self.permit_log_start(below))
+        self.serves(Purpose::DeleteRecords)
+            .ok()
+            .map(|_| self.permit_log_start(below))
     }
 
     /// The segments that this replica may delete now.
@@ -161,8 +163,8 @@ impl ReplicaState {
                 let evicts = pointer.is_tiered && tiering.is_enabled && !tiering.is_copy_disabled;
                 let limits = match (evicts, eviction.is_disk_full) {
                     (true, true) => Retention {
-                        ms: None,
                         bytes: Some(0),
+                        ..Retention::default()
                     },
                     (true, false) => tiering.local_retention,
                     (false, _) => Retention::default(),
@@ -170,7 +172,7 @@ impl ReplicaState {
                 let uploaded = pointer.tiered_end.min(eviction.seen_end);
                 (limits, uploaded.min(committed))
             }
-            None if leads => (config.retention(), committed),
+            None if leads && !self.in_bucket.is_retention_held => (config.retention(), committed),
             None => (Retention::default(), 0),
         };
         // The last leader may have committed a start that it did not pass on.
@@ -189,6 +191,19 @@ impl ReplicaState {
         self.leading()?
             .no_follower_has(offsets.start)
             .then_some(WriteOffPermit(offsets))
+    }
+
+    /// The first part of `hole` that nobody has. `next_held` has an entry for each other replica:
+    /// the first offset from the start of the hole on that it may have.
+    pub fn permit_hole_write_off(
+        &self,
+        hole: Range<i64>,
+        next_held: &[i64],
+    ) -> Option<WriteOffPermit> {
+        let pointer = self.in_bucket.pointer.as_ref();
+        let is_tiered = pointer.is_some_and(|it| it.is_tiered && hole.start < it.tiered_end);
+        let end = next_held.iter().copied().fold(hole.end, i64::min);
+        (hole.start < end && !is_tiered).then_some(WriteOffPermit(hole.start..end))
     }
 
     /// `None` unless the replica is [closed](Self::close).
@@ -272,6 +287,7 @@ impl ReplicaState {
                 self.high_watermark = log_end;
             }
         }
+        self.intact = None;
         let (done, known) = ((permit.epoch, log_end), &mut self.truncations);
         let is_repeat = known.last.replace(done) == Some(done);
         known.repeats = if is_repeat {

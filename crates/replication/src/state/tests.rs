@@ -290,3 +290,67 @@ fn a_tiered_follower_evicts_only_what_it_has_seen_in_the_bucket() {
         assert_eq!((permit.log_start().offset(), permit.expired().1), (10, end));
     }
 }
+
+/// A follower that is corrupt from offset 50 on, and out of the ISR since then.
+fn corrupt_follower() -> ReplicaState {
+    let mut state = replica(&Assignment {
+        leader_epoch: LeaderEpoch(4),
+        ..led_by(2)
+    });
+    state.found_damage(50, &Log);
+    state.assign(&led_by(2), &Log, Instant::now());
+    state
+}
+
+#[test]
+fn a_corrupt_log_drops_only_what_is_intact_on_its_leader() {
+    for (broker, offsets, may_drop) in [
+        (3, 50..120, false),
+        (2, 51..120, false),
+        (2, 50..119, false),
+        (2, 50..120, true),
+    ] {
+        let mut state = corrupt_follower();
+        state.found_intact(BrokerId(broker), offsets);
+        let refusal = state
+            .leader_answered(EPOCH, &diverging(-1, 130), &Log)
+            .err();
+        assert_eq!(refusal, (!may_drop).then_some(Unusable::Unverified));
+    }
+}
+
+#[test]
+fn a_response_for_the_damaged_offset_confirms_no_later_record() {
+    let mut state = corrupt_follower();
+    state.keep_records(50);
+    let mut answer = || state.leader_answered(EPOCH, &diverging(-1, 130), &Log);
+    assert!(matches!(answer(), Err(Unusable::Stale)));
+    assert!(matches!(answer(), Ok(Demand::Append(_))));
+}
+
+#[test]
+fn a_hole_is_written_off_only_as_far_as_all_replicas_lack_it() {
+    let state = replica(&led_by(1));
+    let end = |held: &[i64]| {
+        state
+            .permit_hole_write_off(10..20, held)
+            .map(|it| it.offsets().end)
+    };
+    assert_eq!(
+        [end(&[]), end(&[99, 15]), end(&[99, 10])],
+        [Some(20), Some(15), None]
+    );
+}
+
+#[test]
+fn an_unconfirmed_leader_deletes_no_records() {
+    let mut leader = replica(&led_by(1));
+    leader.epoch_began(EPOCH, 120);
+    assert!(leader.permit_delete_records(50).is_none());
+    let alone = Assignment {
+        others: SmallVec::new(),
+        min_in_sync: 1,
+        ..led_by(1)
+    };
+    assert!(replica(&alone).permit_delete_records(50).is_some());
+}

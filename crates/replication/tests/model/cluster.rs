@@ -51,6 +51,10 @@ pub(crate) enum Event {
     Reconnect(usize),
     /// A replica takes its first record for damaged.
     Corrupt(usize),
+    /// A damaged follower reads the committed records of its leader.
+    Verify(usize),
+    /// The damaged record is repaired in place.
+    Patch(usize),
     Reassign(&'static [i32]),
     UncleanElection,
 }
@@ -106,6 +110,9 @@ impl Cluster {
             }
             Event::Flush(at) | Event::Crash(at) => replica(at).is_some(),
             Event::Corrupt(at) => replica(at).is_some() && 0 < self.brokers[at].log.end(),
+            Event::Verify(at) | Event::Patch(at) => {
+                replica(at).is_some_and(|it| it.health().corrupt_from().is_some())
+            }
             Event::Start(at, _) => self.brokers[at].life == Life::Down,
             Event::Reconnect(at) => self.brokers[at].life == Life::Isolated,
             Event::Reassign(_) | Event::UncleanElection => true,
@@ -187,6 +194,16 @@ impl Cluster {
                 let broker = &mut self.brokers[at];
                 broker.replica.as_mut()?.found_damage(0, &broker.log);
             }
+            Event::Verify(at) => {
+                let leader = self.brokers[at].replica.as_ref()?.following()?.leader;
+                let source = self.brokers[leader.0 as usize].replica.as_ref()?;
+                let offsets = 0..source.high_watermark();
+                self.brokers[at]
+                    .replica
+                    .as_mut()?
+                    .found_intact(leader, offsets);
+            }
+            Event::Patch(at) => self.brokers[at].replica.as_mut()?.keep_records(0),
             Event::Reassign(to) => _ = self.ask(Request::Reassign(to), controller),
             Event::UncleanElection => _ = self.ask(Request::UncleanElection, controller),
         }

@@ -133,6 +133,16 @@ fn a_damaged_replica_drops_only_records_that_others_have() {
 }
 
 #[test]
+fn a_patch_at_any_moment_loses_nothing() {
+    let faults = [
+        anywhere(1, Corrupt),
+        anywhere(1, Event::Patch),
+        anywhere(1, Crash),
+    ];
+    after(&[&COMMIT], &faults).is_safe();
+}
+
+#[test]
 fn a_reassignment_among_crashes_loses_nothing() {
     after(&[&COMMIT], &[produces(1), moves(), anywhere(1, Crash)]).is_safe();
 }

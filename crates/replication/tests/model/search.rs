@@ -106,6 +106,7 @@ impl Scenario {
                 Event::Fetch(at),
                 Event::Propose(at),
                 Event::Report(at),
+                Event::Verify(at),
                 Event::Reconnect(at),
                 Event::Start(at, Volume::Intact),
             ]

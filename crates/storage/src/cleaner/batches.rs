@@ -1,18 +1,18 @@
 //! Reads a segment, batch by batch, and verifies each batch.
 //!
 //! A damaged batch is an error. So compaction never gives a new checksum to changed records, and
-//! never drops a batch because of a wrong offset.
+//! never drops a batch because of a wrong offset. So is a hole, which would become a gap.
 
 use odradek_protocol::records::RecordBatch;
 
 use crate::{error::ReadError, segment::Segment, state::LogState, verify::CheckedWalk};
 
 /// The batches of a segment.
-pub(super) struct BatchReader<'a>(CheckedWalk<'a>);
+pub(crate) struct BatchReader<'a>(CheckedWalk<'a>);
 
 impl<'a> BatchReader<'a> {
     /// Reads from a batch that ends at or below `offset`, or from the segment's start, to its end.
-    pub(super) fn new(
+    pub(crate) fn new(
         state: &LogState,
         segment: &'a Segment,
         offset: i64,
@@ -21,8 +21,10 @@ impl<'a> BatchReader<'a> {
     }
 
     /// The next batch; `None` at the end.
-    pub(super) fn next(&mut self) -> Result<Option<RecordBatch>, ReadError> {
-        let batch = self.0.next_batch()?;
-        batch.map(|batch| self.0.read(&batch)).transpose()
+    pub(crate) fn next(&mut self) -> Result<Option<RecordBatch>, ReadError> {
+        match self.0.next_batch()? {
+            Some(batch) => self.0.read(&batch).map(Some),
+            None => self.0.check_end().map(|()| None),
+        }
     }
 }

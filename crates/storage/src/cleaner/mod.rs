@@ -24,10 +24,10 @@
 //!
 //! The caller decides when to clean which log, how fast, and what to do after a failure.
 
-mod batches;
+pub(crate) mod batches;
 mod filter;
 mod offset_map;
-mod output;
+pub(crate) mod output;
 pub mod plan;
 pub(crate) mod swap;
 

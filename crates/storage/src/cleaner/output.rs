@@ -23,7 +23,7 @@ use crate::{
 const WRITE_BYTES: usize = 512 << 10;
 
 /// A segment being written. Its file names end in `.cleaned`.
-pub(super) struct Output {
+pub(crate) struct Output {
     segment: Arc<Segment>,
     writer: SegmentWriter,
     /// Kept open until it is synced, so that the sync reports a failed write-back.
@@ -35,7 +35,7 @@ pub(super) struct Output {
 
 impl Output {
     /// Creates the files.
-    pub(super) fn create(state: &LogState, base: Offset, now_ms: i64) -> Result<Self, IoError> {
+    pub(crate) fn create(state: &LogState, base: Offset, now_ms: i64) -> Result<Self, IoError> {
         let files = &state.context.files;
         let segment = Segment::create_as(files, state.dir(), base.0, CLEANED_SUFFIX)?;
         let segment = Arc::new(segment);
@@ -49,7 +49,7 @@ impl Output {
     }
 
     /// Appends a batch.
-    pub(super) fn push(&mut self, batch: &RecordBatch, config: &LogConfig) -> Result<(), IoError> {
+    pub(crate) fn push(&mut self, batch: &RecordBatch, config: &LogConfig) -> Result<(), IoError> {
         let header = *batch.header();
         let position = self.written + self.buffer.len() as u64;
         let end = position + header.total_len() as u64;
@@ -80,7 +80,7 @@ impl Output {
     }
 
     /// Completes the files of a segment that ends at `end_offset`, and makes their content durable.
-    pub(super) fn finish(&mut self, state: &LogState, end_offset: i64) -> Result<(), LogError> {
+    pub(crate) fn finish(&mut self, state: &LogState, end_offset: i64) -> Result<(), LogError> {
         self.write()?;
         let size = self.written as u32;
         let segment = &self.segment;
@@ -96,7 +96,7 @@ impl Output {
     }
 
     /// The segment itself.
-    pub(super) fn segment(&self) -> &Arc<Segment> {
+    pub(crate) fn segment(&self) -> &Arc<Segment> {
         &self.segment
     }
 }

@@ -70,7 +70,11 @@ pub(super) fn finish_swaps(files: &Arc<FileCache>, dir: &Path) -> Result<(), Ope
 }
 
 /// The end offset of the segment in that file.
-fn end_of(files: &Arc<FileCache>, path: &Path, base_offset: i64) -> Result<i64, OpenError> {
+pub(super) fn end_of(
+    files: &Arc<FileCache>,
+    path: &Path,
+    base_offset: i64,
+) -> Result<i64, OpenError> {
     let len = files
         .disk()
         .stat(path)

@@ -2,82 +2,44 @@
 //!
 //! If another replica has those records, the log is replicated again. If none has, a person has
 //! deleted the files everywhere, or retention was interrupted. Then the log keeps its new start.
+//!
+//! **Invariant:** silence proves nothing, however long. The other replicas would follow the new
+//! start, and delete the last copy.
 
-use std::time::Duration;
+use std::ops::Range;
 
-use odradek_protocol::ErrorCode;
 use odradek_replication::ReplicaState;
-use tokio::time::{Instant, sleep};
 
-use super::Scrub;
-use crate::replica::partition::Partition;
+use super::{peers::NoCopy, repair::Repair};
 
-const PAUSE: Duration = Duration::from_secs(1);
-
-/// A broker that is down gets this time to return. Meanwhile no new replica can copy the log.
-const ABSENCE_MAX: Duration = Duration::from_mins(10);
-
-impl Scrub<'_> {
-    pub(super) async fn check_starts(&self) {
-        let started = Instant::now();
-        loop {
-            let mut partitions = self.replicas.online();
-            partitions.retain(|it| it.missing_start().is_some());
-            // A log that was offline may be opened later.
-            let pause = if partitions.is_empty() {
-                super::FILE_CHECK_INTERVAL
-            } else {
-                PAUSE
-            };
-            for partition in partitions {
-                self.check_start(&partition, started.elapsed() < ABSENCE_MAX)
-                    .await;
+impl Repair<'_> {
+    /// Gives the missing start up if that is safe. Returns what is still missing.
+    pub(super) async fn settle_start(&mut self) -> Option<Range<i64>> {
+        if let Some(offsets) = self.partition.missing_start() {
+            if !self.is_gone(offsets.end - 1).await {
+                return Some(offsets);
             }
-            sleep(pause).await;
+            tracing::warn!(
+                partition = %self.partition.identity(),
+                ?offsets,
+                "scrub: the first segment files are missing: no replica has them"
+            );
         }
+        self.partition.update(ReplicaState::give_up_start);
+        None
     }
 
-    async fn check_start(&self, partition: &Partition, waits_for_absent: bool) {
-        let is_reported = partition.state(|it| it.health().damaged_from());
-        let Some(offsets) = partition
-            .missing_start()
-            .filter(|it| is_reported != Some(it.end))
-        else {
-            return;
-        };
-        let (name, peers) = (partition.identity(), self.peers_of(partition));
-        let mut is_gone = !waits_for_absent || peers == self.other_replicas(partition);
-        for peer in peers {
-            match self.fetch(partition, peer, offsets.end - 1).await {
-                Err(Some(ErrorCode::OffsetOutOfRange)) => {}
-                Err(_) => is_gone &= !waits_for_absent,
-                Ok(_) => {
-                    let is_empty = partition.high_watermark() == offsets.end;
-                    if is_empty
-                        || self
-                            .find_complete_copy(partition, offsets.end)
-                            .await
-                            .is_some()
-                    {
-                        tracing::warn!(
-                            partition = %name,
-                            ?offsets,
-                            "scrub: the first segment files are missing: another replica is intact"
-                        );
-                        partition.update(|it| it.found_damage(offsets.end, partition.view()));
-                        self.replicas.services.metrics.scrub_repairs.inc();
-                    }
-                    return;
-                }
+    /// Whether `offset` was deleted on purpose, or all other replicas lack it.
+    async fn is_gone(&mut self, offset: i64) -> bool {
+        let mut is_gone = true;
+        for peer in self.peers() {
+            match self.fetch(peer, offset).await {
+                Err(NoCopy::Deleted(_)) => return true,
+                Err(NoCopy::OutOfRange) if self.follows(peer) => return true,
+                Err(NoCopy::Lost(_) | NoCopy::OutOfRange) => {}
+                _ => is_gone = false,
             }
         }
-        if is_gone {
-            tracing::warn!(
-                partition = %name,
-                ?offsets,
-                "scrub: the first segment files are missing: no live replica has them"
-            );
-            partition.update(ReplicaState::give_up_start);
-        }
+        is_gone
     }
 }

@@ -2,12 +2,14 @@
 //! still have sound copies. [`repair`] replaces them.
 //!
 //! A pass over all records takes hours or days. Lost segment files are cheap to find, so a second
-//! loop looks for them every minute, and tries the failed repairs again. Files that were
-//! lost before the start leave a gap between two segments, or a [`missing_start`].
+//! loop looks for them every minute. Files that were lost before the start leave a hole between two
+//! segments, or a [`missing_start`]. [`peers`] reads the other replicas.
 //!
-//! **Invariant:** all loops together read at most `log.scrub.max.bytes.per.second`.
+//! **Invariant:** the search for damage reads at most `log.scrub.max.bytes.per.second`. Repairs
+//! have no limit, because an ISR may be short meanwhile.
 
 mod missing_start;
+mod peers;
 mod repair;
 
 use std::{
@@ -16,7 +18,7 @@ use std::{
 };
 
 use odradek_metadata::MetadataImage;
-use odradek_storage::{error::ReadError, read::LogView, scrub::Scrubbed};
+use odradek_storage::{error::ReadError, read::LogView};
 use rustix::io::Errno;
 use tokio::{
     sync::{Mutex, watch},
@@ -70,7 +72,7 @@ pub(super) async fn run(
         biased; // The simulation must be repeatable.
         Box::pin(scrub.verify_records()),
         Box::pin(scrub.check_files()),
-        Box::pin(scrub.check_starts()),
+        Box::pin(scrub.repair_logs()),
     );
 }
 
@@ -115,14 +117,7 @@ impl Scrub<'_> {
         self.wait(Instant::now(), GAP_CHECK_AFTER).await;
         for (ends, partition) in ends {
             for offset in ends {
-                if let Some(range) = self
-                    .step(&partition, offset)
-                    .await
-                    .and_then(|it| it.corrupt)
-                {
-                    self.repair(&partition, range.offsets().start, Some(range))
-                        .await;
-                }
+                self.step(&partition, offset).await;
             }
         }
     }
@@ -135,14 +130,10 @@ impl Scrub<'_> {
             if end.min(partition.high_watermark()) <= offset || partition.is_deleted() {
                 return true;
             }
-            let Some(step) = self.step(partition, offset).await else {
+            let Some(next_offset) = self.step(partition, offset).await else {
                 return false;
             };
-            offset = step.next_offset;
-            if let Some(range) = step.corrupt {
-                self.repair(partition, range.offsets().start, Some(range))
-                    .await;
-            }
+            offset = next_offset;
         }
     }
 
@@ -160,39 +151,16 @@ impl Scrub<'_> {
                     .await
                     .unwrap_or_default();
                 for (partition, lost) in partitions.iter().zip(lost) {
-                    self.try_again(partition, &lost).await;
-                    if let Some(offset) = lost.first() {
-                        self.repair(partition, *offset, None).await;
+                    for offset in lost {
+                        partition.repair_later(offset);
                     }
                 }
             }
         }
     }
 
-    /// Looks at the unrepaired damage outside of the `lost` files again.
-    async fn try_again(&self, partition: &Arc<Partition>, lost: &[i64]) {
-        let unrepaired = partition.unrepaired.lock().clone();
-        for offset in unrepaired.into_iter().filter(|it| !lost.contains(it)) {
-            let from = offset.max(partition.local_start().0);
-            let Some(step) = self.step(partition, from).await else {
-                continue;
-            };
-            if step
-                .corrupt
-                .as_ref()
-                .is_none_or(|it| it.offsets().start != offset)
-            {
-                partition.unrepaired.lock().remove(&offset);
-            }
-            if let Some(range) = step.corrupt {
-                self.repair(partition, range.offsets().start, Some(range))
-                    .await;
-            }
-        }
-    }
-
-    /// Verifies the next records; `None` after an error.
-    async fn step(&self, partition: &Arc<Partition>, offset: i64) -> Option<Scrubbed> {
+    /// Verifies the next records. Returns where the next step begins; `None` after an error.
+    async fn step(&self, partition: &Arc<Partition>, offset: i64) -> Option<i64> {
         let (view, offsets) = (partition.view().clone(), offset..partition.high_watermark());
         let services = &self.replicas.services;
         let step = services
@@ -204,10 +172,15 @@ impl Scrub<'_> {
         services.metrics.scrubbed_bytes.inc_by(bytes);
         self.pay(bytes).await;
         match step {
-            Ok(step) => return Some(step),
+            Ok(step) => {
+                if let Some(range) = step.corrupt {
+                    partition.repair_later(range.offsets().start);
+                }
+                return Some(step.next_offset);
+            }
             // Other errors, such as too many open files, say nothing about the records.
             Err(ReadError::Io(error)) if Errno::from_io_error(&error.source) == Some(Errno::IO) => {
-                self.repair(partition, offset, None).await;
+                partition.repair_later(offset);
             }
             Err(_) if partition.is_deleted() => {}
             Err(error) => {

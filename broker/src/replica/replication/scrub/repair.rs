@@ -1,209 +1,363 @@
-//! Replaces damaged records with those of another replica.
+//! Repairs a log, whoever has found its damage. One task for each log tries these remedies in turn:
 //!
-//! Corrupt batches are overwritten in place, and the replica keeps its role. That is impossible for
-//! a lost file, and if compaction has given the replicas different batches. Then the replica leaves
-//! the ISR, drops its log from the damage on, and replicates it again.
-//!
-//! **Invariant:** the scrub lets a log drop records only after it has read all of them, intact,
-//! from one other replica. Each replica may be the last one with some batch.
+//! 1. Corrupt batches are overwritten in place with those of any other replica.
+//! 2. A hole that all replicas have is written off. So are corrupt batches of internal topics.
+//! 3. If the leader has the records intact from the damage on, this replica leaves the ISR, drops
+//!    them, and replicates them again. A leader first hands over to a follower that has them.
+//! 4. Otherwise the log keeps all records, and stays in the ISR or returns to it.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
-use odradek_protocol::{
-    BrokerId, ErrorCode, Records,
-    messages::fetch::{FetchPartition, FetchRequest, FetchTopic, ReplicaState},
-    records::{Batches, RecordBatch},
+use futures_util::{StreamExt, stream::FuturesUnordered};
+use odradek_metadata::topic_name::is_internal;
+use odradek_protocol::PartitionEpoch;
+use odradek_replication::state::permits::WriteOffPermit;
+use odradek_storage::{
+    error::{LogError, ReadError},
+    scrub::{CorruptRange, Finding},
 };
-use odradek_storage::scrub::CorruptRange;
+use rustix::io::Errno;
+use tokio::{
+    sync::Semaphore,
+    time::{Instant, sleep},
+};
 
-use super::{STEP_BYTES_MAX, Scrub};
+use super::{Scrub, peers::NoCopy};
 use crate::{
     diagnostics::error_chain::ErrorChain,
-    replica::{
-        partition::Partition,
-        replication::endpoints::{FetcherKind, Route, SCRUB_REPLICA_ID},
-    },
+    replica::partition::{Partition, examination::Unrepaired},
 };
 
-/// A follower learns of a commit within this time.
-const COMMIT_DELAY_MS: i32 = 1000;
+/// The most logs that are repaired at a time. Each holds one response.
+const ATTEMPTS_MAX: usize = 8;
 
-/// The most places in one log that wait for a repair. The next pass finds the others again.
-const UNREPAIRED_MAX: usize = 16;
+/// The pause between two attempts grows with the age of the damage.
+const PAUSE_MIN: Duration = Duration::from_millis(200);
+const PAUSE_MAX: Duration = Duration::from_secs(10);
+
+/// Failed attempts read at most this much from other replicas, on average.
+const RETRY_BYTES_PER_SECOND: u64 = 8 << 20;
+
+/// Damage that lasts longer than an election needs a person.
+const REPORT_AFTER: Duration = Duration::from_secs(3);
+
+/// The task of one log.
+pub(super) struct Repair<'a> {
+    pub(super) scrub: &'a Scrub<'a>,
+    pub(super) partition: Arc<Partition>,
+    /// In this attempt.
+    pub(super) fetched_bytes: u64,
+    began: Instant,
+    /// The problem in the last log line.
+    reported: String,
+    /// Whether the log waits for its truncation.
+    is_replaced: bool,
+}
 
 impl Scrub<'_> {
-    /// Repairs the damage at `offset`. Without a `range`, the records cannot be read at all.
-    pub(super) async fn repair(
-        &self,
-        partition: &Arc<Partition>,
-        offset: i64,
-        range: Option<CorruptRange>,
-    ) {
-        let first = offset.max(partition.local_start().0);
-        if partition.is_deleted() || partition.sound_end() <= first {
-            // The log drops these records anyway.
-            partition.unrepaired.lock().remove(&offset);
-            return;
-        }
-        let problem = match &range {
-            Some(range) => format!(
-                "offsets {offset} to {} are corrupt or missing",
-                range.offsets().end - 1
-            ),
-            None => {
-                format!("the segment file with offset {offset} is missing, short or unreadable")
-            }
-        };
-        let is_new = {
-            let mut unrepaired = partition.unrepaired.lock();
-            unrepaired.len() < UNREPAIRED_MAX && unrepaired.insert(offset)
-        };
-        let name = partition.identity();
-        if let Some(range) = range
-            && let Some(from) = self.patch(partition, range).await
-        {
-            tracing::warn!(
-                partition = %name,
-                %from,
-                "scrub: {problem}: repaired from another replica"
-            );
-        } else if let Some(broker) = self.find_complete_copy(partition, first).await {
-            tracing::warn!(
-                partition = %name,
-                %broker,
-                "scrub: {problem}: another replica is intact"
-            );
-            partition.update(|it| it.found_damage(first, partition.view()));
-        } else {
-            if is_new && !partition.is_deleted() {
-                tracing::error!(
-                    partition = %name,
-                    "scrub: {problem}: no reachable replica can repair that"
-                );
-            }
-            return;
-        }
-        partition.unrepaired.lock().remove(&offset);
-        self.replicas.services.metrics.scrub_repairs.inc();
-    }
-
-    /// Returns the broker that has completed the range.
-    async fn patch(&self, partition: &Arc<Partition>, mut range: CorruptRange) -> Option<BrokerId> {
-        for peer in self.peers_of(partition) {
-            while let Ok(copies) = self.fetch(partition, peer, range.offsets().start).await {
-                let target = Arc::clone(partition);
-                let job = move || (target.patch(&mut range, &copies), range);
-                let patched;
-                (patched, range) = self.replicas.services.pool.upkeep(job).await.ok()?;
-                match patched {
-                    Ok(true) if range.is_repaired() => return Some(peer),
-                    Ok(true) => {}
-                    Ok(false) => break,
-                    Err(error) => {
-                        let (partition, error) = (partition.identity(), ErrorChain(&error));
-                        tracing::warn!(%partition, %error, "cannot repair the log");
-                        return None;
-                    }
-                }
-            }
-        }
-        None
-    }
-
-    /// A broker that has all committed records from `first` on.
-    pub(super) async fn find_complete_copy(
-        &self,
-        partition: &Partition,
-        first: i64,
-    ) -> Option<BrokerId> {
-        let has_gaps = partition.config().cleanup_compact || partition.was_compacted();
-        let end = partition.high_watermark().max(first + 1);
-        'peers: for peer in self.peers_of(partition) {
-            let mut offset = first;
-            while offset < end {
-                let Ok(copies) = self.fetch(partition, peer, offset).await else {
-                    continue 'peers;
-                };
-                for batch in copies {
-                    let (base, next) = (batch.header().base_offset, batch.header().next_offset());
-                    let follows = offset < next && (has_gaps || base <= offset);
-                    if offset < end && !(follows && partition.view().is_sound_copy(&batch)) {
-                        continue 'peers;
-                    }
-                    offset = offset.max(next);
-                }
-            }
-            // Retention may have deleted the damage meanwhile.
-            return Some(peer).filter(|_| partition.local_start().0 <= first);
-        }
-        None
-    }
-
-    /// The other replicas on live brokers.
-    pub(super) fn peers_of(&self, partition: &Partition) -> Vec<BrokerId> {
-        let mut peers = self.other_replicas(partition);
-        peers.retain(|id| self.images.borrow().is_active(*id));
-        peers
-    }
-
-    pub(super) fn other_replicas(&self, partition: &Partition) -> Vec<BrokerId> {
-        let (image, me) = (self.images.borrow(), self.replicas.config.node_id);
-        let topic = image.topic_by_id(partition.identity().topic_id);
-        let state = topic.and_then(|it| it.partition(partition.index()));
-        let replicas = state.into_iter().flat_map(|it| &it.replicas).copied();
-        replicas.filter(|id| *id != me).collect()
-    }
-
-    /// At least one committed batch of `peer`, from `offset` on. The batches are not verified.
-    /// The error is that of the partition, if the peer has answered.
-    pub(super) async fn fetch(
-        &self,
-        partition: &Partition,
-        peer: BrokerId,
-        offset: i64,
-    ) -> Result<Vec<RecordBatch>, Option<ErrorCode>> {
-        let wanted = FetchPartition {
-            partition: partition.index(),
-            fetch_offset: offset,
-            partition_max_bytes: STEP_BYTES_MAX as i32,
-            ..FetchPartition::default()
-        };
-        let request = FetchRequest {
-            replica_state: ReplicaState {
-                replica_id: SCRUB_REPLICA_ID,
-                replica_epoch: -1,
-            },
-            max_wait_ms: COMMIT_DELAY_MS,
-            min_bytes: 1,
-            max_bytes: STEP_BYTES_MAX as i32,
-            topics: vec![FetchTopic {
-                topic_id: partition.identity().topic_id,
-                partitions: vec![wanted],
-                ..FetchTopic::default()
-            }],
-            ..FetchRequest::default()
-        };
-        let route = Route {
-            leader: peer,
-            fetcher: 0,
-            kind: FetcherKind::Scrub,
-        };
-        let records = {
-            let response = self.peers.fetch(route, request).await.map_err(|_| None)?;
-            let data = response
-                .responses
-                .first()
-                .and_then(|it| it.partitions.first())
-                .ok_or(None)?;
-            let (ErrorCode::None, Records::Inline(records)) = (data.error_code, &data.records)
-            else {
-                return Err(Some(data.error_code));
+    pub(super) async fn repair_logs(&self) {
+        let (list, turns) = (
+            &self.replicas.services.to_repair,
+            Semaphore::new(ATTEMPTS_MAX),
+        );
+        let start = |partition| {
+            let repair = Repair {
+                scrub: self,
+                partition,
+                fetched_bytes: 0,
+                began: Instant::now(),
+                reported: String::new(),
+                is_replaced: false,
             };
-            // The response holds memory that the replica fetchers need, and the pause may be long.
-            bytes::Bytes::copy_from_slice(records)
+            repair.run(&turns)
         };
-        self.pay(records.len() as u64).await;
-        let batches: Vec<_> = Batches::new(records).map_while(Result::ok).collect();
-        Some(batches).filter(|it| !it.is_empty()).ok_or(None)
+        let mut tasks = FuturesUnordered::new();
+        loop {
+            tokio::select! {
+                biased; // The simulation must be repeatable.
+                () = list.has_work() => tasks.extend(list.take().into_iter().map(start)),
+                Some(()) = tasks.next() => {}
+            }
+        }
+    }
+}
+
+impl Repair<'_> {
+    async fn run(mut self, turns: &Semaphore) {
+        let disk = self.scrub.replicas.logs.dir.health();
+        while !self.partition.is_deleted() && disk.offline().is_none() {
+            let (turn, seen) = (turns.acquire().await, self.circumstances());
+            self.attempt().await;
+            drop(turn);
+            if self.finish() {
+                return;
+            }
+            let cost = std::mem::take(&mut self.fetched_bytes) / RETRY_BYTES_PER_SECOND;
+            let pause = (self.began.elapsed() / 8).min(PAUSE_MAX) + Duration::from_secs(cost);
+            let due = Instant::now() + pause;
+            sleep(PAUSE_MIN).await;
+            while Instant::now() < due && seen == self.circumstances() {
+                sleep(PAUSE_MIN).await;
+            }
+        }
+    }
+
+    /// A change of these is worth another attempt at once.
+    fn circumstances(&self) -> (Option<PartitionEpoch>, Option<i64>, i64) {
+        (
+            self.metadata(|it| it.partition_epoch),
+            self.corrupt_from(),
+            self.partition.local_start().0,
+        )
+    }
+
+    /// Where the replica has resigned because of corruption.
+    fn corrupt_from(&self) -> Option<i64> {
+        self.partition.state(|it| it.health().corrupt_from())
+    }
+
+    /// Ends the task if no work is left.
+    fn finish(&self) -> bool {
+        let mut unrepaired = self.partition.unrepaired.lock();
+        let is_done = unrepaired.offsets.is_empty() && self.corrupt_from().is_none();
+        if is_done {
+            *unrepaired = Unrepaired::default();
+            self.scrub
+                .replicas
+                .services
+                .metrics
+                .scrub_repairs
+                .inc_by(self.is_replaced.into());
+        }
+        is_done
+    }
+
+    async fn attempt(&mut self) {
+        let partition = Arc::clone(&self.partition);
+        let (marked, missing) = (self.corrupt_from(), self.settle_start().await);
+        let mut offsets = partition.unrepaired.lock().offsets.clone();
+        offsets.extend(marked);
+        // By the first offset that another replica must have.
+        let mut problems = BTreeMap::new();
+        for offset in offsets {
+            let Ok(left) = self.mend(offset).await else {
+                return;
+            };
+            let (start, is_marked) = (partition.local_start().0, marked == Some(offset));
+            let left = match (&missing, left) {
+                (Some(missing), _) if offset <= start => Some((
+                    missing.start,
+                    format!("the first segment files, below offset {start}, are missing"),
+                )),
+                (_, Some(it)) if is_marked => {
+                    Some((it.offset().min(offset).max(start), it.to_string()))
+                }
+                // Nobody needs these records any more.
+                (_, Some(Finding::Unreadable(first))) if first < start => None,
+                (_, it) => it.map(|it| (it.offset().max(start), it.to_string())),
+            };
+            if is_marked && left.is_none() {
+                self.keep_records(offset);
+            }
+            let noted = &mut partition.unrepaired.lock().offsets;
+            noted.remove(&offset);
+            noted.extend(left.as_ref().map(|it| it.0.max(start)));
+            problems.extend(left);
+        }
+        // Later damage may have a remedy although earlier damage has none.
+        for (first, problem) in &problems {
+            let is_moot = self
+                .corrupt_from()
+                .is_some_and(|it| it.max(partition.local_start().0) < *first);
+            if is_moot || self.replace(*first, problem).await {
+                return;
+            }
+        }
+        if let Some((_, problem)) = problems.pop_first() {
+            self.report(problem, missing.is_some());
+        }
+    }
+
+    fn report(&mut self, problem: String, may_be_deleted: bool) {
+        const REMEDY: &str = "no reachable replica can repair that: start or remove the other \
+                              replicas' brokers, or give the records up with DeleteRecords";
+        let is_news = self.reported != problem && self.corrupt_from().is_none();
+        if !is_news || self.began.elapsed() < REPORT_AFTER || self.partition.is_deleted() {
+            return;
+        }
+        let partition = self.partition.identity();
+        if may_be_deleted {
+            tracing::warn!(%partition, "scrub: {problem}: {REMEDY}");
+        } else {
+            tracing::error!(%partition, "scrub: {problem}: {REMEDY}");
+        }
+        self.reported = problem;
+    }
+
+    fn keep_records(&mut self, offset: i64) {
+        self.is_replaced &= self.corrupt_from().is_none();
+        self.partition.update(|it| it.keep_records(offset));
+    }
+
+    /// Repairs a segment in place from `offset` on. Returns the damage that remains.
+    async fn mend(&mut self, mut offset: i64) -> Result<Option<Finding>, ()> {
+        let mut tried = None;
+        loop {
+            let diagnose = move |partition: &Partition| match partition.view().diagnose(offset) {
+                // Other errors, such as too many open files, say nothing about the records.
+                Err(ReadError::Io(it)) if Errno::from_io_error(&it.source) == Some(Errno::IO) => {
+                    Ok(Some(Finding::Unreadable(offset)))
+                }
+                found => Ok(found?),
+            };
+            let finding = match self.on_disk(diagnose).await.ok_or(())? {
+                Some(finding) if tried < Some(finding.offset()) => finding,
+                left => return Ok(left),
+            };
+            let problem = finding.to_string();
+            (offset, tried) = (finding.offset(), Some(finding.offset()));
+            match finding {
+                Finding::Corrupt(range) => self.patch(range, &problem).await,
+                Finding::Hole(hole) => self.write_off(hole).await,
+                Finding::Unreadable(_) => self.on_disk(Partition::leave_lost_file).await,
+            };
+        }
+    }
+
+    async fn patch(&mut self, mut range: CorruptRange, problem: &str) -> Option<()> {
+        for from in self.peers() {
+            let mut fits = true;
+            while fits && let Ok(copies) = self.fetch(from, range.offsets().start).await {
+                let patch =
+                    move |it: &Partition| Ok((it.patch(&mut range, &copies.batches)?, range));
+                (fits, range) = self.on_disk(patch).await?;
+                if range.is_repaired() {
+                    let partition = self.partition.identity();
+                    tracing::warn!(
+                        %partition,
+                        %from,
+                        "scrub: {problem}: repaired from another replica"
+                    );
+                    self.scrub.replicas.services.metrics.scrub_repairs.inc();
+                    return Some(());
+                }
+            }
+        }
+        // Nobody can delete records of an internal topic, and its coordinator waits for them.
+        let offsets = range.offsets();
+        if is_internal(self.partition.topic()) && !self.peers().is_empty() {
+            let permit = self
+                .permit_write_off(offsets.clone())
+                .await
+                .filter(|it| *it.offsets() == offsets)?;
+            self.on_disk(move |it| it.write_off_batches(&permit))
+                .await?;
+        }
+        None
+    }
+
+    /// For the first part of `offsets` that all other replicas lack too.
+    async fn permit_write_off(&mut self, offsets: Range<i64>) -> Option<WriteOffPermit> {
+        let mut next_held = Vec::new();
+        for peer in self.peers() {
+            next_held.push(self.next_held(peer, offsets.start).await);
+        }
+        self.partition
+            .state(|it| it.permit_hole_write_off(offsets, &next_held))
+    }
+
+    async fn write_off(&mut self, mut hole: Range<i64>) -> Option<()> {
+        // A follower that ends in the hole must pass the rest, before it can take over.
+        let ends = self
+            .peers()
+            .into_iter()
+            .filter_map(|it| self.log_end_of(it));
+        hole.start = ends.filter(|it| *it < hole.end).fold(hole.start, i64::max);
+        let permit = self.permit_write_off(hole).await?;
+        let problem = Finding::Hole(permit.offsets().clone());
+        if self.on_disk(move |it| it.write_off_hole(&permit)).await? {
+            tracing::error!(
+                partition = %self.partition.identity(),
+                "scrub: {problem}: no replica has them, so consumers skip them from now on. \
+                 Restore the topic from a backup, and look for hanging transactions"
+            );
+        }
+        Some(())
+    }
+
+    /// Lets the log be replicated again from `first` on. Returns `false` if no ISR member is known
+    /// to have those records intact.
+    async fn replace(&mut self, first: i64, problem: &str) -> bool {
+        let partition = Arc::clone(&self.partition);
+        let (view, marked) = (partition.view(), self.corrupt_from());
+        let (mut is_leader_damaged, mut must_ask_as_follower) = (false, false);
+        let mut peers = self.peers();
+        peers.retain(|id| self.metadata(|it| it.isr.contains(id)) == Some(true));
+        for broker in peers {
+            let verified = self.verify(broker, first).await;
+            let is_leader = self.follows(broker);
+            match verified {
+                // The log may have been truncated meanwhile.
+                _ if marked != self.corrupt_from() => return true,
+                // A replica that has just started may not know yet what is committed.
+                Ok(end)
+                    if marked.is_none() && end <= first && first < partition.high_watermark() => {}
+                Ok(end) if is_leader || partition.is_leader() => {
+                    if !std::mem::replace(&mut self.is_replaced, true) {
+                        let partition = partition.identity();
+                        tracing::warn!(
+                            %partition,
+                            %broker,
+                            "scrub: {problem}: another replica is intact"
+                        );
+                    }
+                    partition.update(|it| {
+                        if it.health().corrupt_from() == marked {
+                            if marked.is_none_or(|it| first.max(view.local_start().0) < it) {
+                                it.found_damage(first, view);
+                            }
+                            it.found_intact(broker, first..end);
+                        }
+                    });
+                    self.fetched_bytes = 0;
+                    return true;
+                }
+                // The leader has noticed its own damage now, and hands over.
+                Ok(_) => return marked.is_some(),
+                Err(NoCopy::Damaged | NoCopy::Lost(_)) => is_leader_damaged |= is_leader,
+                Err(_) if is_leader => return false,
+                Err(reason) => must_ask_as_follower |= reason == NoCopy::NotLeader,
+            }
+        }
+        if let Some(offset) = marked.filter(|_| is_leader_damaged) {
+            partition.unrepaired.lock().stays_in_sync = true;
+            self.keep_records(offset);
+        }
+        if must_ask_as_follower
+            && partition.is_leader()
+            && !partition.unrepaired.lock().stays_in_sync
+        {
+            partition.update(|it| it.found_damage(first, view));
+        }
+        false
+    }
+
+    /// Runs `job` on the disk pool; `None` after an error.
+    async fn on_disk<T: Send + 'static>(
+        &self,
+        job: impl FnOnce(&Partition) -> Result<T, LogError> + Send + 'static,
+    ) -> Option<T> {
+        let (target, pool) = (
+            Arc::clone(&self.partition),
+            &self.scrub.replicas.services.pool,
+        );
+        let done = pool.upkeep(move || job(&target)).await.ok()?;
+        if let Err(error) = &done
+            && !self.partition.is_deleted()
+        {
+            let (partition, error) = (self.partition.identity(), ErrorChain(error));
+            tracing::warn!(%partition, %error, "cannot repair the log");
+        }
+        done.ok()
     }
 }

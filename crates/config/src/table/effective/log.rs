@@ -278,8 +278,8 @@ pub(super) const KEYS: &[Key] = &[
         "log.scrub.max.bytes.per.second",
         Kind::Long(0, i64::MAX),
         Some("8388608"),
-        "Odradek only: the maximum bytes per second that the scrub reads from the disk and from \
-         other replicas. `0` pauses the scrub.",
+        "Odradek only: the maximum bytes per second that the scrub reads from the disk. `0` \
+         pauses the scrub. Repairs of known damage have no limit.",
     )
     .while_running(),
     key(

@@ -1,0 +1,208 @@
+//! Holes: the offsets of segment files that were missing at the start.
+//!
+//! Compaction keeps the last batch of each segment. So a segment that ends before the next one
+//! begins is always damage, and a gap inside a segment is not. Everything here blocks.
+
+use std::{ops::Range, sync::Arc};
+
+use odradek_protocol::{Offset, records::RecordBatch};
+
+use crate::{
+    cleaner::{output::Output, swap::finish_swap},
+    damage::empty_header,
+    error::{IoError, LogError, ReadError},
+    log::Log,
+    positions::BatchStart,
+    read::LogView,
+    segment::{CLEANED_SUFFIX, Segment},
+    segments::Segments,
+    verify::CheckedWalk,
+};
+
+/// Fails if a hole follows `segment`, or if damage hides its end.
+pub(crate) fn check_no_hole(segment: &Segment) -> Result<(), ReadError> {
+    if !segment.is_sealed() {
+        return Ok(());
+    }
+    let end = segment.base_offset() + i64::from(segment.positions.end().relative_offset);
+    let mut walk = CheckedWalk::headers(segment, end)?;
+    while walk.next_batch()?.is_some() {}
+    walk.check_end()
+}
+
+impl LogView {
+    /// The end of the hole that has `offset`, if there certainly is one.
+    pub fn end_of_hole(&self, offset: i64) -> Option<i64> {
+        match check_no_hole(self.segments_with(&(offset..offset + 1)).first()?) {
+            Err(ReadError::Missing { offsets, .. }) if offsets.contains(&offset) => {
+                Some(offsets.end)
+            }
+            _ => None,
+        }
+    }
+}
+
+impl Log {
+    /// Fills a part of a hole durably with a segment of batches without records, so that readers
+    /// and compaction can pass it. Returns `false` unless all `offsets` are in one hole.
+    pub fn write_off_hole(&mut self, offsets: &Range<i64>, now_ms: i64) -> Result<bool, LogError> {
+        self.check_writable()?;
+        // A flush takes all segments before a synced one for synced.
+        self.flush(now_ms)?;
+        let (state, view) = (&*self.state, self.view());
+        let _no_cleaning = state.exclude_cleaning();
+        let mut flushing = state.flushing.lock();
+        let _deleted = finish_swap(state, &mut flushing)?;
+        let (Some(end), Some(before)) = (
+            view.end_of_hole(offsets.start)
+                .filter(|it| offsets.end <= *it && !offsets.is_empty()),
+            view.segments_with(offsets).pop(),
+        ) else {
+            return Ok(false);
+        };
+        // Retention deletes the new segment together with the one before it.
+        let timestamp = before.largest_timestamp()?.timestamp;
+        let mut output = Output::create(state, Offset(offsets.start), now_ms)?;
+        // No segment can span more offsets. The rest stays a hole.
+        let filled_to = offsets.end.min(offsets.start + i64::from(i32::MAX));
+        let mut offset = offsets.start;
+        while offset < filled_to {
+            // Followers learn from the batches where each leader epoch begins.
+            let epoch = view.epoch_at(offset);
+            let epoch_end = epoch.and_then(|it| view.end_offset_for_epoch(it));
+            let next = epoch_end.map_or(filled_to, |it| it.end_offset.clamp(offset + 1, filled_to));
+            let (delta, epoch) = ((next - offset - 1) as i32, epoch.map_or(-1, |it| it.0));
+            let header = empty_header(offset, delta, epoch, timestamp, &[]);
+            let batch = RecordBatch::parse(&header.encode().to_vec().into());
+            output.push(&batch.expect("the header is a whole batch"), &self.config)?;
+            offset = next;
+        }
+        output.finish(state, end)?;
+        output.segment().change_suffix(CLEANED_SUFFIX, "")?;
+        let synced = state.disk().sync_dir(state.dir());
+        synced.map_err(|error| state.poison(IoError::on("sync", state.dir())(error)))?;
+        let mut segments: Vec<_> = state.segments().iter().cloned().collect();
+        // An emptied file had the same name.
+        segments.retain(|it| it.base_offset() != offsets.start);
+        let index = segments.partition_point(|it| it.base_offset() < offsets.start);
+        segments.insert(index, Arc::clone(output.segment()));
+        state.replace_segments(Segments::new(segments));
+        before.positions.truncate(BatchStart {
+            relative_offset: before.relative(offsets.start),
+            position: before.size(),
+        });
+        Ok(true)
+    }
+
+    /// Begins a new segment if the active file is lost but still open. The next start would not
+    /// find what is appended to it.
+    pub fn leave_lost_file(&mut self, now_ms: i64) -> Result<(), LogError> {
+        let active = Arc::clone(self.writer.segment());
+        // The flush needs all three files. Appends fail anyway if one cannot be opened.
+        let files = [
+            active.log(),
+            active.offset_index.file.file(),
+            active.time_index.file.file(),
+        ];
+        if active.is_lost(self.state.disk()) && files.iter().all(|it| it.handle().is_ok()) {
+            self.roll(now_ms)?;
+            self.flush(now_ms)?;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+    use crate::{
+        cleaner::batches::BatchReader,
+        config::LogConfig,
+        read::ReadRequest,
+        test_support::{NOW_MS, Place, fill_to, read_from},
+    };
+
+    const SECOND: &str = "00000000000000000003.log";
+
+    fn offsets_from(log: &Log, offset: i64) -> Vec<i64> {
+        read_from(log.view(), offset)
+            .iter()
+            .map(|it| it.0)
+            .collect()
+    }
+
+    fn fill(log: &mut Log, ends: &[i64]) {
+        for end in ends {
+            log.roll(NOW_MS).unwrap();
+            fill_to(log, *end, 10);
+        }
+    }
+
+    #[test]
+    fn nobody_reads_across_a_hole_until_it_is_written_off() {
+        for is_emptied in [false, true] {
+            let place = Place::new(LogConfig::default());
+            let mut log = place.open();
+            fill(&mut log, &[3, 6, 9]);
+            log.close_clean(NOW_MS).unwrap();
+            fs::remove_file(place.file(SECOND)).unwrap();
+            if is_emptied {
+                fs::write(place.file(SECOND), []).unwrap();
+            }
+            let mut log = place.open();
+            assert!(!log.write_off_hole(&(2..6), NOW_MS).unwrap());
+            assert!(!log.write_off_hole(&(3..7), NOW_MS).unwrap());
+            for (missing, next) in [(&[3, 4, 5][..], 4), (&[3, 5], 3), (&[5], 5)] {
+                for (offset, upper_offset) in (0..9).flat_map(|it| [(it, 9), (it, i64::MAX)]) {
+                    let request = ReadRequest {
+                        offset,
+                        upper_offset,
+                        max_bytes: 9999,
+                        at_least_one: true,
+                    };
+                    let found = log.view().locate_on_disk(&request);
+                    assert_eq!(
+                        found.is_err(),
+                        missing.contains(&offset),
+                        "{offset}: {found:?}"
+                    );
+                }
+                assert!(log.write_off_hole(&(next..next + 1), NOW_MS).unwrap());
+            }
+            assert_eq!(log.view().find_damage(&(0..9)).unwrap(), None);
+            log.close_clean(NOW_MS).unwrap();
+            assert_eq!(offsets_from(&place.open(), 0), [0, 1, 2, 6, 7, 8]);
+        }
+    }
+
+    #[test]
+    fn compaction_stops_at_a_hole() {
+        let place = Place::new(LogConfig::default());
+        let mut log = place.open();
+        fill(&mut log, &[3, 6, 9]);
+        log.close_clean(NOW_MS).unwrap();
+        fs::remove_file(place.file(SECOND)).unwrap();
+        let log = place.open();
+        let segments = log.state.segments();
+        let mut batches = BatchReader::new(&log.state, segments.first(), 0).unwrap();
+        let error = (0..4).find_map(|_| batches.next().err());
+        assert!(matches!(error, Some(ReadError::Missing { offsets, .. }) if offsets == (3..6)));
+    }
+
+    #[test]
+    fn appends_after_the_loss_of_the_active_file_survive_a_restart() {
+        let place = Place::new(LogConfig::default());
+        let mut log = place.open();
+        fill(&mut log, &[3, 6]);
+        fs::remove_file(place.file(SECOND)).unwrap();
+        log.leave_lost_file(NOW_MS).unwrap();
+        fill_to(&mut log, 8, 10);
+        log.close_clean(NOW_MS).unwrap();
+        let log = place.open();
+        assert_eq!(log.view().end_of_hole(3), Some(6));
+        assert_eq!(offsets_from(&log, 6), [6, 7]);
+    }
+}
