@@ -49,6 +49,8 @@ pub(crate) struct LogState {
     local_start: AtomicI64,
     /// The first offset of the [history](crate::history); `i64::MAX` if there is none.
     pub(crate) history_start: AtomicI64,
+    /// The records below this offset were produced to another topic. Only in memory.
+    pub(crate) inherited_end: AtomicI64,
     /// The end in memory: records below it may not be durable yet.
     log_end_offset: AtomicI64,
     /// Durable: everything below is synced.
@@ -148,6 +150,7 @@ impl LogState {
             dir,
             segments: ArcSwap::from_pointee(opened.segments),
             local_start: AtomicI64::new(opened.local_start),
+            inherited_end: AtomicI64::new(0),
             history_start: AtomicI64::new(opened.history_start.unwrap_or(i64::MAX)),
             log_end_offset: AtomicI64::new(opened.log_end_offset),
             recovery_point: AtomicI64::new(opened.recovery_point),

@@ -35,6 +35,7 @@ impl Partition {
     pub(in crate::replica) fn set_in_bucket(&self, in_bucket: InBucket) {
         self.update(|state| {
             self.view.set_history_start(in_bucket.history_start());
+            self.view.set_inherited_end(in_bucket.inherited_end());
             state.set_in_bucket(in_bucket);
         });
     }
