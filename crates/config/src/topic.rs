@@ -456,6 +456,7 @@ impl Merged<'_> {
         let local_retention = Retention {
             ms: limit("local.retention.ms", -2, whole("retention.ms")),
             bytes: limit("local.retention.bytes", -2, whole("retention.bytes")),
+            ignores_future: true,
         };
         Tiering {
             is_enabled: self.text(IS_TIERED) == "true",
@@ -464,6 +465,7 @@ impl Merged<'_> {
             copy_lag: Retention {
                 ms: limit("remote.copy.lag.ms", -1, local_retention.ms),
                 bytes: limit("remote.copy.lag.bytes", -1, local_retention.bytes),
+                ignores_future: true,
             },
         }
     }

@@ -69,6 +69,9 @@ pub struct Retention {
     pub ms: Option<u64>,
     /// The bytes that must remain; `None` for no limit.
     pub bytes: Option<u64>,
+    /// Whether a segment with a timestamp in the future is as old as its file. Only for limits
+    /// that delete no last copy.
+    pub ignores_future: bool,
 }
 
 /// Whether and when the segments of a log move to an object store.
@@ -90,6 +93,7 @@ impl LogConfig {
         Retention {
             ms: self.retention_ms.filter(|_| self.cleanup_delete),
             bytes: self.retention_bytes.filter(|_| self.cleanup_delete),
+            ignores_future: false,
         }
     }
 

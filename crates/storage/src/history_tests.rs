@@ -18,6 +18,7 @@ use crate::{
 const NOTHING: Retention = Retention {
     ms: None,
     bytes: Some(0),
+    ignores_future: false,
 };
 
 fn of_producer(id: i64, offset: usize) -> BatchBuilder {

@@ -334,6 +334,11 @@ impl Segment {
         if NO_TIMESTAMP < largest {
             return Ok(largest);
         }
+        self.modified_ms(disk)
+    }
+
+    /// The modification time of the file, in ms.
+    pub(crate) fn modified_ms(&self, disk: &dyn Disk) -> Result<i64, IoError> {
         let path = self.log.path();
         disk.stat(&path)
             .map(|stat| stat.modified_ms)
