@@ -16,7 +16,7 @@ use rdkafka::{
 
 use super::{Cluster, bucket::start};
 use crate::{
-    bucket::{Bucket, TIERED, append, cluster_id, tier_when, wait_for_backup, wait_until_tiered},
+    bucket::{Bucket, TIERED, cluster_id, tier_when, wait_for_backup, wait_until_tiered},
     client::{config, delete_topic, producer, read_to_end, send_all, values},
     closable::Closable,
     offsets_raw::{Committed, Offsets, fetch, is_loaded},
@@ -41,7 +41,6 @@ async fn create(cluster: &Cluster, name: &str, node: i32, keys: &[(&str, &str)])
         .1
         .unwrap();
     cluster.wait_for(name, |it| it.leader == Some(node)).await;
-    cluster.topic_on(node, name).await;
 }
 
 /// The groups `job` and `plain` reach `step`. Only the first one commits in the transaction.
@@ -112,7 +111,7 @@ async fn a_late_output_is_named_and_its_jobs_go_back_in_every_restore() {
     ] {
         create(&cluster, name, node, keys).await;
     }
-    append(cluster.broker(1), "in", 0..5);
+    send_all(&cluster.producer(), "in", Some(0), &values("v", 5)).await;
     process(cluster.broker(1), 1).await;
     wait_for_backup(cluster.broker(1));
     // From now on it leads only `slow`, and uploads nothing.
@@ -187,11 +186,11 @@ async fn an_offline_partition_is_a_named_problem_and_keeps_only_its_own_tails() 
     let mut cluster = start(&bucket, &[("tier.delete.delay.ms", "300")]);
     create(&cluster, "scratch", 3, &[]).await;
     create(&cluster, "personal", 1, &[]).await;
-    append(cluster.broker(3), "scratch", 0..1);
+    send_all(&cluster.producer(), "scratch", Some(0), &values("v", 1)).await;
     wait_for_backup(cluster.broker(1));
     cluster.broker_mut(3).kill();
     let needed = bucket.objects(".tail");
-    append(cluster.broker(1), "personal", 0..10);
+    send_all(&cluster.producer(), "personal", Some(0), &values("v", 10)).await;
     let offline = tier_when(cluster.broker(1), "the cause", |it| {
         it["problem"]["reason"] == "PartitionOffline"
     });

@@ -287,8 +287,8 @@ impl Refill {
         );
         let partial = open.iter().map(|it| {
             format!(
-                "The transactions of producer {} may be inconsistent: one was open where the gap in \
-                 {partition} begins.",
+                "The transactions of producer {} may be inconsistent: one was open where the gap \
+                 in {partition} begins.",
                 it.producer_id
             )
         });

@@ -1,6 +1,6 @@
 //! Reads the end of each partition's backup, for the [consistent cut](odradek_tier::cut).
 //!
-//! The result depends only on the checkpoint and its objects, so the next controller finds the same.
+//! The result depends only on the checkpoint and its objects, so any controller finds the same.
 
 use std::{collections::BTreeSet, pin::pin};
 

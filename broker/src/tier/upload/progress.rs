@@ -26,7 +26,7 @@ use crate::tier::{
 /// The last report delays a shutdown by at most this long.
 const LAST_REPORT_WITHIN: Duration = Duration::from_secs(1);
 
-/// A partition that holds the backup up is a problem from this age on, and from this many intervals.
+/// A partition that holds the backup up is a problem after this time and this many intervals.
 const PROBLEM_AGE_MIN: Duration = Duration::from_secs(5);
 const PROBLEM_INTERVALS: u32 = 3;
 

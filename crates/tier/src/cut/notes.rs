@@ -1,7 +1,7 @@
 //! The sentences about a cut, for the report of the restore.
 //!
 //! Each exception to the cut's guarantees has the words "may be inconsistent", and these sentences
-//! come first. A sentence names at most one group, at its start, so that the console can check ACLs.
+//! come first. A sentence names at most one group, at its start, where the console checks its ACLs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,6 +21,7 @@ type Ends = BTreeMap<Folder, RestoredEnd>;
 pub(super) enum Doubt {
     Gap(Folder),
     OldFormat,
+    Clocks(Folder),
     LongOpen(Folder),
     Compacted(Folder),
     ReadAborted(Folder),
@@ -35,6 +36,11 @@ impl Doubt {
                     .to_owned();
             }
             Self::Gap(it) => ("any output to", it, "may be in a gap of the backup"),
+            Self::Clocks(it) => (
+                "the brokers' clocks differed too much to tell whether",
+                it,
+                "lacks a part, or had deleted it",
+            ),
             Self::LongOpen(it) => ("one was open in", it, "for over an hour"),
             Self::Compacted(it) => (
                 "compaction of",

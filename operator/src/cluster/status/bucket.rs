@@ -193,8 +193,8 @@ pub(super) fn backup(cluster: &KafkaCluster, answers: &[Answer<'_>]) -> Finding 
             None => "look at the condition BucketUsable, and at the logs of the brokers".to_owned(),
         };
         let message = format!(
-            "the backup has fallen more than {seconds} s behind, and a restore would lose the newer \
-             data: {advice}"
+            "the backup has fallen more than {seconds} s behind, and a restore would lose the \
+             newer data: {advice}"
         );
         return lacking(LATE, &message);
     }
