@@ -31,6 +31,8 @@ enum Presence {
     Lacks,
     /// An abort would not help, because earlier transactions are partial too.
     Gap,
+    /// The part may be deleted, or too new. An abort needs evidence.
+    Unknown,
 }
 
 impl Presence {
@@ -50,6 +52,8 @@ impl Presence {
             Self::Gap
         } else if is_trimmed && (has_later || is_old) || scan.has_skipped && is_old {
             Self::Has
+        } else if (is_trimmed || scan.has_skipped) && has_ended && window.is_undated(folder, id.2) {
+            Self::Unknown
         } else {
             Self::Lacks
         }
@@ -102,6 +106,7 @@ fn partial(window: &Window<'_>, scans: &Scans, notes: &mut Notes) -> Aborted {
                 Presence::Has => {}
                 Presence::Lacks => _ = partial.insert(id),
                 Presence::Gap => notes.doubt(id.0, Doubt::Gap(folder)),
+                Presence::Unknown => notes.doubt(id.0, Doubt::Clocks(folder)),
             }
         }
     }

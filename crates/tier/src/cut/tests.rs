@@ -49,6 +49,8 @@ struct History {
     starts: [usize; 3],
     lost: Option<(usize, usize)>,
     is_old_format: bool,
+    /// The error of one broker's clock.
+    clock_ahead_ms: i64,
 }
 
 impl History {
@@ -143,7 +145,11 @@ impl History {
             };
             records.push(pointer.into());
         }
-        let reports = vec![BrokerReport::default(); usize::from(!self.is_old_format)];
+        let report = BrokerReport {
+            clock_ahead_ms: self.clock_ahead_ms,
+            ..Default::default()
+        };
+        let reports = vec![report; usize::from(!self.is_old_format)];
         records.push(
             BucketRecord {
                 reports,
@@ -276,6 +282,18 @@ fn deleted_records_abort_nothing() {
     history.starts[B] = 2;
     assert_eq!(history.visible()[A], [1]);
     assert!(history.cut().notes.is_empty());
+}
+
+#[test]
+fn deleted_records_abort_nothing_with_a_wrong_clock() {
+    let mut history = History {
+        clock_ahead_ms: -600_000,
+        ..History::default()
+    };
+    history.transaction(7, &[A, B]);
+    (history.starts[B], history.now_ms) = (2, 5000);
+    assert_eq!(history.visible()[A], [1]);
+    assert!(history.cut().notes[0].contains("clocks differed"));
 }
 
 #[test]

@@ -19,6 +19,9 @@ const REWIND_MS_MAX: i64 = 3_600_000;
 /// Allows for the time from a write to its upload, besides two intervals, and for drifting clocks.
 const MARGIN_MS: i64 = 30_000;
 
+/// Clocks that differ by less still tell a deleted marker from one that is too new.
+const SKEW_MS_MAX: i64 = 1000;
+
 /// See the module's documentation.
 #[derive(Debug, Clone)]
 pub struct Window<'a> {
@@ -127,6 +130,15 @@ impl<'a> Window<'a> {
     pub(super) fn was_complete(&self, folder: Folder, wall_ms: i64) -> bool {
         self.complete_ms(folder)
             .is_some_and(|it| wall_ms < it + self.ahead_ms.0)
+    }
+
+    /// Whether a wrong clock may have shown `wall_ms` long before the backup of a partition ends.
+    pub(super) fn is_undated(&self, folder: Folder, wall_ms: i64) -> bool {
+        let earliest_ms = wall_ms - self.ahead_ms.1;
+        self.now_ms + SKEW_MS_MAX < earliest_ms
+            || self
+                .complete_ms(folder)
+                .is_some_and(|it| earliest_ms + SKEW_MS_MAX < it)
     }
 
     /// Whether an offset commit may be newer than a record that the backup lacks. A coordinator
