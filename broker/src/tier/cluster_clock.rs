@@ -65,6 +65,14 @@ impl Tier {
         reading.earliest_ms(Instant::now())
     }
 
+    /// Whether no report has brought a recent reading.
+    pub(super) fn needs_time(&self) -> bool {
+        let age_max = 2 * self.config.tier.interval;
+        self.reading
+            .lock()
+            .is_none_or(|it| age_max < it.asked.elapsed())
+    }
+
     /// Gets a new reading from the active controller.
     pub(super) async fn ask_time(&self) -> Result<Reading, TierError> {
         if self.metadata.is_active_controller() {

@@ -1,6 +1,6 @@
 //! The figures about the bucket, for `/v1/broker` and `/metrics`.
 
-use odradek_metadata::Phase;
+use odradek_metadata::{Phase, features::RESTORE_POINTS};
 use prometheus_client::{metrics::counter::Counter, registry::Registry};
 
 use super::{
@@ -69,7 +69,10 @@ impl Tier {
             return None;
         }
         let shown = |text: &str| self.config.settings.mask().apply(text).into_owned();
-        let has_backup = claim.is_some_and(|it| 0 <= it.checkpoint_revision);
+        // A backup that was never complete has no age.
+        let has_reports = RESTORE_POINTS <= image.metadata_version();
+        let has_backup = claim
+            .is_some_and(|it| 0 <= it.checkpoint_revision && (0 < it.complete_ms || !has_reports));
         let is_backed_up = self.is_backed_up();
         let restore = claim
             .filter(|it| it.phase() != Phase::Restoring)

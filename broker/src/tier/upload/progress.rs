@@ -23,8 +23,8 @@ use crate::tier::{
     problems::{TierError, Work},
 };
 
-/// The last report delays a shutdown by at most this long.
-const LAST_REPORT_WITHIN: Duration = Duration::from_secs(1);
+/// A silent controller delays a shutdown, or the next look for problems, by at most this long.
+const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
 /// A partition that holds the backup up is a problem after this time and this many intervals.
 const PROBLEM_AGE_MIN: Duration = Duration::from_secs(5);
@@ -37,6 +37,10 @@ pub(super) type Reported = Option<(Instant, usize)>;
 pub(super) async fn watch(tier: &Tier) {
     while tier.bucket.is_some() && tier.config.tier.is_backup_enabled {
         tier.problems.note(Work::Backup, &tier.check_backup());
+        // This broker may have to continue the clock as the next controller.
+        if takes_reports(&tier.metadata.image()) && tier.needs_time() {
+            let _ = timeout(ANSWER_WITHIN, tier.ask_time()).await;
+        }
         sleep(tier.tick()).await;
     }
 }
@@ -148,7 +152,7 @@ impl Tier {
             partitions: last_led.collect(),
         };
         if takes_reports(&image) && !report.partitions.is_empty() {
-            let _ = timeout(LAST_REPORT_WITHIN, send(self, report)).await;
+            let _ = timeout(ANSWER_WITHIN, send(self, report)).await;
         }
     }
 
