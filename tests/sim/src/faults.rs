@@ -95,6 +95,16 @@ pub(crate) enum Event {
     TieredRetention,
     /// A backup was restored and compared.
     Restore,
+    /// The store lost some objects.
+    ObjectLoss,
+    /// The store went back to an earlier state.
+    StoreRollback,
+    /// A lifecycle rule deleted the old objects.
+    ObjectExpiry,
+    /// A reported age of the backup was checked.
+    BackupAge,
+    /// A restored topic was compared with its original.
+    TopicRestore,
     /// A leader returned the earliest or the latest offset.
     ListedOffset,
     /// A leader returned the end offset of an earlier leader epoch.
@@ -175,6 +185,11 @@ impl Event {
         Self::Eviction,
         Self::TieredRetention,
         Self::Restore,
+        Self::ObjectLoss,
+        Self::StoreRollback,
+        Self::ObjectExpiry,
+        Self::BackupAge,
+        Self::TopicRestore,
     ];
 
     /// The events expected in a cluster.
@@ -265,6 +280,11 @@ impl fmt::Display for Event {
             Self::Eviction => "checks of replicas with records only in the bucket",
             Self::TieredRetention => "checks of tiered replicas after retention by size",
             Self::Restore => "restored backups",
+            Self::ObjectLoss => "losses of objects",
+            Self::StoreRollback => "rollbacks of the object store",
+            Self::ObjectExpiry => "expiries of old objects",
+            Self::BackupAge => "checked ages of the backup",
+            Self::TopicRestore => "restored topics",
             Self::ListedOffset => "checked answers to ListOffsets",
             Self::EpochEnd => "checked end offsets of earlier leader epochs",
             Self::HandOver => "partitions that went to another member of a consumer group",

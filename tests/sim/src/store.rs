@@ -45,6 +45,8 @@ struct State {
     outage: Option<(Option<usize>, u64)>,
     /// The objects that have had their one wrong answer. `None` if no answer is wrong.
     misread: Option<BTreeSet<String>>,
+    /// The objects that a broker has asked for while they existed.
+    read: BTreeSet<String>,
     /// By time, and then by their order.
     steps: BTreeMap<(u64, u64), Step>,
     steps_added: u64,
@@ -60,6 +62,7 @@ impl Cloud {
             now_ms: 0,
             outage: None,
             misread: None,
+            read: BTreeSet::new(),
             steps: BTreeMap::new(),
             steps_added: 0,
             events: Vec::new(),
@@ -79,6 +82,11 @@ impl Cloud {
     /// Lets a sound object seem missing or damaged in one read, as behind a faulty proxy.
     pub(crate) fn spoil_reads(&self) {
         self.0.lock().misread = Some(BTreeSet::new());
+    }
+
+    /// Whether a broker may have seen the object's content.
+    pub(crate) fn was_read(&self, key: &str) -> bool {
+        self.0.lock().read.contains(key)
     }
 
     /// Ends the faults.
@@ -114,6 +122,12 @@ impl State {
         let misread = self.misread.as_mut()?;
         let is_wrong = self.random.u32(..100) < self.fault_percent && misread.insert(key.into());
         is_wrong.then(|| [WrongAnswer::Missing, WrongAnswer::Changed][self.random.usize(..2)])
+    }
+
+    fn note_read(&mut self, key: &str) {
+        if at_once(self.objects.read(key, None)).is_ok() {
+            self.read.insert(key.to_owned());
+        }
     }
 
     fn add(&mut self, after_ms: u64, step: Step) {
@@ -204,6 +218,7 @@ impl Store for Access {
     }
 
     fn read<'a>(&'a self, key: &'a str, range: Option<Range<u64>>) -> Call<'a, Bytes> {
+        self.0.0.lock().note_read(key);
         let (wrong, key) = (self.0.0.lock().wrong_answer(key), key.to_owned());
         self.call(format!("reads {key}"), move |it| {
             let bytes = at_once(it.read(&key, range))?;

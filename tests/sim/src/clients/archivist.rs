@@ -1,23 +1,28 @@
 //! Writes to two tiered topics that lose their history: one by its size, and one by DeleteRecords
 //! and by the deletion of the topic. Each has one partition, and batches of one size.
+//! It may also restore the topic of the transactions beside its original.
 
 use bytes::Bytes;
 use odradek_protocol::{
     messages::{
+        create_topics::CreateTopicsRequest,
         delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic},
         delete_topics::DeleteTopicsRequest,
         produce::{PartitionProduceData, ProduceRequest, TopicProduceData},
+        topic_restore::{NewRestore, TopicSelector},
     },
     records::BatchBuilder,
 };
 
 use super::{Client, World, administrator, encode};
-use crate::host::EPOCH_MS;
+use crate::{host::EPOCH_MS, invariants::transactions};
 
 /// The topic with `retention.bytes`.
 pub(crate) const SIZED: &str = "sized";
 /// The topic that this client deletes.
 pub(crate) const SCRATCH: &str = "scratch";
+/// The restored topic.
+pub(crate) const COPY: &str = "copy";
 
 /// The retention of [`SIZED`] in records, and the part of them that stays on the disks.
 pub(crate) const RECORDS_KEPT: i64 = 40;
@@ -33,8 +38,38 @@ pub(super) const TIERED: [(&str, &str); 3] = [
 /// See the module's documentation.
 #[derive(Debug, Default)]
 pub(crate) struct Archivist {
+    restores: bool,
     has_asked: bool,
     destination: Option<usize>,
+}
+
+impl Archivist {
+    pub(crate) fn new(restores: bool) -> Self {
+        Self {
+            restores,
+            ..Self::default()
+        }
+    }
+}
+
+fn restore() -> Bytes {
+    let source = TopicSelector {
+        name: transactions::TOPIC.to_owned(),
+        ..Default::default()
+    };
+    let restore = Some(NewRestore {
+        source,
+        name: COPY.to_owned(),
+        configs: Vec::new(),
+    });
+    encode(
+        &CreateTopicsRequest {
+            restore,
+            timeout_ms: 1000,
+            ..Default::default()
+        },
+        7,
+    )
 }
 
 fn batch(now_ms: u64) -> Bytes {
@@ -110,7 +145,9 @@ impl Client for Archivist {
         } else {
             SIZED
         };
-        let request = if world.metadata.topic(topic).is_none() {
+        let request = if self.restores && world.random.u32(..150) == 0 {
+            restore()
+        } else if world.metadata.topic(topic).is_none() {
             create(topic, world)
         } else {
             let leader = world.leader_of(topic, 0)?;

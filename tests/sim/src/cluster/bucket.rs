@@ -1,17 +1,23 @@
-//! The bucket of a cluster, and the checks that need it: orphans and restores.
+//! The bucket of a cluster, and the checks that need it: orphans, the backup's age, and restores.
 //!
 //! Each seed restores twice. A disaster among the faults must leave a prefix of each partition. A
-//! disaster at the end must also leave everything that is older than the stated loss.
+//! disaster at the end must also leave everything that is older than the stated loss. In half of
+//! the seeds, the store [loses objects](super::object_loss) between the two. A third restore starts
+//! beside the healthy cluster, and must not take its prefix.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 
-use odradek_tier::memory::MemoryStore;
+use odradek_tier::{cut, memory::MemoryStore, names};
 
-use super::{TROUBLE_MS, checks::Checks, restore, settings::BACKUP_INTERVAL_MS};
+use super::{
+    TROUBLE_MS, checks::Checks, object_loss::ObjectLoss, restore, settings::BACKUP_INTERVAL_MS,
+};
 use crate::{
     clients::World,
+    clock,
     faults::Event,
-    invariants::{PartitionId, named_objects},
+    host::Host,
+    invariants::{RestoredLog, backup_age::BackupAge, named_objects},
     store::Cloud,
     trace::Trace,
 };
@@ -30,27 +36,42 @@ pub(super) struct Bucket {
     disaster_ms: u64,
     /// The objects at that time.
     remains: Option<MemoryStore>,
-    /// The committed ends of the partitions in the recent past, oldest first.
-    ends: VecDeque<BTreeMap<PartitionId, i64>>,
+    age: BackupAge,
+    loss: Option<ObjectLoss>,
+    /// The part of the loss that is not repaired yet.
+    damage: Option<String>,
+    /// The broker that restores beside the cluster.
+    rival: Host,
     /// When the final read began, and the objects of that time that may be orphans.
     suspects: Option<(u64, BTreeSet<String>)>,
 }
 
 impl Bucket {
     pub(super) fn new(mut random: fastrand::Rng) -> Self {
+        let cloud = Cloud::new(MemoryStore::default(), random.fork());
+        let disaster_ms = random.u64(2000..TROUBLE_MS);
+        let loss = ObjectLoss::new(random.u64(disaster_ms..TROUBLE_MS), random.fork());
         Self {
-            cloud: Cloud::new(MemoryStore::default(), random.fork()),
-            disaster_ms: random.u64(2000..TROUBLE_MS),
+            rival: restore::host(&cloud, random.fork()),
+            loss: random.bool().then_some(loss),
+            cloud,
+            disaster_ms,
             random,
             remains: None,
-            ends: VecDeque::new(),
+            age: BackupAge::default(),
+            damage: None,
             suspects: None,
         }
+    }
+
+    pub(super) const fn loses_objects(&self) -> bool {
+        self.loss.is_some()
     }
 
     /// Advances the store by a millisecond.
     pub(super) fn tick(
         &mut self,
+        hosts: &[Host],
         checks: &Checks,
         world: &mut World,
         trace: &mut Trace,
@@ -65,23 +86,53 @@ impl Bucket {
         if now_ms == self.disaster_ms {
             self.remains = Some(objects.copy());
         }
-        if !now_ms.is_multiple_of(CHECK_INTERVAL_MS) {
-            return Ok(());
+        if let Some(loss) = &mut self.loss {
+            loss.tick(&objects, world, trace);
         }
-        self.ends.push_back(checks.committed_ends());
-        if LOSS_MS_MAX < (self.ends.len() as u64 - 1) * CHECK_INTERVAL_MS {
-            self.ends.pop_front();
+        if self.suspects.is_some() {
+            clock::set(now_ms, hosts.len());
+            self.rival.tick(now_ms);
         }
-        if world.unread.is_some() {
+        if now_ms.is_multiple_of(CHECK_INTERVAL_MS) {
+            self.check(hosts, checks, world)?;
+        }
+        Ok(())
+    }
+
+    fn check(&mut self, hosts: &[Host], checks: &Checks, world: &mut World) -> Result<(), String> {
+        let (now_ms, objects, image) = (world.now_ms, self.cloud.objects(), checks.newest_image());
+        self.age.note(now_ms, checks.committed_ends());
+        let named = named_objects::check(&objects, image);
+        if let Some(loss) = self.loss.as_mut().filter(|it| it.has_happened(now_ms)) {
+            loss.check_evictions(&self.cloud, hosts)?;
+            if world.is_healing && hosts.iter().all(|it| it.broker().is_some()) {
+                loss.put_back(&objects, hosts, image);
+            }
+            self.damage = named.err();
+        } else {
+            named?;
+            let running = hosts.iter().zip(1..).filter(|it| it.0.has_worked());
+            let ages = running.filter_map(|(it, id)| Some((it.broker()?.backup_age_ms()?, id)));
+            if let Some((age_ms, id)) = ages.min() {
+                let blame = |it| format!("broker {id} calls the backup {age_ms} ms old, but {it}");
+                self.age.check(&objects, age_ms).map_err(blame)?;
+                world.count(Event::BackupAge);
+            }
+        }
+        if world.unread.is_some() && self.damage.is_none() {
             let all = || (now_ms, objects.keys().into_iter().collect());
             let (_, suspects) = self.suspects.get_or_insert_with(all);
-            named_objects::retain_orphans(suspects, &objects, checks.newest_image());
+            named_objects::retain_orphans(suspects, &objects, image);
         }
-        named_objects::check(&objects, checks.newest_image())
+        if objects.keys().contains(&names::owner(2)) {
+            return Err("a restore has taken the prefix of a healthy cluster".to_owned());
+        }
+        Ok(())
     }
 
     /// This must succeed some time after the final read has begun.
-    pub(super) fn check_orphans(&self, now_ms: u64) -> Result<(), String> {
+    pub(super) fn check_end(&self, now_ms: u64) -> Result<(), String> {
+        self.damage.clone().map_or(Ok(()), Err)?;
         match &self.suspects {
             // The last faults must be older than the stated loss, with time for slow requests.
             Some((began_ms, orphans))
@@ -107,7 +158,7 @@ impl Bucket {
         let last = (
             self.cloud.objects().copy(),
             world.now_ms,
-            self.ends[0].clone(),
+            self.age.ends_before(LOSS_MS_MAX - 1),
         );
         for (objects, now_ms, ends_min) in early.into_iter().chain([last]) {
             let has_backup = objects
@@ -116,10 +167,24 @@ impl Bucket {
                 .any(|it| it.starts_with("checkpoints/"));
             if has_backup || !ends_min.is_empty() {
                 let blame = |problem| format!("after a disaster at {now_ms} ms: {problem}");
-                let logs =
-                    restore::run(objects, now_ms, self.random.fork(), trace).map_err(blame)?;
+                let logs = restore::run(objects, now_ms, self.random.fork(), &world.ledger, trace)
+                    .map_err(blame)?;
                 checks.check_restored(&logs, &ends_min).map_err(blame)?;
+                let is_cut = |it: &&RestoredLog| cut::apply::ranges(&it.pointer).next().is_some();
+                if let Some(log) = logs
+                    .values()
+                    .find(is_cut)
+                    .filter(|_| now_ms == world.now_ms)
+                {
+                    return Err(blame(format!(
+                        "a whole transaction in {} is aborted",
+                        log.name
+                    )));
+                }
                 world.count(Event::Restore);
+                if logs.values().any(|it| it.pointer.origin.is_some()) {
+                    world.count(Event::TopicRestore);
+                }
             }
         }
         Ok(())

@@ -46,12 +46,17 @@ impl Checks {
         self.majority.check(hosts, network, world)?;
         let is_due = world.now_ms.is_multiple_of(INTERVAL_MS_MAX);
         for (index, host) in hosts.iter().enumerate() {
-            let Some(broker) = host.broker().filter(|_| is_due || host.has_worked()) else {
-                continue;
-            };
             let start = Start {
                 host: index,
                 number: host.starts(),
+            };
+            if host.is_up() && host.broker().is_none() {
+                let last = self.replicas.get(&start).into_iter().flatten();
+                last.filter(|it| it.is_leader)
+                    .for_each(|it| self.states.lose_sight(PartitionId::of(it)));
+            }
+            let Some(broker) = host.broker().filter(|_| is_due || host.has_worked()) else {
+                continue;
             };
             if let Some(failure) = broker.disk_failure()
                 && !host.disk().has_stopped()
@@ -248,7 +253,13 @@ impl Checks {
 
 /// Whether the topic loses records at most from its start.
 fn is_append_only(topic: &str, world: &World) -> bool {
-    [transactions::TOPIC, archivist::SIZED, archivist::SCRATCH].contains(&topic)
+    [
+        transactions::TOPIC,
+        archivist::SIZED,
+        archivist::SCRATCH,
+        archivist::COPY,
+    ]
+    .contains(&topic)
         || world.history.topics.iter().any(|it| it.name == topic)
 }
 

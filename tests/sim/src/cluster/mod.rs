@@ -9,6 +9,7 @@ mod bucket;
 mod checks;
 mod failed_operation;
 mod grey_failure;
+mod object_loss;
 mod restore;
 mod settings;
 mod trouble;
@@ -154,7 +155,10 @@ impl Cluster {
         };
         let hosts = (0..brokers).map(host).collect();
         let mut peers = peers(brokers, &mut random);
-        peers.extend(has_bucket.then(|| Peer::of_any("archivist", Archivist::default())));
+        let archivist = bucket
+            .as_ref()
+            .map(|it| Archivist::new(!it.loses_objects()));
+        peers.extend(archivist.map(|it| Peer::of_any("archivist", it)));
         let accidents = Accidents::new(kinds, &mut random);
         let mut world = World::new(random, History::new(false), REPLICATION_FACTOR);
         (world.host_names, world.has_bucket) = (names, has_bucket);
@@ -221,7 +225,7 @@ impl Cluster {
             .check_end(&self.world.history, self.world.now_ms)?;
         self.bucket
             .iter()
-            .try_for_each(|it| it.check_orphans(self.world.now_ms))?;
+            .try_for_each(|it| it.check_end(self.world.now_ms))?;
         self.checks
             .uncompared(&self.hosts, &self.world)
             .map_or(Ok(()), Err)?;
@@ -268,7 +272,7 @@ impl Cluster {
         let (checks, world, trace) = (&self.checks, &mut self.world, &mut self.trace);
         self.bucket
             .iter_mut()
-            .try_for_each(|it| it.tick(checks, world, trace))
+            .try_for_each(|it| it.tick(&self.hosts, checks, world, trace))
     }
 
     /// Injects faults, and moves the run to its next stage when it is time.
@@ -406,7 +410,10 @@ impl Cluster {
         let now_ms = self.world.now_ms;
         let name = network::name(host);
         clock::set(now_ms, host);
-        let (news, errors) = logged::errors_of(|| self.hosts[host].tick(now_ms));
+        let (news, mut errors) = logged::errors_of(|| self.hosts[host].tick(now_ms));
+        if self.bucket.as_ref().is_some_and(Bucket::loses_objects) {
+            errors.retain(|it| !error_lines::is_unclean_loss(it));
+        }
         if self.trace.is_wanted() {
             for event in self.hosts[host].disk_events() {
                 self.trace.note(now_ms, || format!("{name} disk: {event}"));

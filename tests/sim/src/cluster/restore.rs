@@ -1,49 +1,65 @@
 //! Restores a backup on one new broker, which may crash, from a store with faults.
+//!
+//! **Invariant:** neither retention nor a sweep removes anything that has just come back.
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use anyhow::{Context, Error};
 use odradek_broker::simulation::{PartitionOffsets, SimulatedBroker};
 use odradek_connection::Network;
 use odradek_protocol::records::{Batches, RecordBatch};
 use odradek_tier::{
     bucket::{Bucket, folder_of},
+    cut,
     memory::MemoryStore,
-    names::Kind,
+    names::{CheckpointName, Kind},
 };
 
 use super::{CLUSTER_ID, settings::BUCKET};
 use crate::{
     clock,
     host::{Host, News},
-    invariants::{PartitionId, RestoredLog, error_lines},
+    invariants::{
+        PartitionId, RestoredLog, consistent_cut, error_lines, named_objects, transactions::Ledger,
+    },
     logged, panics,
     store::{Cloud, at_once},
     trace::Trace,
 };
 
 /// The faults end after this time, and the restore after ten times that.
-const TROUBLE_MS: u64 = 3000;
+const TROUBLE_MS: u64 = 4000;
+
+/// The restored broker runs for longer than the shortest retention, and the delay of a sweep.
+const WATCHED_MS: u64 = 2000;
+
+/// An empty machine that restores the backup in `cloud`.
+pub(super) fn host(cloud: &Cloud, random: fastrand::Rng) -> Host {
+    let mut lines = vec![
+        "listeners=PLAINTEXT://127.0.0.1:9092".to_owned(),
+        format!("tier.restore.cluster.id={CLUSTER_ID}"),
+        "log.retention.check.interval.ms=500".to_owned(),
+        "log.retention.ms=1000".to_owned(),
+        "log.cleaner.backoff.ms=400".to_owned(),
+    ];
+    lines.extend(BUCKET.iter().map(|&it| it.to_owned()));
+    let mut host = Host::new(random, &lines, Network::System);
+    host.connect_store(cloud.access(0));
+    host
+}
 
 /// Returns the partitions of the restored broker.
 pub(super) fn run(
     objects: MemoryStore,
     began_ms: u64,
     mut random: fastrand::Rng,
+    ledger: &Ledger,
     trace: &mut Trace,
 ) -> Result<BTreeMap<PartitionId, RestoredLog>, String> {
-    let mut lines = vec![
-        "listeners=PLAINTEXT://127.0.0.1:9092".to_owned(),
-        format!("tier.restore.cluster.id={CLUSTER_ID}"),
-        // The comparison wants the records as the bucket has them.
-        "log.retention.check.interval.ms=3600000".to_owned(),
-        "log.cleaner.backoff.ms=3600000".to_owned(),
-    ];
-    lines.extend(BUCKET.iter().map(|&it| it.to_owned()));
     let cloud = Cloud::new(objects, random.fork());
     cloud.spoil_reads();
-    let mut host = Host::new(random.fork(), &lines, Network::System);
-    host.connect_store(cloud.access(0));
-    let crash_ms = began_ms + random.u64(..TROUBLE_MS / 2);
+    let (mut host, mut served_ms) = (host(&cloud, random.fork()), 0);
+    let crash_ms = began_ms + random.u64(..TROUBLE_MS);
     for now_ms in began_ms..began_ms + 10 * TROUBLE_MS {
         if now_ms == began_ms + TROUBLE_MS {
             cloud.calm_down();
@@ -65,13 +81,51 @@ pub(super) fn run(
                 .iter()
                 .all(|it| it.is_leader && it.high_watermark == it.log_end)
         {
-            let bucket = Bucket::new(Arc::new(cloud.objects()), 0);
-            let read = |it| Ok((PartitionId::of(it), read(broker, &bucket, it)?));
-            let logs: anyhow::Result<_> = replicas.iter().map(read).collect();
-            return logs.map_err(|error| format!("{error:#}"));
+            served_ms += 1;
+            if WATCHED_MS <= served_ms {
+                let logs = check(broker, &cloud.objects(), ledger);
+                return logs.map_err(|error| format!("{error:#}"));
+            }
         }
     }
     Err("the restore does not end".to_owned())
+}
+
+/// Reads all partitions, and compares them with the checkpoint that they came from.
+fn check(
+    broker: &SimulatedBroker,
+    objects: &MemoryStore,
+    ledger: &Ledger,
+) -> anyhow::Result<BTreeMap<PartitionId, RestoredLog>> {
+    let (bucket, image) = (Bucket::new(Arc::new(objects.clone()), 0), broker.metadata());
+    let report = image.tier.bucket().and_then(|it| it.restore.as_ref());
+    let report = report.context("the broker serves without a restore")?;
+    let (generation, sequence) = (report.generation, report.checkpoint);
+    let (_, source) = at_once(bucket.checkpoint(CheckpointName {
+        generation,
+        sequence,
+    }))?;
+    named_objects::check_image(&bucket, "the restored checkpoint", &source).map_err(Error::msg)?;
+    let mut logs = BTreeMap::new();
+    for replica in broker.partitions() {
+        let log = read(broker, &bucket, &replica)?;
+        let start = source
+            .tier
+            .pointer_or_new(replica.topic_id, replica.partition)
+            .start;
+        // A coordinator deletes its own outdated records.
+        let is_whole = log.offsets.start <= start || log.name.starts_with("__share");
+        anyhow::ensure!(
+            is_whole,
+            "{} has lost the records from {start} to {}",
+            log.name,
+            log.offsets.start
+        );
+        logs.insert(PartitionId::of(&replica), log);
+    }
+    let all: Vec<_> = logs.values().collect();
+    consistent_cut::check(&all, &report.notes, ledger).map_err(Error::msg)?;
+    Ok(logs)
 }
 
 /// Reads the history from the bucket, and the rest from the disk.
@@ -92,7 +146,8 @@ fn read(
     for object in at_once(bucket.named(&pointer))?.objects {
         let key = folder_of(&pointer).key(&object.id, Kind::Segment);
         for block in &at_once(bucket.index(folder_of(&pointer), &object))?.blocks {
-            for batch in Batches::new(at_once(bucket.block(&key, block))?) {
+            let bytes = cut::apply::batches(&pointer, at_once(bucket.block(&key, block))?);
+            for batch in Batches::new(bytes) {
                 batches.extend(Some(batch?).filter(|it| cold.contains(&it.header().last_offset())));
             }
         }
@@ -106,6 +161,7 @@ fn read(
         "{name} has an open transaction"
     );
     let end = pointer.restored_ends.last().map_or(0, |it| it.end);
+    let end = end.max(pointer.origin.as_ref().map_or(0, |it| it.end));
     let added = batches.split_off(batches.partition_point(|it| it.header().base_offset < end));
     let is_marker = |it: &RecordBatch| it.header().attributes.is_control();
     anyhow::ensure!(
@@ -116,5 +172,6 @@ fn read(
         name,
         offsets: replica.log_start..end,
         batches,
+        pointer,
     })
 }

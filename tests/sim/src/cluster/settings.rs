@@ -45,6 +45,7 @@ pub(super) const BUCKET: &[&str] = &[
     "tier.backup.interval.ms=200",
     "tier.backup.fold.ms=1500",
     "tier.delete.delay.ms=1000",
+    "tier.upload.pause.intervals=2",
 ];
 
 /// The choices that a seed makes for all its brokers.
@@ -98,6 +99,9 @@ impl Settings {
             self.scrub_interval_ms
                 .map(|it| format!("log.scrub.interval.ms={it}")),
         );
+        if self.has_bucket {
+            lines.push("tier.restore.hold.ms=1000".to_owned());
+        }
         if self.is_synced {
             lines.push("log.flush.interval.messages=1".to_owned());
         }

@@ -63,15 +63,23 @@ impl CommittedLogs {
 
     /// Checks that a restored log has exactly the committed batches of its offsets.
     pub(crate) fn check_restored(&self, id: PartitionId, log: &RestoredLog) -> Result<(), String> {
-        let Some(known) = self.batches.get(&id) else {
+        let origin = log.pointer.origin.as_ref();
+        if origin.is_none() && !self.batches.contains_key(&id) {
             return Ok(());
+        }
+        let original = |offset: i64| {
+            let origin = origin.filter(|it| offset < it.end);
+            let topic_id = origin.map_or(id.topic_id, |it| it.topic_id.as_u128());
+            let known = self.batches.get(&PartitionId { topic_id, ..id })?;
+            Some(log.after_cut(known.get(&offset)?))
         };
         let (name, mut next) = (&log.name, log.offsets.start);
         for batch in &log.batches {
-            let (header, first) = (batch.header(), known.get(&batch.header().base_offset));
+            let (header, first) = (batch.header(), original(batch.header().base_offset));
             // A batch is unknown if it was committed while its only replicas were damaged.
-            let is_other =
-                first.is_some_and(|it| (it.header(), it.body()) != (header, batch.body()));
+            let is_other = first
+                .as_ref()
+                .is_some_and(|it| (it.header(), it.body()) != (header, batch.body()));
             if next < header.base_offset || is_other {
                 return Err(format!(
                     "{name} has {header:?} at {next}, and had {first:?}"

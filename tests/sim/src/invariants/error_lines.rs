@@ -13,3 +13,8 @@ pub(crate) fn check(errors: &[String], had_bad_disk: bool) -> Result<(), String>
         _ => Ok(()),
     }
 }
+
+/// Whether the line reports records that both an unclean election and the store have lost.
+pub(crate) fn is_unclean_loss(line: &str) -> bool {
+    line.contains(super::unclean_elections::TOPIC) && line.contains("their object is missing")
+}

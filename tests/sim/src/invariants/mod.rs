@@ -1,7 +1,9 @@
 //! The invariants, one in each file.
 
 pub(crate) mod acknowledged_records;
+pub(crate) mod backup_age;
 pub(crate) mod committed_logs;
+pub(crate) mod consistent_cut;
 pub(crate) mod consumer_group;
 pub(crate) mod enough_in_sync;
 pub(crate) mod error_lines;
@@ -23,7 +25,9 @@ pub(crate) mod unclean_elections;
 use std::{fmt, ops::Range};
 
 use odradek_broker::simulation::PartitionOffsets;
-use odradek_protocol::records::RecordBatch;
+use odradek_metadata::tier_records::Pointer;
+use odradek_protocol::records::{Batches, RecordBatch};
+use odradek_tier::cut;
 
 /// One start of one broker of a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,6 +50,17 @@ pub(crate) struct RestoredLog {
     pub(crate) name: String,
     pub(crate) offsets: Range<i64>,
     pub(crate) batches: Vec<RecordBatch>,
+    pub(crate) pointer: Pointer,
+}
+
+impl RestoredLog {
+    /// An original batch after the changes that the restore has declared.
+    pub(crate) fn after_cut(&self, batch: &RecordBatch) -> RecordBatch {
+        let mut batches = Batches::new(cut::apply::batches(&self.pointer, batch.to_bytes()));
+        batches
+            .find_map(Result::ok)
+            .expect("a cut keeps each batch")
+    }
 }
 
 /// Identifies a partition by topic id, because the name of a deleted topic can be used again.

@@ -15,14 +15,6 @@ use crate::store::at_once;
 /// Checks the objects of the newest metadata, and those of the newest checkpoint.
 pub(crate) fn check(objects: &MemoryStore, newest: &MetadataImage) -> Result<(), String> {
     let bucket = Bucket::new(Arc::new(objects.clone()), 0);
-    let check = |what: &str, image: &MetadataImage| {
-        let verified =
-            at_once(verify(&bucket, image, Depth::Indexes)).map_err(|it| it.to_string())?;
-        let problem = verified.problems.first();
-        problem.map_or(Ok(()), |it| {
-            Err(format!("the store lacks a part of {what}: {it}"))
-        })
-    };
     let checkpoints = at_once(bucket.checkpoints()).map_err(|it| it.to_string())?;
     // While no broker serves, `newest` may be older than the checkpoint of the last sweep.
     let known = newest.tier.bucket().map_or(0, |it| it.checkpoint);
@@ -30,13 +22,35 @@ pub(crate) fn check(objects: &MemoryStore, newest: &MetadataImage) -> Result<(),
         .first()
         .is_none_or(|(oldest, _)| oldest.sequence <= known)
     {
-        check("the metadata", newest)?;
+        check_image(&bucket, "the metadata", newest)?;
     }
     let Some(&(name, _)) = checkpoints.last() else {
         return Ok(());
     };
     let (_, image) = at_once(bucket.checkpoint(name)).map_err(|it| it.to_string())?;
-    check(&name.key(), &image)
+    check_image(&bucket, &name.key(), &image)
+}
+
+/// Checks the objects that one image names.
+pub(crate) fn check_image(
+    bucket: &Bucket,
+    what: &str,
+    image: &MetadataImage,
+) -> Result<(), String> {
+    let verified = at_once(verify(bucket, image, Depth::Indexes)).map_err(|it| it.to_string())?;
+    // A reader rebuilds a lost manifest, and so would hide its deletion.
+    let manifest = image
+        .tier
+        .pointers()
+        .find_map(|it| at_once(bucket.named_exactly(it)).err());
+    let problem = verified
+        .problems
+        .into_iter()
+        .chain(manifest.map(|it| it.to_string()))
+        .next();
+    problem.map_or(Ok(()), |it| {
+        Err(format!("the store lacks a part of {what}: {it}"))
+    })
 }
 
 /// Keeps those of `keys` that the store still has, although the metadata does not name them.

@@ -31,10 +31,11 @@ struct History {
     /// Retention has deleted records below this offset before they could be noted.
     start: i64,
     end: i64,
+    /// A leader that stops cannot be read, and may have committed more since `end`.
+    may_lag: bool,
     /// The records that are in no transaction or in a committed one, by offset.
     visible: BTreeMap<i64, Update>,
-    /// The offset of the marker for each visible record of a transaction.
-    markers: BTreeMap<i64, i64>,
+    batches: Vec<RecordBatch>,
     /// The records of the open transaction of each producer, by offset.
     open: BTreeMap<i64, BTreeMap<i64, Update>>,
 }
@@ -64,13 +65,22 @@ impl SameState {
             )
         };
         history.follow(broker, replica).map_err(blame)?;
+        let may_be_ahead = history.may_lag && history.end < replica.log_end;
         if !is_in_sync {
             self.compared.remove(&(id, start));
-        } else if replica.high_watermark == history.end && self.compared.insert((id, start)) {
+        } else if replica.high_watermark == history.end
+            && !may_be_ahead
+            && self.compared.insert((id, start))
+        {
             // With a lower high watermark, a value may be gone whose successor is not visible yet.
             history.compare(broker, replica, world).map_err(blame)?;
         }
         Ok(())
+    }
+
+    /// The leader of the partition runs, but cannot be read.
+    pub(crate) fn lose_sight(&mut self, id: PartitionId) {
+        self.histories.entry(id).and_modify(|it| it.may_lag = true);
     }
 
     /// The end of the committed batches of each partition.
@@ -87,11 +97,21 @@ impl SameState {
         let (name, end, mut restored) = (&log.name, log.offsets.end, History::default());
         log.batches.iter().try_for_each(|it| restored.add(it))?;
         let offsets = log.offsets.start.max(history.start).min(end)..end;
-        let is_decided =
-            |(offset, _): &(&i64, _)| history.markers.get(offset).is_none_or(|it| *it < end);
-        let right = state(history.visible.range(offsets.clone()).filter(is_decided));
-        let found = state(restored.visible.range(offsets));
-        let changes_later = |key: &Bytes| history.visible.range(end..).any(|(_, it)| it.0 == key);
+        let mut original = History::default();
+        for batch in history
+            .batches
+            .iter()
+            .filter(|it| (history.start..end).contains(&it.header().last_offset()))
+        {
+            original.add(&log.after_cut(batch))?;
+        }
+        let right = state(original.visible.range(offsets.clone()));
+        let found = state(restored.visible.range(offsets.clone()));
+        // Compaction may have removed a value for a later one, which is not restored.
+        let changes_later = |key: &Bytes| {
+            let mut updates = history.visible.range(offsets.start..);
+            updates.any(|(offset, it)| it.0 == key && !original.visible.contains_key(offset))
+        };
         let is_original = |(offset, value): &(i64, Bytes)| {
             history
                 .visible
@@ -121,6 +141,13 @@ impl SameState {
     }
 }
 
+/// The records that a `read_committed` consumer gets. A null key is empty.
+pub(super) fn committed_records(log: &RestoredLog) -> Result<Vec<Update>, String> {
+    let mut history = History::default();
+    log.batches.iter().try_for_each(|it| history.add(it))?;
+    Ok(history.visible.into_values().collect())
+}
+
 impl History {
     /// Notes the batches that this replica is the first to have committed.
     fn follow(
@@ -137,8 +164,10 @@ impl History {
         }
         for batch in read(broker, replica, self.end, replica.high_watermark)? {
             self.add(&batch)?;
+            self.batches.push(batch);
         }
         self.end = replica.high_watermark;
+        self.may_lag &= self.end < replica.log_end;
         Ok(())
     }
 
@@ -147,8 +176,6 @@ impl History {
         if header.attributes.is_control() {
             let ended = self.open.remove(&header.producer_id).unwrap_or_default();
             if is_commit(batch) {
-                self.markers
-                    .extend(ended.keys().map(|it| (*it, header.base_offset)));
                 self.visible.extend(ended);
             }
         } else if header.attributes.is_transactional() {

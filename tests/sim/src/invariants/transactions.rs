@@ -50,6 +50,14 @@ impl Ledger {
         self.transactions.len() - 1
     }
 
+    pub(crate) fn producers(&self) -> BTreeSet<char> {
+        self.transactions.iter().map(|it| it.producer).collect()
+    }
+
+    pub(crate) fn producer_of(&self, number: usize) -> char {
+        self.transactions[number].producer
+    }
+
     pub(crate) fn note_commit(&mut self, number: usize, commit: Commit) {
         self.transactions[number].commit = commit;
     }

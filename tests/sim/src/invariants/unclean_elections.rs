@@ -8,7 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use odradek_broker::simulation::{MetadataImage, PartitionOffsets, SimulatedBroker};
-use odradek_protocol::{BrokerId, records::Batches};
+use odradek_protocol::{
+    BrokerId,
+    records::{Batches, HEADER_LEN},
+};
 
 use crate::host::Host;
 
@@ -92,6 +95,9 @@ impl UncleanElections {
             .read
             .insert(replica.leader_epoch, replica.high_watermark);
         for batch in committed(broker, replica, from.unwrap_or(0))? {
+            if batch.1.len() == HEADER_LEN {
+                continue;
+            }
             let epoch = past.committed.entry(batch).or_default();
             *epoch = replica.leader_epoch.max(*epoch);
         }
@@ -128,6 +134,20 @@ fn common_log(hosts: &[Host], index: i32) -> Result<BTreeSet<Batch>, String> {
             replicas.push(replica);
         }
     }
+    // A leader fills offsets that the bucket has lost too. A follower keeps its last copy of them.
+    let batches = logs
+        .iter()
+        .flatten()
+        .flat_map(|it| Batches::new(it.1.clone()).flatten());
+    let fillers = batches
+        .map(|it| *it.header())
+        .filter(|it| it.record_count == 0);
+    let gaps: Vec<_> = fillers.map(|it| it.base_offset..it.next_offset()).collect();
+    let is_kept = |batch: &Batch| !gaps.iter().any(|it| it.contains(&batch.0));
+    let logs = logs
+        .into_iter()
+        .map(|it| it.into_iter().filter(is_kept).collect());
+    let mut logs: BTreeSet<BTreeSet<_>> = logs.collect();
     let are_committed = replicas.iter().all(|it| it.high_watermark == it.log_end);
     let log = logs
         .pop_first()
