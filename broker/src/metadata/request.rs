@@ -15,7 +15,8 @@ use odradek_metadata::decide::{
     reassign_partitions::Reassignment,
     registration::Registration,
     scram::ScramChange,
-    tier::{claim::ClaimChange, restore::Backup, topic_restore::Source},
+    tier::{claim::ClaimChange, restore::Backup},
+    topic_restore::Source,
     unreachable_leaders::Unreachable,
     update_features::FeatureUpdate,
 };

@@ -6,7 +6,8 @@ use odradek_metadata::{
     MetadataImage,
     decide::{
         Refusal,
-        tier::{claim::ClaimChange, restore::Backup, topic_restore::Source},
+        tier::{claim::ClaimChange, restore::Backup},
+        topic_restore::Source,
     },
 };
 use odradek_protocol::messages::{

@@ -10,11 +10,14 @@
 use std::fmt;
 
 use crate::{
-    decide::tier::restore::TRANSACTIONS_TOPIC,
     features::RESTORE_POINTS,
     image::{MetadataImage, TopicImage},
     tier_records::{BucketRecord, Pointer, Progress},
 };
+
+/// Its state would not fit the partitions, whose backups end at other moments. So it is not backed
+/// up, and each transactional id gets a new producer id after a restore.
+pub const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 
 /// A backup is late after this many intervals, but not before this age.
 const LATE_INTERVALS: i64 = 6;

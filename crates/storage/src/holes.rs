@@ -14,21 +14,10 @@ use crate::{
     log::Log,
     positions::BatchStart,
     read::LogView,
-    segment::{CLEANED_SUFFIX, Segment},
+    segment::CLEANED_SUFFIX,
     segments::Segments,
-    verify::CheckedWalk,
+    verify::check_no_hole,
 };
-
-/// Fails if a hole follows `segment`, or if damage hides its end.
-pub(crate) fn check_no_hole(segment: &Segment) -> Result<(), ReadError> {
-    if !segment.is_sealed() {
-        return Ok(());
-    }
-    let end = segment.base_offset() + i64::from(segment.positions.end().relative_offset);
-    let mut walk = CheckedWalk::headers(segment, end)?;
-    while walk.next_batch()?.is_some() {}
-    walk.check_end()
-}
 
 impl LogView {
     /// The end of the hole that has `offset`, if there certainly is one.

@@ -13,7 +13,6 @@ use odradek_protocol::LeaderEpoch;
 use crate::{
     disk::DiskFile,
     error::ReadError,
-    holes::check_no_hole,
     index::transaction::AbortedTransaction,
     leader_epoch::EpochEnd,
     positions::{BatchStart, Found, Wanted},
@@ -21,7 +20,7 @@ use crate::{
     scan::{BatchAt, BatchWalk},
     segment::Segment,
     state::LogState,
-    verify::CheckedWalk,
+    verify::{CheckedWalk, check_no_hole},
 };
 
 /// The records to find.

@@ -8,10 +8,10 @@ use odradek_protocol::{
 
 use crate::{
     error::ReadError,
-    holes::check_no_hole,
     read::LogView,
     scan::{BatchAt, BatchWalk},
     segment::Segment,
+    verify::check_no_hole,
 };
 
 /// The queries of `ListOffsets`.

@@ -30,6 +30,17 @@ pub(crate) struct DamagedRange {
     pub(crate) only_batch: Option<i64>,
 }
 
+/// Fails if a hole follows `segment`, or if damage hides its end.
+pub(crate) fn check_no_hole(segment: &Segment) -> Result<(), ReadError> {
+    if !segment.is_sealed() {
+        return Ok(());
+    }
+    let end = segment.base_offset() + i64::from(segment.positions.end().relative_offset);
+    let mut walk = CheckedWalk::headers(segment, end)?;
+    while walk.next_batch()?.is_some() {}
+    walk.check_end()
+}
+
 /// Walks from batch to batch, and fails at a batch that contradicts its witnesses.
 #[derive(Debug)]
 pub(crate) struct CheckedWalk<'a> {

@@ -134,7 +134,7 @@ async fn a_late_output_is_named_and_its_jobs_go_back_in_every_restore() {
     for node in [1, 2] {
         wait_for_uploads(cluster.broker(node));
     }
-    let mut id = cluster_id(cluster.broker(1));
+    let id = cluster_id(cluster.broker(1));
     drop(cluster);
     assert!(backup(&bucket, "list").1.contains("incomplete"));
     let (is_whole, text) = backup(&bucket, "verify");
@@ -142,7 +142,11 @@ async fn a_late_output_is_named_and_its_jobs_go_back_in_every_restore() {
         !is_whole && text.contains("slow-0 ends at offset 2"),
         "{text}"
     );
+    assert_jobs_go_back(&bucket, id);
+}
 
+/// Rehearses a restore, restores, and restores the restored cluster.
+fn assert_jobs_go_back(bucket: &Bucket, mut id: String) {
     for (round, key) in [
         "tier.restore.rehearsal",
         "tier.restore.force",

@@ -26,7 +26,12 @@ const CRATES: &[(&str, &[&str])] = &[
     ("odradek-text", &[]),
     (
         "odradek-tier",
-        &["odradek-metadata", "odradek-protocol", "odradek-text"],
+        &[
+            "odradek-metadata",
+            "odradek-protocol",
+            "odradek-security",
+            "odradek-text",
+        ],
     ),
     ("odradek-security", &["odradek-text"]),
     (

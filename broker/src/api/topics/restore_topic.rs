@@ -1,6 +1,6 @@
 //! The field `restore` of CreateTopics: finds the source in the bucket, and creates the topic.
 
-use odradek_metadata::decide::{Refusal, tier::topic_restore};
+use odradek_metadata::decide::{Refusal, topic_restore};
 use odradek_protocol::{
     ErrorCode,
     messages::{

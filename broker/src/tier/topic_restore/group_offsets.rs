@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use odradek_metadata::{decide::tier::topic_restore::Source, tier_records::Pointer};
+use odradek_metadata::{decide::topic_restore::Source, tier_records::Pointer};
 use odradek_protocol::{
     group_records::{OffsetValue, StateKey},
     messages::topic_restore::{BackupAnswer, GroupOffset},

@@ -8,10 +8,8 @@ use odradek_metadata::{
     EntryId, MetadataImage, TopicImage,
     decide::{
         Refusal,
-        tier::{
-            restore::{Cut, TRANSACTIONS_TOPIC},
-            topic_restore::{self, Source},
-        },
+        tier::restore::{Cut, TRANSACTIONS_TOPIC},
+        topic_restore::{self, Source},
     },
     records::RemoveTopicRecord,
 };

@@ -18,11 +18,7 @@ use odradek_tier::{
     store::StoreError,
 };
 
-use super::{
-    batches,
-    plan::{Cause, Due},
-    repair::{Repaired, repair},
-};
+use super::batches;
 use crate::{
     replica::Partition,
     tier::{Tier, led::Led, problems::TierError},
@@ -59,25 +55,8 @@ impl<'a> Source<'a> {
     }
 }
 
-/// Uploads the records that are due, or their first part. A lost manifest is repaired instead.
-pub(super) async fn upload(tier: &Tier, led: &Led, due: Due) -> Result<(), TierError> {
-    let intact = match (due.cause, &led.pointer.manifest) {
-        (Cause::Rewrite, _) => return append(tier, led, None, due.end).await,
-        (Cause::Loss, _) => None,
-        (_, None) => Some(Arc::default()),
-        (_, Some(id)) => match tier.bucket()?.page(led.folder(), id).await {
-            Err(error) if error.is_loss() => None,
-            read => Some(read?),
-        },
-    };
-    if intact.is_none() && Box::pin(repair(tier, led)).await? == Repaired::Done {
-        return Ok(());
-    }
-    append(tier, led, intact, due.end).await
-}
-
 /// Adds objects to the manifest `previous`. Without one, the new objects replace all.
-async fn append(
+pub(super) async fn append(
     tier: &Tier,
     led: &Led,
     previous: Option<Arc<Manifest>>,

@@ -22,6 +22,7 @@ use tokio::{
 use super::{
     adoption, objects,
     plan::{self, Cause, Due, Since},
+    repair::{Repaired, repair},
 };
 use crate::tier::{
     Tier,
@@ -161,7 +162,7 @@ impl Queue {
                 && let Some((led, due)) = self.begin_next(tier)
             {
                 running.push(async move {
-                    let uploaded = objects::upload(tier, &led, due).await;
+                    let uploaded = upload(tier, &led, due).await;
                     self.end(tier, &led, due, uploaded);
                 });
             }
@@ -274,4 +275,21 @@ async fn find_due(tier: &Arc<Tier>, led: &[Led], known: &[Known]) -> BTreeMap<Fo
         each.collect()
     };
     tier.disk.run(find).await.unwrap_or_default()
+}
+
+/// Uploads the records that are due, or their first part. A lost manifest is repaired instead.
+async fn upload(tier: &Tier, led: &Led, due: Due) -> Result<(), TierError> {
+    let intact = match (due.cause, &led.pointer.manifest) {
+        (Cause::Rewrite, _) => return objects::append(tier, led, None, due.end).await,
+        (Cause::Loss, _) => None,
+        (_, None) => Some(Arc::default()),
+        (_, Some(id)) => match tier.bucket()?.page(led.folder(), id).await {
+            Err(error) if error.is_loss() => None,
+            read => Some(read?),
+        },
+    };
+    if intact.is_none() && Box::pin(repair(tier, led)).await? == Repaired::Done {
+        return Ok(());
+    }
+    objects::append(tier, led, intact, due.end).await
 }

@@ -12,6 +12,7 @@
 //! - [`quotas`]: the limits of users, client ids and addresses
 //! - [`update_features`]: the feature levels of the cluster
 //! - [`tier`]: the claim on a bucket, the objects in it, and restores
+//! - [`topic_restore`]: brings one topic back into the running cluster
 //!
 //! The lifecycle of a broker:
 //! - [`registration`]: a broker starts
@@ -62,6 +63,7 @@ pub(crate) mod sample_schema;
 pub mod scram;
 pub mod shortage;
 pub mod tier;
+pub mod topic_restore;
 pub mod unreachable_leaders;
 pub mod unregistration;
 pub mod update_features;

@@ -10,7 +10,7 @@ use std::ops::Range;
 
 use odradek_replication::ReplicaState;
 
-use super::{peers::NoCopy, repair::Repair};
+use super::repair::{NoCopy, Repair};
 
 impl Repair<'_> {
     /// Gives the missing start up if that is safe. Returns what is still missing.

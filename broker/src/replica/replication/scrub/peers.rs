@@ -9,7 +9,10 @@ use odradek_protocol::{
     records::{Batches, RecordBatch},
 };
 
-use super::{STEP_BYTES_MAX, repair::Repair};
+use super::{
+    STEP_BYTES_MAX,
+    repair::{NoCopy, Repair},
+};
 use crate::replica::replication::endpoints::{FetcherKind, Route, SCRUB_REPLICA_ID};
 
 /// A follower learns of a commit within this time.
@@ -20,21 +23,6 @@ pub(super) struct Copies {
     pub(super) batches: Vec<RecordBatch>,
     high_watermark: i64,
     purged_to: i64,
-}
-
-/// Why another replica has sent no copy.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum NoCopy {
-    /// Retention or a request has deleted its records below this offset.
-    Deleted(i64),
-    /// Its records are missing or corrupt up to this offset.
-    Lost(i64),
-    /// Its log ends earlier. A leader of an older version says the same of deleted records.
-    OutOfRange,
-    Damaged,
-    /// It answers only as the leader: it runs an older version, or has evicted the records.
-    NotLeader,
-    NoAnswer,
 }
 
 impl Repair<'_> {

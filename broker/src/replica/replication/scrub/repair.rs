@@ -22,7 +22,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use super::{Scrub, peers::NoCopy};
+use super::Scrub;
 use crate::{
     diagnostics::error_chain::ErrorChain,
     replica::partition::{Partition, examination::Unrepaired},
@@ -40,6 +40,21 @@ const RETRY_BYTES_PER_SECOND: u64 = 8 << 20;
 
 /// Damage that lasts longer than an election needs a person.
 const REPORT_AFTER: Duration = Duration::from_secs(3);
+
+/// Why another replica has sent no copy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum NoCopy {
+    /// Retention or a request has deleted its records below this offset.
+    Deleted(i64),
+    /// Its records are missing or corrupt up to this offset.
+    Lost(i64),
+    /// Its log ends earlier. A leader of an older version says the same of deleted records.
+    OutOfRange,
+    Damaged,
+    /// It answers only as the leader: it runs an older version, or has evicted the records.
+    NotLeader,
+    NoAnswer,
+}
 
 /// The task of one log.
 pub(super) struct Repair<'a> {

@@ -90,7 +90,7 @@ pub(in crate::decide) fn check(
 }
 
 /// Whether a topic with these keys wants tiering.
-pub(super) fn is_tiered(configs: &ConfigMap) -> bool {
+pub(in crate::decide) fn is_tiered(configs: &ConfigMap) -> bool {
     is_set(configs, ENABLE)
 }
 

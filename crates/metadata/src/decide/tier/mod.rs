@@ -5,16 +5,16 @@
 //! - [`progress`]: leaders report up to when their backups are complete
 //! - [`restore`]: copies the metadata of a checkpoint into a new cluster
 //! - [`holds`]: keeps what a restore has brought back
-//! - [`topic_restore`]: brings one topic back into the running cluster
+//! - `origins`: leaders report how far the restore of one topic is
 //! - [`configs`]: which topics may be tiered, and where the keys about deletion may be set
 
 pub mod claim;
 pub mod configs;
 pub mod holds;
+pub(super) mod origins;
 pub mod pointers;
 pub mod progress;
 pub mod restore;
-pub mod topic_restore;
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]

@@ -18,7 +18,7 @@ use odradek_protocol::{
 };
 use uuid::Uuid;
 
-use super::{add_note, configs, progress, topic_restore};
+use super::{add_note, configs, origins, progress};
 use crate::{
     image::{MetadataImage, Phase},
     records::Record,
@@ -70,7 +70,7 @@ fn alter_pointers(
         let result = result.and_then(|before| {
             check_keys(image, &before, change.kind)?;
             let after = match &change.restore {
-                Some(it) => topic_restore::reported(before.clone(), it, image.tier.next_tail()),
+                Some(it) => origins::reported(before.clone(), it, image.tier.next_tail()),
                 None => changed(before.clone(), change, &bucket)?,
             };
             pointers.extend((after != before).then_some(Record::from(after)));
@@ -263,6 +263,6 @@ pub(super) fn forget(pointer: Pointer) -> Pointer {
         origin: pointer.origin,
         ..Pointer::default()
     };
-    topic_restore::interrupt(&mut empty);
+    origins::interrupt(&mut empty);
     empty
 }

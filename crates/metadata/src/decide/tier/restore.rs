@@ -13,6 +13,7 @@ use super::{
     MORE_NOTES, NOTES_MAX, add_note,
     configs::{DELETION_KEYS, RESTORE_HOLD},
 };
+pub use crate::completeness::TRANSACTIONS_TOPIC;
 use crate::{
     decide::{
         Refusal,
@@ -25,12 +26,8 @@ use crate::{
     tier_records::{BucketRecord, Progress, Restore, RestoredEnd},
 };
 
-/// Its state would not fit the partitions, whose backups end at other moments. So it is not backed
-/// up, and each transactional id gets a new producer id after a restore.
-pub const TRANSACTIONS_TOPIC: &str = "__transaction_state";
-
 /// Clients may have seen later leader epochs than the checkpoint has.
-pub(super) const EPOCHS_SKIPPED: i32 = 10_000;
+pub(in crate::decide) const EPOCHS_SKIPPED: i32 = 10_000;
 
 /// Brokers may have used later blocks of producer ids than the checkpoint has.
 const PRODUCER_IDS_SKIPPED: i64 = 1 << 32;
@@ -147,7 +144,7 @@ pub fn next_entry(
             });
             pointer.progress = Progress::default();
             (pointer.known_end, pointer.late_end) = (end, 0);
-            super::topic_restore::interrupt(&mut pointer);
+            super::origins::interrupt(&mut pointer);
             records.push(pointer.into());
         }
         partitions += placed.len();

@@ -1,4 +1,4 @@
-//! Restores one topic into the running cluster: creates it, and records the progress of its
+//! Restores one topic into the running cluster: creates it, and shows the progress of its
 //! leaders.
 //!
 //! **Invariants:**
@@ -8,15 +8,12 @@
 
 use odradek_protocol::{
     ErrorCode,
-    messages::{
-        alter_tier::RestoreReport,
-        topic_restore::{BackupTopic, NewRestore, RestoreProgress},
-    },
+    messages::topic_restore::{BackupTopic, NewRestore, RestoreProgress},
 };
 use uuid::Uuid;
 
-use super::{
-    NOTE_CHARS_MAX, configs, holds,
+use super::tier::{
+    configs, holds,
     restore::{Cut, EPOCHS_SKIPPED},
 };
 use crate::{
@@ -29,12 +26,9 @@ use crate::{
     image::{MetadataImage, Phase, TopicImage},
     origin::Origin,
     records::Record,
-    tier_records::{Hold, Pointer, RestoredEnd, TailMark},
+    tier_records::{Hold, Pointer, RestoredEnd},
     topic_name,
 };
-
-/// Each change of a pointer writes its losses again, so it keeps only this many.
-const LOSSES_MAX: usize = 8;
 
 const COPY_DISABLE: &str = "remote.log.copy.disable";
 
@@ -193,59 +187,6 @@ fn origin(request: &NewRestore, source: &Source, old: &Pointer) -> Origin {
         losses: loss.into_iter().collect(),
         ..Origin::default()
     }
-}
-
-/// The pointer after a leader's report. A late or repeated report never takes a stage back.
-pub(super) fn reported(mut pointer: Pointer, report: &RestoreReport, next_tail: i64) -> Pointer {
-    let backup_end = pointer.backup_end();
-    let Some(origin) = pointer.origin.as_mut().filter(|it| !it.is_done) else {
-        return pointer;
-    };
-    origin.problem = report.problem.chars().take(NOTE_CHARS_MAX).collect();
-    add_loss(origin, &report.loss);
-    origin.is_done = origin.is_copied && report.is_done;
-    origin.is_copied |= report.is_copied;
-    if origin.is_copied && backup_end < origin.end {
-        // No tail has these offsets, so the leader fills them as after any other loss.
-        let first_tail = pointer.tails.pop().map_or(next_tail, |it| it.first_tail);
-        let (end, last_epoch) = (origin.end, origin.last_epoch);
-        pointer.tails.push(TailMark {
-            first_tail,
-            end,
-            last_epoch,
-        });
-    }
-    pointer
-}
-
-/// Ends an unfinished restore with the records that the pointer has, because the cluster has
-/// changed its claim and may lack the restore point.
-pub(super) fn interrupt(pointer: &mut Pointer) {
-    let end = pointer.backup_end();
-    if let Some(origin) = pointer.origin.as_mut().filter(|it| !it.is_done) {
-        if end < origin.end {
-            add_loss(
-                origin,
-                &format!("its restore was interrupted at offset {end}"),
-            );
-        }
-        (origin.is_copied, origin.end) = (true, origin.end.min(end));
-        origin.start = origin.start.min(end);
-    }
-}
-
-fn add_loss(origin: &mut Origin, loss: &str) {
-    let losses = &mut origin.losses;
-    if loss.is_empty() || LOSSES_MAX <= losses.len() || losses.iter().any(|it| it == loss) {
-        return;
-    }
-    let is_last = losses.len() + 1 == LOSSES_MAX;
-    let loss = if is_last {
-        "the leader's log names more losses"
-    } else {
-        loss
-    };
-    losses.push(loss.chars().take(NOTE_CHARS_MAX).collect());
 }
 
 /// The restored partitions of a topic. Partitions that were added later have no origin.

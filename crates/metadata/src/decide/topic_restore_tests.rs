@@ -1,10 +1,11 @@
-use odradek_protocol::messages::topic_restore::TopicSelector;
+use odradek_protocol::messages::{alter_tier::RestoreReport, topic_restore::TopicSelector};
 
 use super::*;
 use crate::{
     decide::{
         sample_cluster::{Cluster, TOPIC},
         sample_schema::SampleSchema,
+        tier::origins::{interrupt, reported},
     },
     records::FeatureLevelRecord,
     tier_records::BucketRecord,
