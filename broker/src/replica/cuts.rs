@@ -39,15 +39,16 @@ pub(crate) async fn prepare_cuts(replicas: &Arc<Replicas>, cuts: &[PlannedCut<'_
     is_written
 }
 
-/// Where the log ends after `cut`. If the log cannot be read, the truncation
-/// itself reports that.
+/// The lowest end of the log during `cut`. If the log cannot be read, the truncation itself reports
+/// that.
 pub(crate) async fn end_after_truncation(
     replicas: &Replicas,
     partition: &Partition,
     cut: Cut,
 ) -> i64 {
     let Cut::From(offset) = cut else {
-        return cut.offset();
+        // A crash may leave any prefix of the old log.
+        return cut.offset().min(partition.local_start().0);
     };
     let (view, pool) = (partition.view().clone(), &replicas.services.pool);
     match pool.submit(move || view.end_after_truncation(offset)).await {
