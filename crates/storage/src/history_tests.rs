@@ -86,6 +86,18 @@ fn eviction_moves_only_the_local_start() {
 }
 
 #[test]
+fn a_truncation_of_all_local_records_keeps_the_state_of_the_history() {
+    let (place, mut log) = filled();
+    log.delete_beyond(NOTHING, Offset(40), None, NOW_MS)
+        .unwrap();
+    log.truncate_to(Offset(36), NOW_MS).unwrap();
+    log.close_clean(NOW_MS).unwrap();
+    let log = open_with_history(&place, &place.dir(), PreviousStop::Clean);
+    assert_eq!(log.view().epoch_at(0), Some(LeaderEpoch(3)));
+    assert_eq!(producer_ids(log.view()), [7]);
+}
+
+#[test]
 fn the_state_at_an_offset_knows_evicted_producers_and_no_later_ones() {
     let (_place, mut log) = filled();
     log.delete_beyond(NOTHING, Offset(40), None, NOW_MS)

@@ -48,7 +48,11 @@ impl Log {
         }
         // Nothing of a lost file can stay.
         let is_lost = self.view().lost_files().contains(&offset);
-        if offset <= self.state.segments().first().base_offset()
+        // The epochs and the producers of tiered records stay, also without a local record.
+        let has_history = self.view().log_start_offset() < offset;
+        let first = self.state.segments().first().base_offset();
+        if offset < first
+            || offset == first && !has_history
             || is_lost && offset == self.state.local_start()
         {
             return self.truncate_fully_and_start_at(Offset(offset), now_ms);
@@ -61,7 +65,7 @@ impl Log {
         let segments = Arc::clone(&*state.segments());
         let index = segments
             .index_of(offset - i64::from(is_lost))
-            .expect("above the first base offset");
+            .expect("not below the first base offset");
         let segment = segments.get(index).expect("just found");
         let (end_offset, position) = place_of_cut(segment, offset, state.local_start())?;
         // After any failure from here on, the log must be opened again.
