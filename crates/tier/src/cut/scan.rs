@@ -178,6 +178,10 @@ impl Scan {
             return self.take_plain(window, header, offsets);
         }
         self.producers.entry(header.producer_id).or_default();
+        // Compaction keeps some emptied batches for longer than their markers.
+        if !is_marker && header.record_count == 0 {
+            return;
+        }
         let new = || Part {
             first: header.base_offset,
             ..Part::default()

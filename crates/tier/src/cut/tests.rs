@@ -297,6 +297,19 @@ fn deleted_records_abort_nothing_with_a_wrong_clock() {
 }
 
 #[test]
+fn a_batch_that_compaction_has_emptied_is_no_open_transaction() {
+    let mut history = History::default();
+    history.transaction(7, &[A, B]);
+    let first = Batches::new(history.logs[B][0].clone())
+        .next()
+        .unwrap()
+        .unwrap();
+    let emptied = odradek_protocol::records::rewrite::without_records(first.header());
+    history.logs[B] = vec![emptied.to_bytes()];
+    assert!(history.cut().ends.values().all(|it| it.aborted.is_empty()));
+}
+
+#[test]
 fn a_lost_object_aborts_nothing_and_names_the_group_and_the_producer() {
     let mut history = History::default();
     history.transaction(7, &[A, OFFSETS]);

@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use odradek_tier::{cut, memory::MemoryStore, names};
+use odradek_tier::{memory::MemoryStore, names};
 
 use super::{
     TROUBLE_MS, checks::Checks, object_loss::ObjectLoss, restore, settings::BACKUP_INTERVAL_MS,
@@ -170,7 +170,12 @@ impl Bucket {
                 let logs = restore::run(objects, now_ms, self.random.fork(), &world.ledger, trace)
                     .map_err(blame)?;
                 checks.check_restored(&logs, &ends_min).map_err(blame)?;
-                let is_cut = |it: &&RestoredLog| cut::apply::ranges(&it.pointer).next().is_some();
+                let is_cut = |it: &&RestoredLog| {
+                    it.pointer
+                        .restored_ends
+                        .last()
+                        .is_some_and(|it| !it.aborted.is_empty())
+                };
                 if let Some(log) = logs
                     .values()
                     .find(is_cut)
