@@ -46,7 +46,7 @@ impl Limits {
 
     /// Whether the oldest object may go, if the partition has `bytes` with it.
     fn is_expired(self, object: &Entry, bytes: i64) -> bool {
-        let rest = u64::try_from(bytes - object.bytes).unwrap_or(0);
+        let rest = u64::try_from(bytes - object.retained_bytes()).unwrap_or(0);
         self.retention.bytes.is_some_and(|keep| keep <= rest) || self.is_old(object.newest_ms())
     }
 }
@@ -158,7 +158,10 @@ async fn check_objects(
             .enumerate()
             .filter(|(_, it)| pointer.start < it.end)
     };
-    let (mut start, mut bytes) = (pointer.start, live().map(|(_, it)| it.bytes).sum::<i64>());
+    let (mut start, mut bytes) = (
+        pointer.start,
+        live().map(|(_, it)| it.retained_bytes()).sum::<i64>(),
+    );
     for (index, entry) in live() {
         let page = match manifest.pages.get(index) {
             Some(page) => Some(bucket.objects_in(pointer, page).await?),
@@ -172,7 +175,7 @@ async fn check_objects(
                 oldest.insert(folder, (start, object.clone()));
                 return Ok(Some((start, bytes)));
             }
-            (start, bytes) = (start.max(object.end), bytes - object.bytes);
+            (start, bytes) = (start.max(object.end), bytes - object.retained_bytes());
         }
     }
     Ok(Some((start, bytes)))

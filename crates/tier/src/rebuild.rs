@@ -77,6 +77,7 @@ pub(crate) async fn read_footer(
             bytes: bytes as i64,
             index_len: index_len as i32,
             state_len: state_len as i32,
+            is_part: false,
         };
         let purge_point = (0 <= index.start).then_some((index.purge_offset, index.purge_id));
         return Ok(Some(Footer { entry, purge_point }));

@@ -138,7 +138,7 @@ pub(in crate::tier) async fn commit(
             .max(led.pointer.inherited_end()),
     };
     let change = PointerChange {
-        bytes: manifest.entries().map(|it| it.bytes).sum(),
+        bytes: manifest.entries().map(Entry::retained_bytes).sum(),
         upload: Some(upload),
         ..led.change(UPLOAD, end)
     };
@@ -211,6 +211,7 @@ pub(super) async fn write_object(
         bytes: bytes as i64,
         index_len: index.len() as i32,
         state_len: state.len() as i32,
+        is_part: false,
     };
     object.write(index).await?;
     object.write(state.clone()).await?;

@@ -46,6 +46,8 @@ message! {
         pub index_len: i32;
         /// The length of the state; 0 for a page.
         pub state_len: i32;
+        /// After a repair: whether other entries have some of the object's offsets.
+        pub is_part: bool, tag 0 in 0..;
     }
 }
 
@@ -80,8 +82,14 @@ impl Entry {
         (start < end).then(|| Self {
             start,
             end,
+            is_part: self.is_part || (start..end) != self.offsets(),
             ..self.clone()
         })
+    }
+
+    /// The bytes that count for `retention.bytes`. No record may count twice.
+    pub const fn retained_bytes(&self) -> i64 {
+        if self.is_part { 0 } else { self.bytes }
     }
 
     /// Where the index is in a segment object.
@@ -127,7 +135,7 @@ impl Manifest {
         };
         let objects: Vec<_> = self.objects.drain(..PAGE_ENTRIES).collect();
         for object in &objects {
-            entry.bytes += object.bytes;
+            entry.bytes += object.retained_bytes();
             entry.max_timestamp = entry.max_timestamp.max(object.max_timestamp);
         }
         self.pages.push(entry);

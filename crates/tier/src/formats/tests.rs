@@ -107,6 +107,7 @@ fn a_manifest_keeps_its_bytes() {
         bytes: 10,
         index_len: 11,
         state_len: 12,
+        is_part: false,
     };
     check(
         &Manifest {
@@ -187,4 +188,16 @@ fn a_reader_gets_the_aborted_transactions_whose_markers_it_will_see() {
         [firsts(0..2), firsts(4..5), firsts(5..13)],
         [vec![0], vec![0, 2], vec![2, 12]]
     );
+}
+
+#[test]
+fn the_parts_of_an_object_do_not_multiply_its_size() {
+    let object = Entry {
+        end: 10,
+        bytes: 500,
+        ..Entry::default()
+    };
+    let size = |offsets| object.within(&offsets).unwrap().retained_bytes();
+    assert_eq!(size(0..20), 500);
+    assert!(size(0..4) + size(4..10) <= 500);
 }
