@@ -9,6 +9,9 @@ use tokio::time::Instant;
 
 use super::{Tier, problems::TierError};
 
+/// A smaller difference may be the error of a reading.
+const STEP_MS_MIN: i64 = 1000;
+
 /// The cluster clock showed `time_ms` at some moment from `asked` to `answered`.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Reading {
@@ -48,7 +51,11 @@ impl Tier {
                 let ahead_ms = own
                     .or_else(|| reports.last())
                     .map_or(0, |it| it.clock_ahead_ms);
-                let time_ms = newest_ms.max(self.clock.now_ms() - ahead_ms);
+                // A time before the last report shows that somebody has corrected the wall clock.
+                let wall_ms = self.clock.now_ms();
+                let corrected_ms = wall_ms - ahead_ms;
+                let is_plausible = newest_ms - STEP_MS_MIN < corrected_ms;
+                let time_ms = newest_ms.max(if is_plausible { corrected_ms } else { wall_ms });
                 Reading {
                     time_ms,
                     asked: now,

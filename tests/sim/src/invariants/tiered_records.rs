@@ -45,6 +45,10 @@ impl TieredRecords {
         let pointer = newest
             .tier
             .pointer_or_new(replica.topic_id, replica.partition);
+        // Until its pointer is tiered, a partition applies its retention on the disk.
+        if !pointer.is_tiered && updater::TOPICS.contains(&topic) {
+            return Ok(());
+        }
         // A follower may hear of an eviction from a leader that dies before its metadata is read.
         if replica.is_leader && pointer.start.max(pointer.tiered_end) < replica.local_start {
             return Err(format!(
