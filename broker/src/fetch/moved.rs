@@ -1,7 +1,7 @@
 //! Sends a follower to the tiered end, so that it copies only the records after the history.
 //!
 //! The leader hands over the producers and the leader epochs at that offset from its own disk. So
-//! replication never needs the object store.
+//! a new replica never needs the object store.
 
 use std::sync::Arc;
 

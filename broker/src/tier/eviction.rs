@@ -7,6 +7,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use futures_util::{StreamExt, stream};
 use odradek_metadata::tier_records::Pointer;
+use odradek_replication::{ReplicaState, state::tiered_copy::Objects};
 use odradek_tier::{bucket::folder_of, names::Kind, store::StoreError};
 use tokio::time::{Instant, sleep};
 
@@ -33,6 +34,14 @@ pub(super) async fn run(tier: &Tier) {
             .into_iter()
             .map(|(partition, pointer, end)| async move {
                 let mut seen_end = partition.local_start().0.max(pointer.start);
+                // Another owner may delete the objects.
+                let is_owner = tier
+                    .metadata
+                    .image()
+                    .tier
+                    .bucket()
+                    .is_some_and(|it| tier.may_write(it));
+                let end = if is_owner { end } else { seen_end };
                 let seen = see(tier, &pointer, &mut seen_end, end).await;
                 if matches!(&seen, Err(TierError::Store(it)) if it.is_loss()) {
                     tier.losses.lock().suspect(folder_of(&pointer), seen_end);
@@ -51,6 +60,37 @@ pub(super) async fn run(tier: &Tier) {
             &first.map_or(Ok(()), |it| Err(it.1.clone())),
         );
     }
+}
+
+/// Looks for the objects that returning followers await. The audit uploads the lost ones again.
+pub(super) async fn release_followers(tier: &Tier) {
+    loop {
+        sleep(tier.tick()).await;
+        let mut waiting = tier.replicas.online();
+        waiting.retain(|it| it.state(ReplicaState::awaits_objects));
+        let looks: Vec<_> = waiting.iter().map(|it| release(tier, it)).collect();
+        let released: Vec<_> = stream::iter(looks).buffered(EVICTIONS_MAX).collect().await;
+        if released.contains(&None) {
+            sleep(TICKS_AFTER_FAILURE * tier.tick()).await;
+        }
+    }
+}
+
+/// `None` unless the objects are there.
+async fn release(tier: &Tier, partition: &Arc<Partition>) -> Option<()> {
+    let offsets = partition.state(|it| it.tiered_offsets(partition.view()));
+    let (mut seen_end, end) = (offsets.start, offsets.end.min(partition.last_stable()));
+    let pointer = partition.pointer().filter(|it| end <= it.end)?;
+    let objects = match see(tier, &pointer, &mut seen_end, end).await {
+        Ok(()) => Objects::Seen,
+        Err(TierError::Store(error)) if error.is_loss() => {
+            tier.losses.lock().suspect(folder_of(&pointer), seen_end);
+            return None;
+        }
+        Err(_) => Objects::Unreachable,
+    };
+    partition.update(|it| it.looked_for_objects(objects));
+    (objects == Objects::Seen).then_some(())
 }
 
 /// The replicas with segments to delete, and the end of those that need evidence.
@@ -85,18 +125,7 @@ async fn see(
     seen_end: &mut i64,
     end: i64,
 ) -> Result<(), TierError> {
-    // Another owner may delete the objects.
-    let is_owner = tier
-        .metadata
-        .image()
-        .tier
-        .bucket()
-        .is_some_and(|it| tier.may_write(it));
-    let Some(manifest) = pointer
-        .manifest
-        .as_ref()
-        .filter(|_| is_owner && *seen_end < end)
-    else {
+    let Some(manifest) = pointer.manifest.as_ref().filter(|_| *seen_end < end) else {
         return Ok(());
     };
     let (bucket, folder) = (tier.bucket()?, folder_of(pointer));

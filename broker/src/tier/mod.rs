@@ -163,6 +163,7 @@ impl Tier {
             expiry::run(self),
             audit::run(self),
             eviction::run(self),
+            Box::pin(eviction::release_followers(self)),
             topic_restore::run(self),
         );
     }

@@ -142,6 +142,15 @@ async fn the_followers_of_a_restored_partition_get_its_records_from_the_leader()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_follower_keeps_and_uploads_the_records_that_its_leader_and_the_bucket_lack() {
+    repair_from_a_follower(false).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_follower_that_was_away_uploads_the_last_copy_before_it_drops_its_log() {
+    repair_from_a_follower(true).await;
+}
+
+async fn repair_from_a_follower(is_away: bool) {
     let bucket = Bucket::new();
     let url = &*bucket.url().leak();
     let keys = [QUICK, &[("tier.url", url), ("tier.backup.fold.ms", "100")]].concat();
@@ -149,8 +158,8 @@ async fn a_follower_keeps_and_uploads_the_records_that_its_leader_and_the_bucket
     let keys = NODES
         .into_iter()
         .flat_map(of_node)
-        .chain([(1, "log.local.retention.ms", "1")]);
-    let cluster = Cluster::start_with(&keys.collect::<Vec<_>>());
+        .chain([1, 2].map(|node| (node, "log.local.retention.ms", "1")));
+    let mut cluster = Cluster::start_with(&keys.collect::<Vec<_>>());
     let topic = NewTopic {
         assignments: vec![NODES.to_vec()],
         ..NewTopic::new("t").config("remote.storage.enable", "true")
@@ -160,11 +169,27 @@ async fn a_follower_keeps_and_uploads_the_records_that_its_leader_and_the_bucket
     send_all(&cluster.producer(), "t", Some(0), &values("t", 20)).await;
     wait_until_tiered(cluster.broker(1), "t", 20);
 
-    for object in bucket.objects(".segment") {
+    let (lost, mut all) = (bucket.objects(".segment"), texts("t", 20));
+    if is_away {
+        assert!(cluster.broker_mut(3).stop().success());
+        send_all(&cluster.producer(), "t", Some(0), &values("new", 5)).await;
+        all.extend(texts("new", 5));
+        wait_until_tiered(cluster.broker(1), "t", 25);
+        let first = cluster
+            .broker(2)
+            .log_dir()
+            .join(format!("t-0/{:020}.log", 0));
+        wait::until("broker 2 has evicted", || (!first.exists()).then_some(()));
+    }
+    for object in lost {
         fs::remove_file(object).unwrap();
+    }
+    if is_away {
+        cluster.broker_mut(3).start_again();
     }
     let leader = cluster.broker(1);
     leader.wait_for_line("replaced objects that the bucket had lost");
     tier_when(leader, "the problem ends", |it| it["problem"].is_null());
-    assert_eq!(read_to_end(leader, "t", 0, &[]), texts("t", 20));
+    assert_eq!(read_to_end(leader, "t", 0, &[]), all);
+    cluster.wait_for("t", |it| it.isr.len() == 3).await;
 }

@@ -11,6 +11,7 @@ use std::{ops::Range, sync::Arc};
 
 use odradek_config::topic::{IS_COPY_DISABLED, is_on};
 use odradek_protocol::messages::alter_tier::ObjectId;
+use odradek_replication::ReplicaState;
 use odradek_tier::{
     audit::Audit,
     bucket::folder_of,
@@ -131,7 +132,8 @@ pub(in crate::tier) async fn upload_spares(
         .topic_by_id(topic_id)
         .and_then(|it| it.partition(partition.index()));
     // Another replica may have records that an unclean election has dropped.
-    let state = state.filter(|it| it.isr.contains(&tier.config.node_id));
+    let is_returning = partition.state(ReplicaState::awaits_objects);
+    let state = state.filter(|it| is_returning || it.isr.contains(&tier.config.node_id));
     let is_disabled = is_on(&image.configs.of_topic(partition.topic()), IS_COPY_DISABLED);
     let epoch = state
         .filter(|_| !is_disabled)

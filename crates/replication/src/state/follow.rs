@@ -21,6 +21,7 @@ use odradek_storage::purge_point::PurgePoint;
 use super::{
     Effect, ReplicaState, Role,
     permits::{Cut, LogStartPermit, TruncationPermit},
+    tiered_copy::TieredCopy,
 };
 use crate::{
     confirmed::confirmed_batches,
@@ -94,6 +95,9 @@ pub enum Unusable {
     /// The leader may lack committed records of this replica.
     #[error("this replica disputes the leader's log")]
     Disputed,
+    /// See [`tiered_copy`](super::tiered_copy).
+    #[error("this replica keeps its old records until it has seen their objects in the bucket")]
+    MayHaveLastCopy,
     /// See [`health`](crate::health).
     #[error("the damaged replica may still be elected")]
     Suspect,
@@ -185,6 +189,7 @@ impl ReplicaState {
         log_end: i64,
     ) -> LogStartPermit {
         self.log_end = log_end;
+        self.tiered_copy = TieredCopy::InUse;
         if self.copies_in(epoch) && self.failure.is_none() {
             self.source_high_watermark = told.high_watermark;
             let reached = told.high_watermark.min(log_end);
@@ -234,6 +239,9 @@ impl ReplicaState {
             ErrorCode::OffsetMovedToTieredStorage
                 if self.in_bucket.history_start().is_some_and(|it| it < start) =>
             {
+                if !self.gives_up_tiered_copy(log) {
+                    return Err(Unusable::MayHaveLastCopy);
+                }
                 return self
                     .obey(Cut::RestartAt(start), data, log)
                     .map(Demand::RestartAfterHistory);

@@ -25,6 +25,7 @@ pub mod lead;
 pub mod permits;
 #[cfg(test)]
 mod tests;
+pub mod tiered_copy;
 
 use std::{mem, ops::Range};
 
@@ -65,6 +66,8 @@ pub struct ReplicaState {
     /// The high watermark of the log that this replica copies, as last heard in this epoch.
     source_high_watermark: i64,
     truncations: permits::Truncations,
+    tiered_copy: tiered_copy::TieredCopy,
+    is_under_min_in_sync: bool,
     effects: Effects,
 }
 
@@ -153,6 +156,8 @@ impl ReplicaState {
             log_end: log.end(),
             source_high_watermark: 0,
             truncations: permits::Truncations::default(),
+            tiered_copy: tiered_copy::TieredCopy::default(),
+            is_under_min_in_sync: assignment.in_sync < assignment.min_in_sync,
             effects: Effects::new(),
         };
         state.take_role(assignment, log, now);
@@ -176,6 +181,7 @@ impl ReplicaState {
         }
         let waited_for = self.leading().and_then(Leader::reassignment_waits_for);
         self.in_bucket.clone_from(&assignment.in_bucket);
+        self.is_under_min_in_sync = assignment.in_sync < assignment.min_in_sync;
         self.note_complete(assignment);
         if self.leader_epoch < assignment.leader_epoch {
             self.take_role(assignment, log, now);

@@ -354,3 +354,37 @@ fn an_unconfirmed_leader_deletes_no_records() {
     };
     assert!(replica(&alone).permit_delete_records(50).is_some());
 }
+
+#[test]
+fn a_returning_follower_keeps_its_tiered_records_until_their_objects_are_seen() {
+    use tiered_copy::Objects::{Seen, Unreachable};
+    let pointer = Pointer {
+        is_tiered: true,
+        tiered_end: 500,
+        end: 500,
+        ..Pointer::default()
+    };
+    let moved = PartitionData {
+        error_code: ErrorCode::OffsetMovedToTieredStorage,
+        log_start_offset: 500,
+        ..diverging(-1, -1)
+    };
+    for (in_sync, objects, restarts) in [
+        (2, Seen, true),
+        (2, Unreachable, false),
+        (1, Unreachable, true),
+    ] {
+        let mut assignment = Assignment {
+            in_sync,
+            ..led_by(2)
+        };
+        assignment.in_bucket.pointer = Some(Arc::new(pointer.clone()));
+        let mut state = replica(&assignment);
+        assert_eq!(
+            state.leader_answered(EPOCH, &moved, &Log).unwrap_err(),
+            Unusable::MayHaveLastCopy
+        );
+        state.looked_for_objects(objects);
+        assert_eq!(state.leader_answered(EPOCH, &moved, &Log).is_ok(), restarts);
+    }
+}

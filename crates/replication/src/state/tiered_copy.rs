@@ -1,0 +1,68 @@
+//! A returning follower may have tiered records that its leader has evicted. It must drop them to
+//! continue at the tiered end.
+//!
+//! **Invariant:** it drops them only after its broker has seen their objects, or if the store is
+//! unreachable while the partition refuses writes without this replica.
+
+use std::ops::Range;
+
+use super::{ReplicaState, Role};
+use crate::{log::LogFacts, trust::Trust};
+
+/// The result of a look for the objects.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Objects {
+    /// The bucket has all of them.
+    Seen,
+    /// The store does not answer.
+    Unreachable,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
+pub(super) enum TieredCopy {
+    #[default]
+    InUse,
+    Unchecked,
+    Dispensable,
+}
+
+impl ReplicaState {
+    /// Whether this follower waits until its broker has [looked](Self::looked_for_objects).
+    pub fn awaits_objects(&self) -> bool {
+        self.tiered_copy == TieredCopy::Unchecked && self.following().is_some()
+    }
+
+    /// The broker has looked for the objects of the log's stable records.
+    pub fn looked_for_objects(&mut self, objects: Objects) {
+        if self.awaits_objects() && (objects == Objects::Seen || self.is_under_min_in_sync) {
+            self.tiered_copy = TieredCopy::Dispensable;
+        }
+    }
+
+    /// Whether the log may go. If not, the follower awaits the objects. Evidence counts once.
+    pub(super) fn gives_up_tiered_copy(&mut self, log: &impl LogFacts) -> bool {
+        // The records that an unclean election has dropped are not those of the bucket.
+        let is_overruled = matches!(
+            self.role,
+            Role::Follower {
+                trust: Trust::Overruled,
+                ..
+            }
+        );
+        let may_go = self.tiered_copy == TieredCopy::Dispensable
+            || is_overruled
+            || self.tiered_offsets(log).is_empty();
+        self.tiered_copy = if may_go {
+            TieredCopy::InUse
+        } else {
+            TieredCopy::Unchecked
+        };
+        may_go
+    }
+
+    /// The sound, committed records of the log that retention has not deleted in the bucket.
+    pub fn tiered_offsets(&self, log: &impl LogFacts) -> Range<i64> {
+        let start = self.in_bucket.history_start().unwrap_or(i64::MAX);
+        start.max(log.local_start())..self.high_watermark.min(self.sound_end(log))
+    }
+}
