@@ -67,6 +67,10 @@ impl RemoteController {
         }
     }
 
+    pub(super) fn is_me(&self, node_id: i32) -> bool {
+        self.me == BrokerId(node_id)
+    }
+
     /// Registers this broker. It is safe to repeat: one incarnation is registered once.
     pub(super) async fn register(
         &self,

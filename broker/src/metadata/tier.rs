@@ -10,9 +10,12 @@ use odradek_metadata::{
         topic_restore::Source,
     },
 };
-use odradek_protocol::messages::{
-    alter_tier::{AlterTierRequest, AlterTierResponse},
-    topic_restore::NewRestore,
+use odradek_protocol::{
+    ErrorCode,
+    messages::{
+        alter_tier::{AlterTierRequest, AlterTierResponse},
+        topic_restore::NewRestore,
+    },
 };
 
 use super::{
@@ -32,6 +35,16 @@ impl MetadataHandle {
     ) -> Result<AlterTierResponse, ChangeError> {
         let response = if self.is_active_controller() {
             self.alter_tier(request).await?
+        } else if self
+            .quorum()
+            .status()
+            .leader
+            .is_some_and(|it| self.remote().is_me(it.node_id))
+        {
+            // No other controller would end a request that this broker has sent to itself.
+            return Err(
+                Refusal::new(ErrorCode::NotController, "the controller is not active yet").into(),
+            );
         } else {
             self.remote().alter_tier(&request).await?
         };
