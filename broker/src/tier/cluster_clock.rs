@@ -4,6 +4,7 @@
 //! broker asks the active controller before a report, so the next controller continues the same
 //! time. A wrong wall clock thus changes neither the age of the backup nor the order of reports.
 
+use odradek_metadata::tier_records::BucketRecord;
 use odradek_protocol::messages::alter_tier::AlterTierRequest;
 use tokio::time::Instant;
 
@@ -70,6 +71,12 @@ impl Tier {
         reading.answered = reading.asked;
         *self.reading.lock() = Some(reading);
         reading.earliest_ms(Instant::now())
+    }
+
+    /// Whether this broker has ever compared its clock with the cluster clock.
+    pub(super) fn knows_time(&self, claim: &BucketRecord) -> bool {
+        let me = self.config.node_id.0;
+        self.reading.lock().is_some() || claim.reports.iter().any(|it| it.broker_id == me)
     }
 
     /// Whether no report has brought a recent reading.

@@ -71,8 +71,10 @@ impl Tier {
         let shown = |text: &str| self.config.settings.mask().apply(text).into_owned();
         // A backup that was never complete has no age.
         let has_reports = RESTORE_POINTS <= image.metadata_version();
-        let has_backup = claim
-            .is_some_and(|it| 0 <= it.checkpoint_revision && (0 < it.complete_ms || !has_reports));
+        let has_backup = claim.is_some_and(|it| {
+            0 <= it.checkpoint_revision
+                && (0 < it.complete_ms && self.knows_time(it) || !has_reports)
+        });
         let is_backed_up = self.is_backed_up();
         let restore = claim
             .filter(|it| it.phase() != Phase::Restoring)
