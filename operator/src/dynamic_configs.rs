@@ -54,7 +54,7 @@ const DYNAMIC_KEYS: &[(&str, &str)] = &[
     ("max.connections.per.ip", "2147483647"),
     ("message.max.bytes", "1048588"),
     ("num.recovery.threads.per.data.dir", AUTO),
-    ("tier.backup.retention.ms", "-1"),
+    ("tier.backup.retention.ms", "-2"),
     ("tier.delete.paused", "false"),
     ("tier.restore.hold.ms", "86400000"),
     ("unclean.leader.election.enable", "false"),

@@ -14,6 +14,9 @@ use crate::Config;
 /// The lowest value of `tier.delete.delay.ms`.
 const DELAY_MS_MIN: i64 = 100;
 
+/// Stands for no limit, and overflows no calculation.
+const FOREVER_MS: i64 = 1000 * 365 * 86_400_000;
+
 /// The values in force.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Deletion {
@@ -42,6 +45,7 @@ impl Config {
             value.or_else(|| file.is_written(key).then(|| file.number(key)))
         };
         let delay_ms = set(BACKUP_RETENTION)
+            .map(|it| if it == -1 { FOREVER_MS } else { it })
             .filter(|it| 0 <= *it)
             .or_else(|| set(DELETE_DELAY))
             .or_else(|| default_delay_ms(image))
@@ -79,9 +83,10 @@ mod tests {
             (0, "", 3600),
             (86_400_000, "", 86_400),
             (86_400_000, "tier.delete.delay.ms=3600000", 3600),
+            (0, "tier.backup.retention.ms=-1", 31_536_000_000),
             (
                 0,
-                "tier.delete.delay.ms=1000\ntier.backup.retention.ms=-1",
+                "tier.delete.delay.ms=1000\ntier.backup.retention.ms=-2",
                 1,
             ),
             (

@@ -324,7 +324,7 @@ async fn the_retention_of_restore_points_and_a_pause_restart_no_broker() {
     assert!(world.settle().await.is_empty());
     assert_eq!(
         world.brokers.defaults.lock()["tier.backup.retention.ms"],
-        "-1"
+        "-2"
     );
 }
 

@@ -132,17 +132,17 @@ pub(super) const KEYS: &[Key] = &[
     ),
     key(
         "tier.backup.retention.ms",
-        Kind::Long(-1, 3650 * DAY_MS),
-        Some("-1"),
+        Kind::Long(-2, 3650 * DAY_MS),
+        Some("-2"),
         "Odradek only: how long restore points and their records stay in the bucket, in \
-         milliseconds. `-1` means `tier.delete.delay.ms`.",
+         milliseconds. `-1` means no limit, and `-2` means `tier.delete.delay.ms`.",
     )
     .while_running(),
     key(
         "tier.delete.delay.ms",
         Kind::Long(100, 3650 * DAY_MS),
         Some("3600000"),
-        "Odradek only: applies while `tier.backup.retention.ms` is `-1`. **The default is one \
+        "Odradek only: applies while `tier.backup.retention.ms` is `-2`. **The default is one \
          day** in a cluster that got its bucket at `metadata.version` 30 or later.",
     )
     .while_running(),
