@@ -45,8 +45,8 @@ impl TieredRecords {
         let pointer = newest
             .tier
             .pointer_or_new(replica.topic_id, replica.partition);
-        // Until its pointer is tiered, a partition applies its retention on the disk.
-        if !pointer.is_tiered && updater::TOPICS.contains(&topic) {
+        // Until it knows that its pointer is tiered, a leader applies retention on its disk.
+        if pointer.sequence == 0 && updater::TOPICS.contains(&topic) {
             return Ok(());
         }
         // A follower may hear of an eviction from a leader that dies before its metadata is read.
