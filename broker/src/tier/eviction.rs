@@ -7,6 +7,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use futures_util::{StreamExt, stream};
 use odradek_metadata::tier_records::Pointer;
+use odradek_protocol::LeaderEpoch;
 use odradek_replication::{ReplicaState, state::tiered_copy::Objects};
 use odradek_tier::{bucket::folder_of, names::Kind, store::StoreError};
 use tokio::time::{Instant, sleep};
@@ -79,9 +80,30 @@ pub(super) async fn release_followers(tier: &Tier) {
 /// `None` unless the objects are there.
 async fn release(tier: &Tier, partition: &Arc<Partition>) -> Option<()> {
     let offsets = partition.state(|it| it.tiered_offsets(partition.view()));
-    let (mut seen_end, end) = (offsets.start, offsets.end.min(partition.last_stable()));
-    let pointer = partition.pointer().filter(|it| end <= it.end)?;
-    let objects = match see(tier, &pointer, &mut seen_end, end).await {
+    let pointer = partition.pointer().filter(|it| offsets.end <= it.end)?;
+    let mut seen_end = offsets.start;
+    let look = async {
+        let (bucket, mut next) = (
+            tier.bucket()?,
+            partition.high_watermark().max(offsets.start),
+        );
+        while next < offsets.end
+            && let Some(object) = bucket.find(&pointer, next, i64::MIN).await?
+        {
+            let epoch = LeaderEpoch(object.last_epoch);
+            partition.update(|it| it.found_uploaded(object.end, epoch, partition.view()));
+            next = object.end;
+        }
+        see(
+            tier,
+            &pointer,
+            &mut seen_end,
+            offsets.end.min(partition.last_stable()),
+        )
+        .await
+    };
+    let looked = look.await;
+    let objects = match looked {
         Ok(()) => Objects::Seen,
         Err(TierError::Store(error)) if error.is_loss() => {
             tier.losses.lock().suspect(folder_of(&pointer), seen_end);

@@ -171,7 +171,7 @@ async fn repair_from_a_follower(is_away: bool) {
 
     let (lost, mut all) = (bucket.objects(".segment"), texts("t", 20));
     if is_away {
-        assert!(cluster.broker_mut(3).stop().success());
+        cluster.broker_mut(3).kill();
         send_all(&cluster.producer(), "t", Some(0), &values("new", 5)).await;
         all.extend(texts("new", 5));
         wait_until_tiered(cluster.broker(1), "t", 25);

@@ -384,6 +384,10 @@ fn a_returning_follower_keeps_its_tiered_records_until_their_objects_are_seen() 
             state.leader_answered(EPOCH, &moved, &Log).unwrap_err(),
             Unusable::MayHaveLastCopy
         );
+        for (epoch, committed) in [(1, 100), (0, 120)] {
+            state.found_uploaded(500, LeaderEpoch(epoch), &Log);
+            assert_eq!(state.high_watermark, committed);
+        }
         state.looked_for_objects(objects);
         assert_eq!(state.leader_answered(EPOCH, &moved, &Log).is_ok(), restarts);
     }

@@ -6,6 +6,8 @@
 
 use std::ops::Range;
 
+use odradek_protocol::LeaderEpoch;
+
 use super::{ReplicaState, Role};
 use crate::{log::LogFacts, trust::Trust};
 
@@ -39,6 +41,15 @@ impl ReplicaState {
         }
     }
 
+    /// The metadata names an object that ends at `end`, in `epoch`. The records that the leader of
+    /// that epoch had below it are committed, also if a crash has cost this replica that knowledge.
+    pub fn found_uploaded(&mut self, end: i64, epoch: LeaderEpoch, log: &impl LogFacts) {
+        let end = end.min(self.sound_end(log));
+        if self.awaits_objects() && log.epoch_below(end) == Some(epoch) {
+            self.high_watermark = self.high_watermark.max(end);
+        }
+    }
+
     /// Whether the log may go. If not, the follower awaits the objects. Evidence counts once.
     pub(super) fn gives_up_tiered_copy(&mut self, log: &impl LogFacts) -> bool {
         // The records that an unclean election has dropped are not those of the bucket.
@@ -60,9 +71,9 @@ impl ReplicaState {
         may_go
     }
 
-    /// The sound, committed records of the log that retention has not deleted in the bucket.
+    /// The sound records of the log that retention has not deleted in the bucket.
     pub fn tiered_offsets(&self, log: &impl LogFacts) -> Range<i64> {
         let start = self.in_bucket.history_start().unwrap_or(i64::MAX);
-        start.max(log.local_start())..self.high_watermark.min(self.sound_end(log))
+        start.max(log.local_start())..self.sound_end(log)
     }
 }
