@@ -61,6 +61,39 @@ impl Tier {
         }
     }
 
+    /// Fails if the restore of a topic is stuck, or if the cluster's restore has not followed this
+    /// broker's config.
+    pub(super) fn check_restores(&self) -> Result<(), TierError> {
+        let image = self.metadata.image();
+        // Both matter only while a hold lasts.
+        let Some(claim) = image.tier.bucket().filter(|it| !it.holds.is_empty()) else {
+            return Ok(());
+        };
+        if let (Some(wanted), Some(done)) = (&self.config.tier.restore, &claim.restore)
+            && (wanted.time_ms.is_some_and(|it| it < done.created_ms)
+                || wanted.checkpoint.is_some_and(|it| it != done.checkpoint)
+                || wanted.is_rehearsal != done.is_rehearsal)
+        {
+            let message = format!(
+                "the controller has restored checkpoint {}, but this broker has other \
+                 tier.restore.* keys. Set the same on all brokers, and restore onto empty disks",
+                done.checkpoint
+            );
+            return Err(TierError::Refused("RestoreMismatch", message));
+        }
+        let copying = image.tier.pointers().filter(|it| it.is_copying());
+        let stuck = copying
+            .filter_map(|it| it.origin.as_ref())
+            .find(|it| !it.problem.is_empty());
+        stuck.map_or(Ok(()), |it| {
+            let message = format!(
+                "the restore of the topic {} waits: run restore-topic to see why",
+                it.name
+            );
+            Err(TierError::Refused("FirstBackup", message))
+        })
+    }
+
     /// `None` if this broker has no bucket, and no partition needs one. Does not block.
     pub(crate) fn status(&self) -> Option<TierStatus> {
         let (image, config) = (self.metadata.image(), &self.config.tier);

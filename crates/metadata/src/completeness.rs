@@ -160,7 +160,7 @@ impl Completeness {
                     Cause::Offline
                 } else if late_ms.is_some() || until.is_some_and(|it| it < due_ms) {
                     Cause::Late
-                } else if has_reports && until.is_none() {
+                } else if has_reports && until.is_none() || pointer.is_copying() {
                     Cause::FirstBackup
                 } else {
                     continue;
@@ -170,7 +170,10 @@ impl Completeness {
                     name: format!("{}-{index}", topic.name),
                     leader: partition.leader.map(|it| it.0),
                     end: pointer.backup_end(),
-                    known_end: pointer.known_end.max(pointer.late_end),
+                    known_end: pointer
+                        .known_end
+                        .max(pointer.late_end)
+                        .max(pointer.inherited_end()),
                 });
             }
         }

@@ -36,7 +36,10 @@ pub(super) type Reported = Option<(Instant, usize)>;
 /// Names whatever holds the backup up, also while this broker's own upload hangs.
 pub(super) async fn watch(tier: &Tier) {
     while tier.bucket.is_some() && tier.config.tier.is_backup_enabled {
-        tier.problems.note(Work::Backup, &tier.check_backup());
+        tier.problems.note(
+            Work::Backup,
+            &tier.check_backup().and_then(|()| tier.check_restores()),
+        );
         // This broker may have to continue the clock as the next controller.
         if takes_reports(&tier.metadata.image()) && tier.needs_time() {
             let _ = timeout(ANSWER_WITHIN, tier.ask_time()).await;

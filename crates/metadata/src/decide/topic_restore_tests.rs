@@ -1,4 +1,7 @@
-use odradek_protocol::messages::{alter_tier::RestoreReport, topic_restore::TopicSelector};
+use odradek_protocol::messages::{
+    alter_tier::{BrokerReport, RestoreReport},
+    topic_restore::TopicSelector,
+};
 
 use super::*;
 use crate::{
@@ -125,4 +128,19 @@ fn a_partition_without_a_leader_is_a_problem() {
     cluster.fence_all(&[1, 2]);
     let stuck = progress(&cluster.image, cluster.image.topic("new").unwrap()).unwrap();
     assert_eq!(stuck.problems, ["new-0: it has no leader"]);
+}
+
+#[test]
+fn a_backup_is_incomplete_while_a_topic_is_copied() {
+    let (mut cluster, _) = started();
+    let mut claim = BucketRecord::clone(cluster.image.tier.bucket().unwrap());
+    claim.reports.push(BrokerReport::default());
+    cluster.commit(vec![claim.into()]);
+    let lagging = crate::completeness::Completeness::of(&cluster.image, 0).lagging;
+    assert!(
+        lagging
+            .iter()
+            .any(|it| it.to_string().contains("new-0 ends at offset 5")),
+        "{lagging:?}"
+    );
 }
