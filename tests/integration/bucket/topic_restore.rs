@@ -157,6 +157,11 @@ async fn expired_records_come_back_beside_their_topic_and_stay() {
     );
     fails(
         &broker,
+        &format!("{RESTORE} --new-name x --time 2999-01-01T00:00:00Z"),
+        "in the future",
+    );
+    fails(
+        &broker,
         "backup restore-topic --topic never",
         "No restore point has",
     );
@@ -292,4 +297,29 @@ async fn a_restore_needs_alter_on_the_cluster_and_a_bucket() {
         assert_eq!(error.code(), Some(ErrorCode::ClusterAuthorizationFailed));
     }
     assert_eq!(admin.topic_restores().await.unwrap(), []);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reset_is_undone_in_partitions_that_had_no_offset() {
+    let bucket = Bucket::new();
+    let broker = bucket.setup().start();
+    create_topic(&broker, "t", 2, &[]).await;
+    commit_offset(&broker, "t", 0);
+    let time = restore_point(&broker);
+    let rows = || {
+        tool(&broker, "consumer-groups --describe --group g")
+            .lines()
+            .filter(|it| it.starts_with("g "))
+            .count()
+    };
+    tool(
+        &broker,
+        "consumer-groups --reset-offsets --group g --topic t --to-latest --execute",
+    );
+    assert_eq!(rows(), 2);
+    tool(
+        &broker,
+        &format!("backup restore-offsets --topic t --group g --time {time}"),
+    );
+    assert_eq!(rows(), 1);
 }

@@ -12,6 +12,7 @@ use odradek_metadata::{
         topic_restore::{self, Source},
     },
     records::RemoveTopicRecord,
+    tier_records::RestoredEnd,
 };
 use odradek_protocol::{
     ErrorCode,
@@ -42,6 +43,9 @@ const LOOKUP_TIME_MAX: Duration = Duration::from_secs(25);
 
 /// The cut of a busy topic takes longer than a request. It waits this long for the retry.
 const UNCLAIMED_MAX: Duration = Duration::from_mins(10);
+
+/// A client's clock may be ahead by this much.
+const SKEW_MS_MAX: i64 = 60_000;
 
 type Reply<T> = oneshot::Sender<Result<T, Refusal>>;
 
@@ -262,19 +266,39 @@ async fn offsets(
         .map_err(refusal)?;
     page.offsets
         .retain(|it| topic.partition(it.partition).is_some());
-    if origin.is_some() {
-        // Above this end, the two topics have different records.
-        for it in &mut page.offsets {
-            let pointer = image.tier.pointer_or_new(topic.id, it.partition);
-            it.offset = it.offset.min(pointer.inherited_end());
-        }
+    for it in &mut page.offsets {
+        // Above this end, the two topics or the two clusters have different records.
+        let pointer = image.tier.pointer_or_new(topic.id, it.partition);
+        let then = source.image.tier.pointer_or_new(topic.id, it.partition);
+        let end = origin.map_or_else(
+            || common_end(&pointer.restored_ends, &then.restored_ends),
+            |_| pointer.inherited_end(),
+        );
+        it.offset = it.offset.min(end);
     }
     Ok(page)
 }
 
+/// The offset from which two histories of a partition differ, because of restores in only one.
+fn common_end(one: &[RestoredEnd], other: &[RestoredEnd]) -> i64 {
+    let has = |ends: &[RestoredEnd], it: &RestoredEnd| {
+        ends.iter()
+            .any(|own| (own.restore, own.end) == (it.restore, it.end))
+    };
+    // An end that the newer history has forgotten is older than all that it has.
+    let is_known = |it: &&RestoredEnd| one.first().is_some_and(|first| first.restore <= it.restore);
+    let ends = one.iter().chain(other.iter().filter(is_known));
+    let apart = ends.filter(|it| has(one, it) != has(other, it));
+    apart.map(|it| it.end).min().unwrap_or(i64::MAX)
+}
+
 async fn point_at(tier: &Tier, time_ms: i64) -> Result<RestorePoint, Refusal> {
-    let point = restore_points::at(tier.bucket().map_err(refusal)?, time_ms).await;
     let time = format_time(time_ms);
+    if tier.clock.now_ms() + SKEW_MS_MAX < time_ms {
+        let message = format!("{time} is in the future. Check its time zone.");
+        return Err(Refusal::new(ErrorCode::InvalidRequest, message));
+    }
+    let point = restore_points::at(tier.bucket().map_err(refusal)?, time_ms).await;
     point
         .map_err(refusal)?
         .ok_or_else(|| not_found(format!("No restore point is as old as {time}.")))
@@ -346,4 +370,23 @@ fn refusal(error: impl Into<TierError>) -> Refusal {
         error => (ErrorCode::UnknownServerError, error.to_string()),
     };
     Refusal::new(code, format!("The backup cannot be read: {cause}."))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn offsets_of_an_abandoned_history_end_where_the_restore_did() {
+        let at = |end| {
+            [RestoredEnd {
+                restore: 1,
+                end,
+                ..RestoredEnd::default()
+            }]
+        };
+        assert_eq!(common_end(&at(100), &[]), 100);
+        assert_eq!(common_end(&at(100), &at(70)), 70);
+        assert_eq!(common_end(&at(100), &at(100)), i64::MAX);
+    }
 }

@@ -211,17 +211,22 @@ impl Admin {
         offsets: &ByPartition<CommittedOffset>,
         may_replace: bool,
     ) -> Result<GroupRestore, Error> {
-        if !may_replace
-            && self
-                .group_offsets(group)
-                .await?
-                .keys()
-                .any(|it| offsets.contains_key(it))
-        {
+        let present = self.group_offsets(group).await?;
+        if !may_replace && present.keys().any(|it| offsets.contains_key(it)) {
             return Ok(GroupRestore::Kept);
         }
         let results = self.alter_group_offsets(group, offsets).await?;
         results.into_values().collect::<Result<(), _>>()?;
+        // A wrong reset also gives offsets to the partitions that had none.
+        let topic = offsets.keys().next().map(|it| &it.topic);
+        let later = present
+            .into_keys()
+            .filter(|it| Some(&it.topic) == topic && !offsets.contains_key(it));
+        let later: Vec<_> = later.collect();
+        if may_replace && !later.is_empty() {
+            let results = self.delete_group_offsets(group, &later).await?;
+            results.into_values().collect::<Result<(), _>>()?;
+        }
         Ok(GroupRestore::Committed)
     }
 
