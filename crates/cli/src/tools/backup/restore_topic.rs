@@ -159,6 +159,9 @@ pub(super) async fn restore_topic(options: TopicOptions) -> Result<bool, Error> 
         "Restoring {name} from {}.",
         describe(&restore.source)
     ));
+    if restore.is_done() {
+        say("This restore has already run. For another copy of the records, use --new-name.");
+    }
     let (GroupOptions { group, all_groups }, mut is_whole) = (options.groups, true);
     if all_groups || !group.is_empty() {
         let results = admin.restore_group_offsets(&name, None, &group).await;
