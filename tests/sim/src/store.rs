@@ -45,8 +45,8 @@ struct State {
     outage: Option<(Option<usize>, u64)>,
     /// The objects that have had their one wrong answer. `None` if no answer is wrong.
     misread: Option<BTreeSet<String>>,
-    /// The objects that a broker has asked for while they existed.
-    read: BTreeSet<String>,
+    /// The objects that each host has asked for while they existed.
+    read: BTreeSet<(usize, String)>,
     /// By time, and then by their order.
     steps: BTreeMap<(u64, u64), Step>,
     steps_added: u64,
@@ -84,9 +84,9 @@ impl Cloud {
         self.0.lock().misread = Some(BTreeSet::new());
     }
 
-    /// Whether a broker may have seen the object's content.
-    pub(crate) fn was_read(&self, key: &str) -> bool {
-        self.0.lock().read.contains(key)
+    /// Whether the broker of `host` may have seen the object's content.
+    pub(crate) fn was_read(&self, host: usize, key: &str) -> bool {
+        self.0.lock().read.contains(&(host, key.to_owned()))
     }
 
     /// Ends the faults.
@@ -124,9 +124,9 @@ impl State {
         is_wrong.then(|| [WrongAnswer::Missing, WrongAnswer::Changed][self.random.usize(..2)])
     }
 
-    fn note_read(&mut self, key: &str) {
+    fn note_read(&mut self, host: usize, key: &str) {
         if at_once(self.objects.read(key, None)).is_ok() {
-            self.read.insert(key.to_owned());
+            self.read.insert((host, key.to_owned()));
         }
     }
 
@@ -218,7 +218,7 @@ impl Store for Access {
     }
 
     fn read<'a>(&'a self, key: &'a str, range: Option<Range<u64>>) -> Call<'a, Bytes> {
-        self.0.0.lock().note_read(key);
+        self.0.0.lock().note_read(self.1, key);
         let (wrong, key) = (self.0.0.lock().wrong_answer(key), key.to_owned());
         self.call(format!("reads {key}"), move |it| {
             let bytes = at_once(it.read(&key, range))?;

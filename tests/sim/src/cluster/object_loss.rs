@@ -3,7 +3,7 @@
 //! After the faults, a person puts back only the segments that no replica has. The cluster must
 //! replace everything else by itself.
 //!
-//! **Invariant:** no replica evicts records whose object was lost before any broker had read it.
+//! **Invariant:** no replica evicts records whose object was lost before its broker had read it.
 
 use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
@@ -103,7 +103,7 @@ impl ObjectLoss {
                 };
                 for (key, offsets) in missing(&cloud.objects(), &broker.metadata(), &now) {
                     let is_evicted = offsets.start < now.local_start && before.start < offsets.end;
-                    if is_evicted && self.lost.contains_key(&key) && !cloud.was_read(&key) {
+                    if is_evicted && self.lost.contains_key(&key) && !cloud.was_read(host, &key) {
                         let (topic, index) = (&now.topic, now.partition);
                         return Err(format!("{start} has evicted {topic}-{index} without {key}"));
                     }
