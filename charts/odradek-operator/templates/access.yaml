@@ -1,3 +1,4 @@
+{{- include "operator.defaults" . -}}
 {{- /*
 Every verb below is needed, and nothing else is allowed. Each kind that gets an owner has `delete`:
 with OwnerReferencesPermissionEnforcement, as on OpenShift, changing an object's owner needs it.

@@ -1,3 +1,4 @@
+{{- include "operator.defaults" . -}}
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -1,3 +1,4 @@
+{{- include "operator.defaults" . -}}
 {{- if .Values.service.enabled }}
 apiVersion: v1
 kind: Service
