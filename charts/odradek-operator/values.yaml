@@ -42,6 +42,11 @@ listeners:
   # Whoever may write a KafkaCluster can then ask every ClusterIssuer for any host.
   certManager: false
 
+userRoles:
+  # Creates ClusterRoles that aggregate to view, edit and admin. Whoever may edit a namespace can then
+  # write its KafkaClusters, KafkaTopics and KafkaUsers.
+  enabled: false
+
 alerts:
   # Creates a PrometheusRule, and a PodMonitor for the operator. Needs the Prometheus operator.
   enabled: false

@@ -1,0 +1,1 @@
+userRoles: {enabled: true}
