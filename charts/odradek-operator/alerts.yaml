@@ -98,3 +98,39 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "KafkaTopics of {{ $labels.namespace }}/{{ $labels.name }} need manual action."
+      - alert: OdradekPartitionsUnderReplicated
+        expr: max by (namespace, pod) (kafka_server_replicamanager_underreplicatedpartitions{container="broker"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} leads partitions with replicas outside of the ISR."
+      - alert: OdradekDiskFilling
+        expr: min by (namespace, pod) (predict_linear(odradek_storage_free_bytes{container="broker"}[1h], 6 * 3600)) < 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.namespace }}/{{ $labels.pod }} will be full within 6 hours."
+      - alert: OdradekCertificateExpires
+        expr: min by (namespace, pod, listener) (odradek_certificate_expiry_seconds{container="broker"}) - time() < 7 * 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of the listener {{ $labels.listener }} of {{ $labels.namespace }}/{{ $labels.pod }} expires within 7 days."
+      - alert: OdradekBrokerRestarts
+        expr: max by (namespace, pod) (resets(process_cpu_seconds_total{container="broker"}[1h]) and on (namespace, pod) last_over_time(odradek_build_info{container="broker"}[1h])) > 2
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.namespace }}/{{ $labels.pod }} has restarted at least three times within an hour."
+      - alert: OdradekConsumerLagGrows
+        expr: sum by (namespace, kafka_odradek_io_cluster, group, topic) (delta(odradek_consumer_group_lag{container="broker"}[15m])) > 1000
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The lag of the group {{ $labels.group }} in {{ $labels.topic }} keeps growing."
+      - alert: OdradekBrokerMetricsMissing
+        expr: max by (namespace) (odradek_operator_cluster_condition{condition="Ready"}) == 1 unless (max by (namespace) (odradek_build_info{container="broker"}) unless min by (namespace) (up{container="broker"}) == 0)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Prometheus lacks the metrics of brokers in {{ $labels.namespace }}, so their alerts cannot fire."

@@ -199,3 +199,79 @@ tests:
           - exp_labels: {severity: critical, namespace: kafka, pod: demo-broker-0}
             exp_annotations:
               summary: Partitions of kafka/demo-broker-0 do not serve until they have their records from the bucket.
+  - interval: 1m
+    input_series:
+      - series: kafka_server_replicamanager_underreplicatedpartitions{namespace="kafka",pod="demo-broker-0",container="broker"}
+        values: 0+0x89 1+0x90
+    alert_rule_test:
+      - {alertname: OdradekPartitionsUnderReplicated, eval_time: 104m, exp_alerts: []}
+      - alertname: OdradekPartitionsUnderReplicated
+        eval_time: 105m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: kafka, pod: demo-broker-0}
+            exp_annotations:
+              summary: kafka/demo-broker-0 leads partitions with replicas outside of the ISR.
+  - interval: 1m
+    input_series:
+      - series: odradek_storage_free_bytes{namespace="kafka",pod="demo-broker-0",container="broker"}
+        values: 3000-1x89 2910-20x90
+    alert_rule_test:
+      - {alertname: OdradekDiskFilling, eval_time: 120m, exp_alerts: []}
+      - alertname: OdradekDiskFilling
+        eval_time: 170m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: kafka, pod: demo-broker-0}
+            exp_annotations:
+              summary: The disk of kafka/demo-broker-0 will be full within 6 hours.
+  - interval: 1m
+    input_series:
+      - series: odradek_certificate_expiry_seconds{namespace="kafka",pod="demo-broker-0",container="broker",listener="TLS"}
+        values: 610170+0x180
+    alert_rule_test:
+      - {alertname: OdradekCertificateExpires, eval_time: 104m, exp_alerts: []}
+      - alertname: OdradekCertificateExpires
+        eval_time: 105m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: kafka, pod: demo-broker-0, listener: TLS}
+            exp_annotations:
+              summary: The certificate of the listener TLS of kafka/demo-broker-0 expires within 7 days.
+  - interval: 1m
+    input_series:
+      - series: process_cpu_seconds_total{namespace="kafka",pod="demo-broker-0",container="broker"}
+        values: 0+1x89 0+1x9 0+1x9 0+1x70
+      - series: odradek_build_info{namespace="kafka",pod="demo-broker-0",container="broker"}
+        values: 1+0x180
+    alert_rule_test:
+      - {alertname: OdradekBrokerRestarts, eval_time: 110m, exp_alerts: []}
+      - alertname: OdradekBrokerRestarts
+        eval_time: 111m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: kafka, pod: demo-broker-0}
+            exp_annotations:
+              summary: kafka/demo-broker-0 has restarted at least three times within an hour.
+  - interval: 1m
+    input_series:
+      - series: odradek_consumer_group_lag{namespace="kafka",pod="demo-broker-0",container="broker",kafka_odradek_io_cluster="demo",group="billing",topic="orders"}
+        values: 5000+0x89 7000+2000x90
+    alert_rule_test:
+      - {alertname: OdradekConsumerLagGrows, eval_time: 119m, exp_alerts: []}
+      - alertname: OdradekConsumerLagGrows
+        eval_time: 120m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: kafka, kafka_odradek_io_cluster: demo, group: billing, topic: orders}
+            exp_annotations:
+              summary: The lag of the group billing in orders keeps growing.
+  - interval: 1m
+    input_series:
+      - series: odradek_operator_cluster_condition{namespace="kafka",name="demo",condition="Ready"}
+        values: 1+0x180
+      - series: odradek_build_info{namespace="kafka",pod="demo-broker-0",container="broker"}
+        values: 1+0x89 stale
+    alert_rule_test:
+      - {alertname: OdradekBrokerMetricsMissing, eval_time: 104m, exp_alerts: []}
+      - alertname: OdradekBrokerMetricsMissing
+        eval_time: 105m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: kafka}
+            exp_annotations:
+              summary: Prometheus lacks the metrics of brokers in kafka, so their alerts cannot fire.
