@@ -209,7 +209,7 @@ mod tests {
 
     #[test]
     fn the_log_goes_before_a_spare_and_the_rest_stays_lost() {
-        let lost = |offsets| Entry::hole(offsets, -1);
+        let lost = |offsets| Entry::hole(0..200, -1).within(&offsets).unwrap();
         let spare = |offsets| {
             let mut spare = lost(offsets);
             spare.id.unique = uuid::Uuid::max();

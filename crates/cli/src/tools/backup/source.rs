@@ -273,9 +273,15 @@ mod tests {
     fn each_key_that_the_settings_read_is_collected() {
         let value = |key: &str| {
             assert!(KEYS.contains(&key), "{key}");
-            let values = ["az://c", "https://e", "r", "a", "file", "/keys", "/ca"];
-            let mut pairs = KEYS.into_iter().zip(values);
-            pairs.find(|it| it.0 == key).map(|it| it.1.to_owned())
+            let value = match key {
+                "tier.url" => "az://c",
+                "tier.credentials" => "file",
+                "tier.endpoint" => "https://e",
+                _ if key.starts_with("tier.s3.") => return None,
+                _ if key.contains("account") || key.contains("region") => "a",
+                _ => "/path",
+            };
+            Some(value.to_owned())
         };
         assert!(StoreSettings::read(&value, &|_| None).unwrap().is_some());
     }
