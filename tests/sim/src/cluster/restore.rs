@@ -144,6 +144,8 @@ fn read(
         replica.log_start..replica.local_start,
     );
     for object in at_once(bucket.named(&pointer))?.objects {
+        // After a repair, an object may have more offsets than its entry.
+        let cold = cold.start.max(object.start)..cold.end.min(object.end);
         let key = folder_of(&pointer).key(&object.id, Kind::Segment);
         for block in &at_once(bucket.index(folder_of(&pointer), &object))?.blocks {
             let bytes = cut::apply::batches(&pointer, at_once(bucket.block(&key, block))?);

@@ -143,15 +143,14 @@ fn common_log(hosts: &[Host], index: i32) -> Result<BTreeSet<Batch>, String> {
         .map(|it| *it.header())
         .filter(|it| it.record_count == 0);
     let gaps: Vec<_> = fillers.map(|it| it.base_offset..it.next_offset()).collect();
+    let all = logs.iter().flatten().cloned().collect();
     let is_kept = |batch: &Batch| !gaps.iter().any(|it| it.contains(&batch.0));
     let logs = logs
         .into_iter()
         .map(|it| it.into_iter().filter(is_kept).collect());
-    let mut logs: BTreeSet<BTreeSet<_>> = logs.collect();
+    let logs: BTreeSet<BTreeSet<_>> = logs.collect();
     let are_committed = replicas.iter().all(|it| it.high_watermark == it.log_end);
-    let log = logs
-        .pop_first()
-        .filter(|_| logs.is_empty() && are_committed);
+    let log = (logs.len() == 1 && are_committed).then_some(all);
     log.ok_or_else(|| format!("the logs of {TOPIC}-{index} differ: {replicas:?}"))
 }
 
