@@ -55,6 +55,8 @@ pub(super) fn begin_round(tier: &Tier, began: Instant, led: &[Led]) {
             Ok(_) => led.partition.high_watermark(),
             // Another replica may have more committed records.
             Err(Unserved::Unconfirmed) => i64::MAX,
+            // So may the follower of a log that lacks even the bucket's records.
+            Err(Unserved::Restoring) if !is_new_copy(led) => i64::MAX,
             // The high watermark of a new leader may be too low.
             Err(_) => led.partition.view().log_end_offset(),
         };
@@ -62,6 +64,11 @@ pub(super) fn begin_round(tier: &Tier, began: Instant, led: &[Led]) {
     });
     let ends = ends.collect();
     tier.freshness.lock().begin_round(began, ends);
+}
+
+/// Whether the partition belongs to a restored topic, and has not served yet.
+fn is_new_copy(led: &Led) -> bool {
+    led.pointer.origin.as_ref().is_some_and(|it| !it.is_done)
 }
 
 /// Sends a report, unless it would repeat the `last` one.
