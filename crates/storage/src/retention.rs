@@ -111,10 +111,11 @@ impl Log {
             pending.bytes += u64::from(segment.size());
             let log_and_indexes = segment.mark_deleted()?;
             pending.paths.extend(log_and_indexes);
-            pending.paths.extend(self.mark_snapshot_deleted(segment)?);
             // Sync after each segment. If only an older segment reappeared after a crash, the log
             // would have a hole, and recovery treats everything after a hole as a torn tail.
             self.sync_names()?;
+            // A first segment needs its snapshot for the state of the tiered records.
+            pending.paths.extend(self.mark_snapshot_deleted(segment)?);
         }
         state.aborted.write().forget(&[], first_offset);
         state.save_aborted(&mut flushing)?;
