@@ -44,7 +44,10 @@ impl Presence {
             return Self::Has;
         };
         let has_later = scan.producers.get(&id.0).is_some_and(|it| Some(id) < *it);
-        let has_ended = has_later || !scan.open.contains_key(&id.0);
+        let open = scan.open.get(&id.0);
+        let has_ended = has_later || open.is_none_or(|it| Some(id.1) < it.epoch);
+        // With the marker's epoch, the open transaction may be this one or the next.
+        let may_have_ended = has_ended || open.is_some_and(|it| it.epoch == Some(id.1));
         let is_old = has_ended && window.was_complete(folder, id.2);
         // Retention, DeleteRecords or compaction may have removed the marker.
         let is_trimmed = scan.is_compacted || 0 < scan.pointer.start && !scan.has_skipped;
@@ -52,7 +55,9 @@ impl Presence {
             Self::Gap
         } else if is_trimmed && (has_later || is_old) || scan.has_skipped && is_old {
             Self::Has
-        } else if (is_trimmed || scan.has_skipped) && has_ended && window.is_undated(folder, id.2) {
+        } else if (is_trimmed && may_have_ended || scan.has_skipped && has_ended)
+            && window.is_undated(folder, id.2)
+        {
             Self::Unknown
         } else {
             Self::Lacks
@@ -106,7 +111,7 @@ fn partial(window: &Window<'_>, scans: &Scans, notes: &mut Notes) -> Aborted {
                 Presence::Has => {}
                 Presence::Lacks => _ = partial.insert(id),
                 Presence::Gap => notes.doubt(id.0, Doubt::Gap(folder)),
-                Presence::Unknown => notes.doubt(id.0, Doubt::Clocks(folder)),
+                Presence::Unknown => notes.doubt(id.0, Doubt::Undated(folder)),
             }
         }
     }

@@ -21,7 +21,7 @@ type Ends = BTreeMap<Folder, RestoredEnd>;
 pub(super) enum Doubt {
     Gap(Folder),
     OldFormat,
-    Clocks(Folder),
+    Undated(Folder),
     LongOpen(Folder),
     Compacted(Folder),
     ReadAborted(Folder),
@@ -36,8 +36,8 @@ impl Doubt {
                     .to_owned();
             }
             Self::Gap(it) => ("any output to", it, "may be in a gap of the backup"),
-            Self::Clocks(it) => (
-                "the brokers' clocks differed too much to tell whether",
+            Self::Undated(it) => (
+                "nothing shows whether",
                 it,
                 "lacks a part, or had deleted it",
             ),

@@ -27,6 +27,8 @@ pub(super) type TransactionId = (i64, i16, i64);
 #[derive(Debug, Default)]
 pub(super) struct Part {
     pub(super) first: i64,
+    /// The producer epoch of its first batch, if that was read.
+    pub(super) epoch: Option<i16>,
     /// When the object with its last batch was written.
     pub(super) upload_ms: i64,
     pub(super) offsets: Vec<(OffsetKey, i64)>,
@@ -184,6 +186,7 @@ impl Scan {
         }
         let new = || Part {
             first: header.base_offset,
+            epoch: Some(header.producer_epoch),
             ..Part::default()
         };
         let mut part = self.open.remove(&header.producer_id).unwrap_or_else(new);

@@ -293,7 +293,7 @@ fn deleted_records_abort_nothing_with_a_wrong_clock() {
     history.transaction(7, &[A, B]);
     (history.starts[B], history.now_ms) = (2, 5000);
     assert_eq!(history.visible()[A], [1]);
-    assert!(history.cut().notes[0].contains("clocks differed"));
+    assert!(history.cut().notes[0].contains("nothing shows"));
 }
 
 #[test]
@@ -307,6 +307,17 @@ fn a_batch_that_compaction_has_emptied_is_no_open_transaction() {
     let emptied = odradek_protocol::records::rewrite::without_records(first.header());
     history.logs[B] = vec![emptied.to_bytes()];
     assert!(history.cut().ends.values().all(|it| it.aborted.is_empty()));
+}
+
+#[test]
+fn a_deleted_marker_aborts_nothing_while_the_next_transaction_is_open() {
+    for epoch in [0, 1] {
+        let mut history = History::default();
+        history.transaction(7, &[A, B]);
+        (history.starts[B], history.now_ms) = (2, 5000);
+        history.write(B, BatchBuilder::new().producer(7, epoch, 0).transactional());
+        assert_eq!(history.visible()[A], [1]);
+    }
 }
 
 #[test]
