@@ -84,10 +84,7 @@ pub(super) fn change(led: &Led, has_store: bool, has_orphans: bool) -> Option<Po
         return None;
     } else if led.uploads != Uploads::All && has_copy {
         FORGET
-    } else if led.uploads == Uploads::All
-        && !pointer.rules_log_start()
-        && pointer.start < local_start
-    {
+    } else if follows_disk(led) && pointer.start < local_start {
         RAISE_START
     } else if (has_tails && led.uploads != Uploads::All) || (!has_tails && has_orphans) {
         FORGET_TAILS
@@ -95,6 +92,17 @@ pub(super) fn change(led: &Led, has_store: bool, has_orphans: bool) -> Option<Po
         return None;
     };
     Some(led.change(kind, local_start))
+}
+
+/// Whether the pointer's start follows the leader's disk. For a tiered partition that holds while
+/// it has no objects, because a leader applies retention on its disk until it hears of the pointer.
+fn follows_disk(led: &Led) -> bool {
+    let pointer = &*led.pointer;
+    if pointer.rules_log_start() {
+        pointer.backup_end() <= pointer.start && !pointer.is_restoring()
+    } else {
+        led.uploads == Uploads::All
+    }
 }
 
 /// Whether the bucket may forget its records. After a restore, in-sync followers still lack them.
