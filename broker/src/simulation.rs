@@ -10,7 +10,7 @@ use std::{
     net::{Ipv4Addr, SocketAddr},
     ops::Range,
     pin::pin,
-    sync::{Arc, atomic::AtomicI64},
+    sync::{Arc, Weak, atomic::AtomicI64},
     task::{Context, Poll, Waker},
 };
 
@@ -41,6 +41,7 @@ use crate::{
         start_error::StartError,
     },
     observation::ListenerAddress,
+    replica::Replicas,
 };
 
 /// The most files that the broker keeps open. With the low limit, files get reopened and synced
@@ -91,6 +92,30 @@ pub struct SimulatedBroker {
     controllers: Tasks,
     /// Outside of this runtime, `Instant::now` is the real time.
     runtime: tokio::runtime::Handle,
+}
+
+/// The logs of a broker. It keeps none of them open.
+#[derive(Debug)]
+pub struct Logs(Weak<Replicas>);
+
+impl Logs {
+    /// The offsets of every partition whose log is open.
+    pub fn partitions(&self) -> Vec<PartitionOffsets> {
+        let online = self.0.upgrade().into_iter().flat_map(|it| it.online());
+        let offsets = online.map(|partition| PartitionOffsets {
+            topic: Arc::clone(partition.topic()),
+            topic_id: partition.identity().topic_id,
+            partition: partition.index(),
+            leader_epoch: partition.leader_epoch().0,
+            is_leader: partition.is_leader(),
+            log_start: partition.log_start(),
+            local_start: partition.local_start().0,
+            last_stable: partition.last_stable(),
+            high_watermark: partition.high_watermark(),
+            log_end: partition.view().log_end_offset(),
+        });
+        offsets.collect()
+    }
 }
 
 /// One broker's view of one partition, read while no other task runs.
@@ -210,20 +235,12 @@ impl SimulatedBroker {
 
     /// The offsets of every partition whose log is open.
     pub fn partitions(&self) -> Vec<PartitionOffsets> {
-        let online = self.node.services.replicas.online().into_iter();
-        let offsets = online.map(|partition| PartitionOffsets {
-            topic: Arc::clone(partition.topic()),
-            topic_id: partition.identity().topic_id,
-            partition: partition.index(),
-            leader_epoch: partition.leader_epoch().0,
-            is_leader: partition.is_leader(),
-            log_start: partition.log_start(),
-            local_start: partition.local_start().0,
-            last_stable: partition.last_stable(),
-            high_watermark: partition.high_watermark(),
-            log_end: partition.view().log_end_offset(),
-        });
-        offsets.collect()
+        self.logs().partitions()
+    }
+
+    /// A view of the logs that still works while the broker stops.
+    pub fn logs(&self) -> Logs {
+        Logs(Arc::downgrade(&self.node.services.replicas))
     }
 
     /// Reads the batches at `offsets` from this broker's disk. Fails if the log does not contain

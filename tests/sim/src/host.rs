@@ -10,7 +10,7 @@ use std::sync::{
 
 use odradek_broker::{
     config::{self, Config, Surroundings},
-    simulation::{Delays, Ports, SimulatedBroker, SimulatedMachine},
+    simulation::{Delays, Logs, Ports, SimulatedBroker, SimulatedMachine},
     start_error::StartError,
     voters::InitialVoters,
 };
@@ -125,7 +125,7 @@ struct Process {
 enum Stage {
     Starting(JoinHandle<Result<SimulatedBroker, StartError>>),
     Serving(Box<SimulatedBroker>),
-    Stopping(JoinHandle<()>),
+    Stopping(Logs, JoinHandle<()>),
 }
 
 /// One of the ports of a machine.
@@ -240,6 +240,17 @@ impl Host {
         }
     }
 
+    /// The logs of a broker that stops. It appends until it has handed its partitions over.
+    pub(crate) const fn stopping_logs(&self) -> Option<&Logs> {
+        match &self.life {
+            Life::Up(Process {
+                stage: Stage::Stopping(logs, _),
+                ..
+            }) => Some(logs),
+            _ => None,
+        }
+    }
+
     /// Whether a task of the process ran in the last tick.
     pub(crate) const fn has_worked(&self) -> bool {
         self.has_worked
@@ -328,7 +339,7 @@ impl Host {
                     }
                 }
             }
-            Stage::Stopping(stop) if stop.is_finished() => {
+            Stage::Stopping(_, stop) if stop.is_finished() => {
                 self.go_down(now_ms + 10, false);
                 self.disk.release_locks();
                 News::Stopped
@@ -423,7 +434,7 @@ impl Host {
                 controllers,
                 runtime,
             }) => Life::Up(Process {
-                stage: Stage::Stopping(runtime.spawn(broker.stop())),
+                stage: Stage::Stopping(broker.logs(), runtime.spawn(broker.stop())),
                 clients,
                 controllers,
                 runtime,

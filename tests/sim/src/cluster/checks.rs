@@ -55,6 +55,11 @@ impl Checks {
                 last.filter(|it| it.is_leader)
                     .for_each(|it| self.states.lose_sight(PartitionId::of(it)));
             }
+            if let Some(logs) = host.stopping_logs().filter(|_| host.has_worked()) {
+                for replica in logs.partitions() {
+                    self.tiered.note_end(&replica);
+                }
+            }
             let Some(broker) = host.broker().filter(|_| is_due || host.has_worked()) else {
                 continue;
             };

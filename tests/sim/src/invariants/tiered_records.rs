@@ -23,6 +23,13 @@ pub(crate) struct TieredRecords {
 }
 
 impl TieredRecords {
+    /// Returns the highest log end that the partition has had.
+    pub(crate) fn note_end(&mut self, replica: &PartitionOffsets) -> i64 {
+        let end = self.ends.entry(PartitionId::of(replica)).or_default();
+        *end = replica.log_end.max(*end);
+        *end
+    }
+
     /// `newest` has every entry that the replica's broker has.
     pub(crate) fn check(
         &mut self,
@@ -56,11 +63,10 @@ impl TieredRecords {
                 replica.local_start
             ));
         }
-        let end = self.ends.entry(PartitionId::of(replica)).or_default();
-        *end = replica.log_end.max(*end);
+        let end = self.note_end(replica);
         let start_max = match topic {
-            SIZED => (*end - RECORDS_KEPT).max(0),
-            _ if topic == SCRATCH || updater::TOPICS.contains(&topic) => *end,
+            SIZED => (end - RECORDS_KEPT).max(0),
+            _ if topic == SCRATCH || updater::TOPICS.contains(&topic) => end,
             _ => 0,
         };
         if start_max < pointer.start {
