@@ -63,6 +63,8 @@ pub enum Goal {
     /// Every partition has its target number of replicas, all on the given brokers. Nothing else
     /// moves.
     Complete,
+    /// In addition, all open brokers have about the same number of leaders. That copies nothing.
+    EvenLeaders,
     /// In addition, all open brokers have about the same number of replicas and of leaders.
     Even,
 }
@@ -118,6 +120,8 @@ pub fn plan<'a>(
     replicas::complete(&mut spread)?;
     if goal == Goal::Even {
         replicas::even_out(&mut spread);
+    }
+    if goal != Goal::Complete {
         leaders::even_out(&mut spread);
     }
     Ok(spread.into_moves())

@@ -203,7 +203,7 @@ fn any_partitions() -> impl Strategy<Value = Vec<Partition<'static>>> {
 }
 
 fn any_goal() -> impl Strategy<Value = Goal> {
-    select(vec![Goal::Complete, Goal::Even])
+    select(vec![Goal::Complete, Goal::EvenLeaders, Goal::Even])
 }
 
 proptest! {
@@ -234,7 +234,7 @@ proptest! {
             }
             let is_host = |id: &&i32| hosts.iter().any(|host| host.id == **id);
             let stay = before.replicas.iter().filter(is_host);
-            if goal == Goal::Complete {
+            if goal != Goal::Even {
                 let kept = stay.clone().filter(|id| after.replicas.contains(id)).count();
                 prop_assert_eq!(kept, stay.count().min(wanted));
             }
@@ -298,5 +298,60 @@ proptest! {
             plan(&hosts, &partitions, goal),
             plan(&turned_hosts, &turned, goal)
         );
+    }
+}
+
+/// The largest difference in leaders after each step, when three brokers are scaled to `sizes`.
+/// `topics` has the number of partitions and the replication factor of each topic.
+fn leader_skew(topics: &[(usize, usize)], sizes: &[usize], zones: usize) -> usize {
+    let names: Vec<_> = (0..topics.len()).map(|it| format!("t{it}")).collect();
+    let mut partitions = Vec::new();
+    for (name, (count, factor)) in names.iter().zip(topics) {
+        let new = topic(name, &vec![&[][..]; *count]).into_iter();
+        let wanted = Some(*factor);
+        partitions.extend(new.map(|it| Partition { wanted, ..it }));
+    }
+    let (mut before, mut skew) = (0, 0);
+    for size in [&[3], sizes].concat() {
+        let racks = (0..size).map(|id| Some(["a", "b", "c"][id % zones]));
+        let hosts = hosts(&racks.collect::<Vec<_>>());
+        let goal = if before < size {
+            Goal::Even
+        } else {
+            Goal::Complete
+        };
+        partitions = applied(&partitions, &plan(&hosts, &partitions, goal).unwrap());
+        let reordered = plan(&hosts, &partitions, Goal::EvenLeaders).unwrap();
+        assert_eq!(copied(&reordered), 0);
+        partitions = applied(&partitions, &reordered);
+        let leaders = tally(&hosts, partitions.iter().map(|it| &it.replicas[0]));
+        (before, skew) = (size, skew.max(difference(&leaders)));
+    }
+    skew
+}
+
+#[test]
+fn leaders_are_even_after_two_brokers_came_and_went() {
+    let mixed = [vec![(1, 3); 20], vec![(1, 1); 60]].concat();
+    for zones in [1, 3] {
+        assert_eq!(leader_skew(&[(50, 3), (12, 3)], &[5, 3], zones), 1);
+        assert_eq!(leader_skew(&mixed, &[5, 3], zones), 1);
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+        ..ProptestConfig::default()
+    })]
+
+    #[test]
+    fn leaders_are_even_after_every_scaling(
+        counts in vec(select(vec![1, 1, 1, 1, 1, 2, 3, 12]), 1..60),
+        sizes in vec(3..8_usize, 1..4),
+        zones in select(vec![1, 3]),
+    ) {
+        let topics: Vec<_> = counts.into_iter().map(|count| (count, 3)).collect();
+        prop_assert!(leader_skew(&topics, &sizes, zones) <= 1);
     }
 }

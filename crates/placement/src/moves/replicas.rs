@@ -56,7 +56,8 @@ fn burden(spread: &Spread<'_>, at: usize, host: usize) -> impl Ord + use<> {
     let of_topic = spread.share_of_topic(at, host).replicas;
     let of_all = spread.share(Scope::All, host);
     let on_rack = spread.on_rack_of(at, host);
-    (on_rack, of_topic, of_all.replicas, of_all.bytes, host)
+    let replicas = (of_topic, spread.with_factor_of(at, host), of_all.replicas);
+    (on_rack, replicas, of_all.bytes, host)
 }
 
 /// The open broker that should get one more replica of a partition.
@@ -151,7 +152,8 @@ fn next_move(spread: &Spread<'_>, scope: Scope) -> Option<(usize, usize, usize)>
     None
 }
 
-/// The partition that may move from `from` to `to` and best balances their disk usage.
+/// The partition that may move from `from` to `to` and best balances their replication factors,
+/// and then their disk usage.
 fn partition_to_move(spread: &Spread<'_>, scope: Scope, from: usize, to: usize) -> Option<usize> {
     let (more, less) = (spread.share(scope, from), spread.share(scope, to));
     // The partition size that makes the bytes equal when the replica counts are equal.
@@ -164,5 +166,8 @@ fn partition_to_move(spread: &Spread<'_>, scope: Scope, from: usize, to: usize) 
             && spread.share_of_topic(*at, to).replicas < spread.share_of_topic(*at, from).replicas
             && spread.keeps_racks(*at, from, to)
     });
-    candidates.min_by_key(|at| (spread.spots[*at].bytes().abs_diff(fair), *at))
+    candidates.min_by_key(|at| {
+        let lack = spread.with_factor_of(*at, to) - spread.with_factor_of(*at, from);
+        (lack, spread.spots[*at].bytes().abs_diff(fair), *at)
+    })
 }

@@ -43,6 +43,10 @@ impl Spot<'_> {
         self.partition.wanted.map(|wanted| wanted.max(1))
     }
 
+    fn replication_factor(&self) -> usize {
+        self.wanted().unwrap_or(self.partition.replicas.len())
+    }
+
     pub(super) fn name(&self) -> (&str, i32) {
         (self.partition.topic, self.partition.index)
     }
@@ -66,6 +70,8 @@ pub(super) struct Spread<'a> {
     of_all: Vec<Share>,
     /// Each host's share of the first topic, then of the second, and so on.
     of_topics: Vec<Share>,
+    /// The number of replicas by replication factor and host.
+    of_factors: BTreeMap<(usize, usize), i64>,
 }
 
 impl<'a> Spread<'a> {
@@ -83,6 +89,7 @@ impl<'a> Spread<'a> {
         let mut spread = Self {
             of_all: vec![Share::default(); hosts.len()],
             of_topics: Vec::new(),
+            of_factors: BTreeMap::new(),
             spots: Vec::with_capacity(sorted.len()),
             topics: Vec::new(),
             racks,
@@ -152,6 +159,13 @@ impl<'a> Spread<'a> {
         self.share(Scope::Topic(self.spots[at].topic), host)
     }
 
+    /// How many replicas of a broker have the replication factor of this partition. A broker leads
+    /// all its partitions with one replica, so leaders can only be even if these counts are.
+    pub(super) fn with_factor_of(&self, at: usize, host: usize) -> i64 {
+        let key = (self.spots[at].replication_factor(), host);
+        self.of_factors.get(&key).copied().unwrap_or(0)
+    }
+
     /// How many replicas of a partition are on the rack of this broker.
     pub(super) fn on_rack_of(&self, at: usize, host: usize) -> usize {
         let hosts = self.spots[at].hosts.iter();
@@ -212,6 +226,8 @@ impl<'a> Spread<'a> {
         let spot = &self.spots[at];
         let bytes = spot.bytes() * replicas;
         let of_topic = spot.topic * self.hosts.len() + host;
+        let of_factor = (spot.replication_factor(), host);
+        *self.of_factors.entry(of_factor).or_default() += replicas;
         for share in [&mut self.of_all[host], &mut self.of_topics[of_topic]] {
             share.replicas += replicas;
             share.leaders += leaders;
