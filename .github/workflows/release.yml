@@ -13,15 +13,25 @@ jobs:
   build:
     strategy:
       matrix:
-        # The programs need the C library of the runner or a later one, so the runners are old.
-        runner: [ubuntu-22.04, ubuntu-22.04-arm]
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
           persist-credentials: false
-      - run: cargo xtask dist --repository "ghcr.io/${GITHUB_REPOSITORY,,}"
+      # Built on the runner itself, the programs would need its glibc 2.39.
+      - name: Build on Debian 12
+        run: |
+          toolchain=$(sed -n 's/^channel = "\(.*\)"$/\1/p' rust-toolchain.toml)
+          docker run --rm --init --user "$(id -u):$(id -g)" --volume "$PWD:/source" --workdir /source \
+            --env "RUSTUP_TOOLCHAIN=$toolchain" "rust:$toolchain-bookworm" \
+            cargo xtask dist --repository "ghcr.io/${GITHUB_REPOSITORY,,}"
+      - name: Check that the programs need at most glibc 2.34, as in RHEL 9
+        run: |
+          needed=$(objdump -p target/release/{odradek-broker,odradek,kubectl-odradek} |
+            grep -oP 'GLIBC_2\.\K[0-9]+' | sort -n | tail -n 1)
+          test "$needed" -le 34
       - name: Check that the tag is the version
         run: test -e "target/dist/odradek-operator-${GITHUB_REF_NAME#v}.tgz"
       - name: Install the Debian package, and ask its service
