@@ -5,6 +5,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Mutex,
+    thread::{self, JoinHandle},
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 
@@ -33,6 +34,9 @@ pub(crate) struct Arguments {
     /// Records per second.
     #[arg(long, default_value_t = 500)]
     rate: u32,
+    /// Stops producing early, when standard input has a line or ends.
+    #[arg(long)]
+    until_input: bool,
 }
 
 #[derive(Default)]
@@ -90,8 +94,11 @@ pub(crate) fn run(broker: &str, arguments: &Arguments) -> anyhow::Result<Value> 
         .first()
         .map_or(0, |it| it.partitions().len());
     ensure!(0 < partitions, "there is no topic {}", arguments.topic);
-    let begin = Instant::now();
-    for number in 0..arguments.records {
+    let read_line = || thread::spawn(|| std::io::stdin().lines().next());
+    let input = arguments.until_input.then(read_line);
+    let is_stopped = || input.as_ref().is_some_and(JoinHandle::is_finished);
+    let (begin, mut sent) = (Instant::now(), 0);
+    for number in (0..arguments.records).take_while(|_| !is_stopped()) {
         let due = begin + Duration::from_secs(1) * number as u32 / arguments.rate;
         loop {
             producer.poll(due.saturating_duration_since(Instant::now()));
@@ -104,13 +111,14 @@ pub(crate) fn run(broker: &str, arguments: &Arguments) -> anyhow::Result<Value> 
             .partition((number % partitions) as i32)
             .payload(&payload);
         producer.send(record).map_err(|(error, _)| error)?;
+        sent += 1;
     }
     producer.flush(LIMIT)?;
     let seen = std::mem::take(&mut *producer.context().0.lock().expect("no holder panics"));
     let found = read(broker, &arguments.topic, &format!("{run} "))?;
     let lost = seen.acknowledged.iter().filter(|it| !found.contains(it));
     Ok(json!({
-        "records": arguments.records,
+        "records": sent,
         "acknowledged": seen.acknowledged.len(),
         "failed": seen.failed,
         "lost": lost.count(),
@@ -158,7 +166,7 @@ fn read(broker: &str, topic: &str, prefix: &str) -> anyhow::Result<BTreeSet<usiz
 fn insist<T>(deadline: Instant, ask: impl Fn() -> KafkaResult<T>) -> KafkaResult<T> {
     loop {
         match ask() {
-            Err(_) if Instant::now() < deadline => std::thread::sleep(Duration::from_millis(50)),
+            Err(_) if Instant::now() < deadline => thread::sleep(Duration::from_millis(50)),
             outcome => return outcome,
         }
     }
