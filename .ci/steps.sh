@@ -12,6 +12,9 @@ step_shellcheck() {
     packaging/debian/{postinst,prerm} tests/golden/write tests/e2e/chart/offline \
     crates/security/src/tls/test_data/make operator/tests/operator/authorities/make \
     operator/plugin/tests/plugin/kubectl
+  # The runner starts scenarios with `bash -e`, and they source commands that it takes from the docs.
+  shellcheck --shell=bash --external-sources --check-sourced --severity=warning \
+    --exclude=SC1090,SC2120,SC2164 tests/e2e/*/steps tests/e2e/{logs,report,reset}
 }
 
 need_go() { from_conda go go-nocgo 1.26 || skip "install Go or micromamba"; }

@@ -32,7 +32,7 @@ jobs:
 
   kubernetes:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 350
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
@@ -40,5 +40,11 @@ jobs:
           # The tests of upgrades build earlier commits.
           fetch-depth: 0
       - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends zlib1g-dev
+      # The four nodes of kind share these limits, and each followed log takes an instance.
+      - run: sudo sysctl fs.inotify.max_user_instances=2048 fs.inotify.max_user_watches=1048576
+      - name: Install the S3 server for the scenarios with a bucket
+        run: |
+          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/s3" --override-channels --channel conda-forge seaweedfs=4.18
+          echo "WEED=$RUNNER_TEMP/s3/bin/weed" >>"$GITHUB_ENV"
       # Docker, kind, kubectl and helm are preinstalled on these runners.
       - run: cargo xtask e2e

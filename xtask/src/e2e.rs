@@ -3,32 +3,42 @@
 //!
 //! A scenario also fails if a broker or an operator logs an unexpected ERROR. Each line of its file
 //! `allowed-errors` is a part of an ERROR line that may appear.
+//!
+//! - [`needs`]: what a scenario declares that it needs.
+//! - [`results`]: the outcomes of a run.
+
+mod needs;
+mod results;
 
 use std::{
+    collections::BTreeSet,
     fs,
     os::unix::process::CommandExt,
     path::{Path, PathBuf},
-    process::{Child, Stdio},
+    process::{Child, Command, Stdio},
     time::Instant,
 };
 
 use anyhow::{Context, bail, ensure};
 use serde_json::Value;
 
+use self::results::{Outcome, Results};
 use crate::{image, kubernetes::Kubernetes, log_errors, s3, statistics::median, workspace};
 
 /// The image of the client that puts load on a cluster.
 const LOAD_IMAGE: &str = "localhost/odradek-load:test";
 
-/// The image of Java's clients, for the scenarios that source `tests/e2e/operation`.
+/// The image of Java's clients, for the scenarios that need `java`.
 const JAVA_IMAGE: &str = "localhost/odradek-java:test";
 
-/// The image of an S3 server, for the scenarios that name `$S3_IMAGE`.
+/// The image of an S3 server, for the scenarios that need `s3`.
 const S3_IMAGE: &str = "localhost/odradek-s3:test";
 
-/// The exit code of a `steps` script that cannot run on this Kubernetes. It prints the reason
-/// first.
+/// The exit code of `tests/e2e/needs` if a need is not met. It prints the reason first.
 const SKIPPED: i32 = 77;
+
+/// The time limit of a script, for `timeout`. A scenario may have to build an earlier commit.
+const TIME_LIMIT: &str = "60m";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
@@ -60,38 +70,27 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         workspace::build_debug("odradek-load")?
     };
     kubernetes.load_image(&image::of_program(&client, LOAD_IMAGE)?)?;
-    let some_scenario_has = |text: &str| {
-        let steps = |scenario: &String| fs::read_to_string(folder.join(scenario).join("steps"));
-        let mut all = scenarios.iter().flat_map(steps);
-        all.any(|steps| steps.contains(text))
-    };
-    let plugin = some_scenario_has("$PLUGIN").then(|| workspace::build_debug("kubectl-odradek"));
-    let plugin = plugin.transpose()?.unwrap_or_default();
-    if some_scenario_has("source tests/e2e/operation") {
-        let source = workspace::root().join("xtask/clients/java/Steady.java");
-        kubernetes.load_image(&image::of_java_program(&source, JAVA_IMAGE)?)?;
-    }
-    if some_scenario_has("$S3_IMAGE") {
-        kubernetes.load_image(&image::of_go_program(&s3::weed()?, S3_IMAGE)?)?;
-    }
-    let stage = Stage {
+    let mut stage = Stage {
         kubernetes,
         folder,
         work,
-        plugin,
+        provided: BTreeSet::new(),
+        plugin: PathBuf::new(),
         debug: !arguments.release,
+        needs_reset: false,
     };
+    stage.reset("record")?;
+    let mut results = Results::default();
     for scenario in scenarios {
-        let mut gaps = Vec::new();
-        for _ in 0..arguments.times {
-            gaps.extend(stage.play(&scenario)?.map(|ms| ms as f64));
-        }
-        if let Some(median) = median(&gaps) {
-            let runs = gaps.len();
-            println!("== {scenario}: longest gap {median} ms, the median of {runs}");
-        }
+        println!("== {scenario}");
+        let began = Instant::now();
+        let outcome = stage.run(&scenario, arguments.times);
+        let outcome = outcome.unwrap_or_else(Outcome::Failed);
+        println!("== {scenario} {outcome}");
+        results.add(scenario, outcome, began.elapsed());
     }
-    Ok(())
+    println!("\n{results}");
+    results.verdict()
 }
 
 /// The cluster and the folders that all scenarios use.
@@ -101,25 +100,92 @@ struct Stage {
     folder: PathBuf,
     /// The folder for the files of one run.
     work: PathBuf,
-    /// The program `kubectl-odradek`; empty if no scenario needs it.
+    /// The needs whose images and programs are in place.
+    provided: BTreeSet<String>,
+    /// The program `kubectl-odradek`; empty until a scenario needs it.
     plugin: PathBuf,
     /// Whether programs are debug builds, as for the tests.
     debug: bool,
+    /// Whether a scenario has stopped midway. The reset waits for the next scenario, so that the
+    /// last failure can be inspected.
+    needs_reset: bool,
 }
 
 impl Stage {
-    /// Runs a scenario. If it has a client, returns the longest gap between acknowledgements, in
-    /// milliseconds.
-    fn play(&self, scenario: &str) -> anyhow::Result<Option<u64>> {
-        println!("== {scenario}");
-        let began = Instant::now();
+    /// Runs a scenario this many times, if the cluster has what it needs.
+    fn run(&mut self, scenario: &str, times: usize) -> anyhow::Result<Outcome> {
+        if self.needs_reset {
+            let reset = self.reset("restore");
+            reset.context("reset the cluster after an earlier failure")?;
+            self.needs_reset = false;
+        }
+        let needs = needs::declared(&self.folder, &format!("{scenario}/steps"))?;
+        if let Some(reason) = self.unmet(&needs)? {
+            return Ok(Outcome::Skipped(reason));
+        }
+        for need in &needs - &self.provided {
+            self.provide(need)?;
+        }
+        let mut gaps = Vec::new();
+        for _ in 0..times {
+            gaps.extend(self.play(scenario)?.map(|ms| ms as f64));
+        }
+        let longest_gap_ms = median(&gaps);
+        Ok(Outcome::Passed { longest_gap_ms })
+    }
+
+    fn bash(&self) -> Command {
+        let mut bash = self.kubernetes.command("timeout");
+        bash.current_dir(workspace::root())
+            .args(["--foreground", "--verbose", TIME_LIMIT])
+            .args(["bash", "-euo", "pipefail"]);
+        bash
+    }
+
+    fn reset(&self, verb: &str) -> anyhow::Result<()> {
+        let objects = self.work.join("objects");
+        workspace::run(self.bash().args(["tests/e2e/reset", verb]).arg(objects))
+    }
+
+    /// The reason to skip a scenario with these needs, if there is one.
+    fn unmet(&self, needs: &BTreeSet<String>) -> anyhow::Result<Option<String>> {
+        let mut ask = self.bash();
+        ask.args(["-c", r#"source "$0"; needs "$@""#, "tests/e2e/needs"]);
+        let answer = ask.args(needs).stderr(Stdio::inherit()).output()?;
+        match answer.status.code() {
+            Some(0) => Ok(None),
+            Some(SKIPPED) => Ok(Some(String::from_utf8(answer.stdout)?.trim().to_owned())),
+            _ => bail!("find out what the cluster offers: {}", answer.status),
+        }
+    }
+
+    /// Builds the image or the program of a need that has one.
+    fn provide(&mut self, need: String) -> anyhow::Result<()> {
+        match need.as_str() {
+            "java" => {
+                let source = workspace::root().join("xtask/clients/java/Steady.java");
+                let archive = image::of_java_program(&source, JAVA_IMAGE)?;
+                self.kubernetes.load_image(&archive)?;
+            }
+            "s3" => {
+                let archive = image::of_go_program(&s3::weed()?, S3_IMAGE)?;
+                self.kubernetes.load_image(&archive)?;
+            }
+            "plugin" => self.plugin = workspace::build_debug("kubectl-odradek")?,
+            _ => {}
+        }
+        self.provided.insert(need);
+        Ok(())
+    }
+
+    /// Runs the steps once. If they have a client, returns the longest gap between
+    /// acknowledgements, in milliseconds.
+    fn play(&mut self, scenario: &str) -> anyhow::Result<Option<u64>> {
         let report = self.work.join("report.json");
         fs::write(&report, "{}")?;
         let log = self.work.join(format!("{scenario}.log"));
-        let mut steps = self.kubernetes.command("bash");
+        let mut steps = self.bash();
         steps
-            .current_dir(workspace::root())
-            .args(["-euo", "pipefail"])
             .arg(self.folder.join(scenario).join("steps"))
             .env("README_COMMANDS", self.work.join("readme"))
             .env("REPORT", &report)
@@ -135,22 +201,17 @@ impl Stage {
         let status = steps.status().context("start bash")?;
         // `wait` closes the script's standard input, which ends the script.
         reader.wait()?;
-        if status.code() == Some(SKIPPED) {
-            println!("== {scenario} skipped");
-            return Ok(None);
-        }
+        let hint = format!("see {}", log.display());
         if !status.success() {
+            self.needs_reset = true;
             // Print the cluster's state now, because the cluster may be deleted soon.
             let mut state = self.kubernetes.command("bash");
             let _ = workspace::run(state.arg(self.folder.join("report")));
-            bail!("{scenario} failed: {status}");
+            bail!("{hint}: {status}");
         }
         let allowed = fs::read_to_string(self.folder.join(scenario).join("allowed-errors"));
         let printed = fs::read_to_string(&log)?;
-        check_errors(&printed, &allowed.unwrap_or_default())
-            .with_context(|| format!("{scenario} failed; its log is {}", log.display()))?;
-        let (seconds, lines) = (began.elapsed().as_secs(), printed.lines().count());
-        println!("== {scenario} passed after {seconds} s and {lines} log lines");
+        check_errors(&printed, &allowed.unwrap_or_default()).context(hint)?;
         let report: Value = serde_json::from_str(&fs::read_to_string(report)?)?;
         Ok(report["longest_gap_ms"].as_u64())
     }
@@ -224,6 +285,27 @@ mod tests {
         assert!(check_errors(printed, "# A reason.\ndisk is full\n").is_ok());
         assert!(check_errors(printed, "# A reason.\n\ndisk has failed\n").is_err());
         assert!(check_errors(printed, "").is_err());
+    }
+
+    #[test]
+    fn each_scenario_declares_the_images_and_programs_that_it_uses() -> anyhow::Result<()> {
+        let folder = workspace::root().join("tests/e2e");
+        for scenario in chosen(&folder, &[])? {
+            let script = format!("{scenario}/steps");
+            let steps = fs::read_to_string(folder.join(&script))?;
+            let needs = needs::declared(&folder, &script)?;
+            for (text, need) in [
+                ("$JAVA_IMAGE", "java"),
+                ("$S3_IMAGE", "s3"),
+                ("$PLUGIN", "plugin"),
+                ("jq ", "jq"),
+                ("openssl ", "openssl"),
+            ] {
+                let is_declared = needs.contains(need) || !steps.contains(text);
+                assert!(is_declared, "{scenario} lacks the line `needs {need}`");
+            }
+        }
+        Ok(())
     }
 
     #[test]

@@ -4,8 +4,8 @@
 //! The environment's `KUBECONFIG` is never used: it may point to a production cluster.
 //!
 //! The variable [`FIXTURE`] names the folder of the scripts `up`, `down`, `import-image FILE`,
-//! `node kill|start|exec NODE` and `run-in COMMAND`. `KUBE_FIXTURE_DIR` is their work folder, with
-//! `bin/kubectl`, `bin/helm` and `state/kubeconfig`.
+//! `node kill|start|cut|heal|exec NODE` and `run-in COMMAND`. `KUBE_FIXTURE_DIR` is their work
+//! folder, with `bin/kubectl`, `bin/helm` and `state/kubeconfig`.
 
 use std::{
     env,

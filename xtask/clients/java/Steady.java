@@ -19,7 +19,8 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 final class Steady {
-    private static final int RATE = 200;
+    /** Records per second; `-Drate=NUMBER` changes it. */
+    private static final int RATE = Integer.getInteger("rate", 200);
     /** The waits of these first records do not count: they include the start of the JVM. */
     private static final int WARM_UP = 3 * RATE;
     private static final Duration POLL = Duration.ofMillis(100);
