@@ -47,7 +47,8 @@ fn wait_while(config: &Config, during: impl FnOnce(SocketAddr) + Send + 'static)
         .enable_all()
         .build()
         .unwrap();
-    let port = AdminPort::on_loopback(Permission::Token("secret".into()));
+    let token = crate::telemetry::permission::TokenFile::new("", "secret".into());
+    let port = AdminPort::on_loopback(Permission::Token(token));
     let address = port.socket.local_addr().unwrap();
     let (done, ended) = oneshot::channel::<()>();
     let talking = thread::spawn(move || {

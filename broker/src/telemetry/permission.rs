@@ -5,22 +5,27 @@
 //! page in a browser on this machine are refused: they name another host or an origin, or are not
 //! JSON.
 
-use std::{io, path::PathBuf};
+use std::{
+    io,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use axum::{
     http::{HeaderMap, StatusCode, header},
     response::{IntoResponse, Response},
 };
 use odradek_security::secret::Secret;
+use parking_lot::Mutex;
 
 /// The size limit of `admin.token.file`.
 const TOKEN_FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// The rule for one admin port.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone)]
 pub(crate) enum Permission {
     /// The secret is needed.
-    Token(Secret),
+    Token(TokenFile),
     /// Programs on this machine may change something.
     Local,
     /// Nobody may change anything.
@@ -38,19 +43,13 @@ impl Permission {
                 Self::Nobody
             });
         };
-        let problem = |reason| io::Error::other(format!("{}: {reason}", file.display()));
-        let text = odradek_text::read(file, TOKEN_FILE_BYTES_MAX).map_err(io::Error::other)?;
-        // Remove the trailing newline. An empty secret would let everybody in.
-        match text.trim_end() {
-            "" => Err(problem("the file is empty".to_owned())),
-            token => Ok(Self::Token(token.into())),
-        }
+        Ok(Self::Token(TokenFile::new(file, read_token(file)?)))
     }
 
     /// Checks a request. The error is the response that refuses it.
     pub(crate) fn check(&self, headers: &HeaderMap) -> Result<(), Box<Response>> {
         let (status, reason) = match self {
-            Self::Token(token) if has_token(headers, token) => return Ok(()),
+            Self::Token(file) if has_token(headers, file) => return Ok(()),
             Self::Token(_) => (
                 StatusCode::UNAUTHORIZED,
                 "send the secret of admin.token.file in the header Authorization: Bearer SECRET\n",
@@ -76,12 +75,52 @@ impl Permission {
     }
 }
 
-fn has_token(headers: &HeaderMap, token: &Secret) -> bool {
+/// `admin.token.file`, which may change while the broker runs.
+#[derive(Debug, Clone)]
+pub(crate) struct TokenFile {
+    path: PathBuf,
+    /// Stays valid while the file is missing or empty.
+    last: Arc<Mutex<Secret>>,
+}
+
+impl TokenFile {
+    pub(crate) fn new(path: impl Into<PathBuf>, token: Secret) -> Self {
+        Self {
+            path: path.into(),
+            last: Arc::new(Mutex::new(token)),
+        }
+    }
+
+    fn holds(&self, given: &str) -> bool {
+        let mut last = self.last.lock();
+        // A pipe can be read only once.
+        if self.path.is_file()
+            && let Ok(token) = read_token(&self.path)
+        {
+            *last = token;
+        }
+        last.is(given)
+    }
+}
+
+fn read_token(file: &Path) -> io::Result<Secret> {
+    let text = odradek_text::read(file, TOKEN_FILE_BYTES_MAX).map_err(io::Error::other)?;
+    // Remove the trailing newline. An empty secret would let everybody in.
+    match text.trim_end() {
+        "" => Err(io::Error::other(format!(
+            "{}: the file is empty",
+            file.display()
+        ))),
+        token => Ok(token.into()),
+    }
+}
+
+fn has_token(headers: &HeaderMap, file: &TokenFile) -> bool {
     let given = headers.get(header::AUTHORIZATION);
     let given = given.and_then(|given| str::from_utf8(given.as_bytes()).ok());
     given
         .and_then(|given| given.strip_prefix("Bearer "))
-        .is_some_and(|given| token.is(given))
+        .is_some_and(|given| file.holds(given))
 }
 
 /// Whether the client used a name that always means this machine. A web page can make any other
@@ -124,7 +163,7 @@ mod tests {
 
     #[test]
     fn a_token_is_enough_and_needed() {
-        let permission = Permission::Token("secret".into());
+        let permission = Permission::Token(TokenFile::new("", "secret".into()));
         for (given, status) in [
             ("Bearer secret", 200),
             ("Bearer secreT", 401),
@@ -173,14 +212,25 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_secret_is_an_error() {
+    fn the_token_follows_its_file_and_is_never_empty() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let path = file.path().to_owned();
         assert!(Permission::new(Some(&path), true).is_err());
         std::fs::write(&path, "secret\n").unwrap();
         let found = Permission::new(Some(&path), true).unwrap();
-        assert_eq!(found, Permission::Token("secret".into()));
-        assert_eq!(Permission::new(None, true).unwrap(), Permission::Local);
-        assert_eq!(Permission::new(None, false).unwrap(), Permission::Nobody);
+        let statuses = || {
+            ["Bearer secret", "Bearer next", "Bearer "]
+                .map(|it| check(&found, &[("authorization", it)]))
+        };
+        assert_eq!(statuses(), [200, 401, 401]);
+        for text in ["next", ""] {
+            std::fs::write(&path, text).unwrap();
+            assert_eq!(statuses(), [401, 200, 401]);
+        }
+        assert!(matches!(Permission::new(None, true), Ok(Permission::Local)));
+        assert!(matches!(
+            Permission::new(None, false),
+            Ok(Permission::Nobody)
+        ));
     }
 }
