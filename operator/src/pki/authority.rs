@@ -15,6 +15,8 @@ use rcgen::{
 };
 use serde::{Deserialize, Serialize};
 
+use super::x509::Certificate;
+
 /// How long an authority is valid: ten years.
 pub const AUTHORITY_VALIDITY: Duration = Duration::from_hours(10 * 365 * 24);
 
@@ -38,6 +40,17 @@ pub struct Identity {
     pub chain: String,
     /// The trusted authorities, the newest first.
     pub bundle: String,
+}
+
+impl Identity {
+    /// Whether all parts can be read, and the key is that of the certificate.
+    pub(super) fn is_intact(&self) -> bool {
+        let both = KeyPair::from_pem(self.key.reveal()).ok().zip(first(&self.chain));
+        first(&self.bundle).is_some() && both.is_some_and(|(key, certificate)| {
+            let public = &certificate.fields().subject_public_key_info().subject_public_key;
+            public.raw_bytes() == key.public_key_raw()
+        })
+    }
 }
 
 /// The holder of a certificate.
@@ -114,6 +127,22 @@ impl Authority {
         })
     }
 
+    /// Whether an operator has made it, and its own bundle trusts it.
+    pub(super) fn is_intact(&self) -> bool {
+        let trusted = authority_ids(&self.0.bundle);
+        self.0.is_intact() && trusted.contains(&self.id())
+    }
+
+    /// Its name in messages.
+    pub(crate) fn id(&self) -> String {
+        authority_ids(&self.0.chain).into_iter().next().unwrap_or_default()
+    }
+
+    pub(super) fn has_issued(&self, identity: &Identity) -> bool {
+        let both = first(&identity.chain).zip(first(&self.0.chain));
+        both.is_some_and(|(leaf, own)| leaf.is_issued_by(&own))
+    }
+
     fn cross_certificates(&self) -> impl Iterator<Item = &str> {
         certificates(&self.0.chain).skip(1)
     }
@@ -122,6 +151,20 @@ impl Authority {
         let key = KeyPair::from_pem(self.0.key.reveal())?;
         Ok(Issuer::new(authority_parameters(&key, now), key))
     }
+}
+
+/// The ids of the cluster CAs in PEM text, in their order. Other certificates are left out.
+pub(crate) fn authority_ids(pem: &str) -> Vec<String> {
+    let id = |certificate: Certificate| {
+        let subject = certificate.subject();
+        let id = subject.strip_prefix("CN=authority ")?.strip_suffix(",O=odradek")?;
+        Some(id.replace(|it: char| !it.is_ascii_hexdigit(), ""))
+    };
+    Certificate::read_all(pem).into_iter().flatten().filter_map(id).collect()
+}
+
+fn first(pem: &str) -> Option<Certificate> {
+    Certificate::read_all(pem)?.into_iter().next()
 }
 
 /// The name of an authority follows from its key. So no two authorities have the same name, and

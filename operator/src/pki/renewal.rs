@@ -10,7 +10,7 @@ use rcgen::Error;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
-use super::authority::{AUTHORITY_VALIDITY, Authority, Identity, Subject};
+use super::{authority::{AUTHORITY_VALIDITY, Authority, Identity, Subject}, x509::{only_certificates, without_mark}};
 use crate::{crd::security::Certificates, kubernetes::secret};
 
 /// The entry of Secrets and ConfigMaps with the trusted authorities.
@@ -75,13 +75,11 @@ impl Renewal {
     /// The authority in a Secret, its successor if it is due, or a new one if there is no Secret.
     /// A damaged Secret is an error, because clients would not trust a new authority.
     pub fn authority(&self, secret: Option<&Value>) -> Result<Issued, Error> {
-        if let Some(kept) = self.not_due(secret) {
-            return Ok(kept);
-        }
-        let Authority(identity) = match secret.map(identity) {
-            None => Authority::new(self.now)?,
-            Some(Some(old)) => Authority(old).successor(self.now)?,
-            Some(None) => return Err(Error::CouldNotParseKeyPair),
+        let old = secret.map(|it| stored_authority(it).ok_or(Error::CouldNotParseKeyPair));
+        let Authority(identity) = match (old.transpose()?, self.not_due(secret)) {
+            (None, _) => Authority::new(self.now)?,
+            (Some(_), Some(kept)) => return Ok(kept),
+            (Some(old), None) => old.successor(self.now)?,
         };
         Ok(self.issued(identity, None, AUTHORITY_VALIDITY))
     }
@@ -96,6 +94,7 @@ impl Renewal {
     ) -> Result<Issued, Error> {
         let fits = |Issued { identity, record }: &Issued| {
             identity.bundle == authority.0.bundle
+                && authority.has_issued(identity)
                 && record.to.as_ref() == Some(&subject)
                 && record.until.duration_since(record.at).unsigned_abs() == self.validity
         };
@@ -168,10 +167,18 @@ pub fn has_certificate(secret: &Value) -> bool {
     secret::entry(secret, KEY).is_some() && secret::entry(secret, CHAIN).is_some()
 }
 
-fn identity(secret: &Value) -> Option<Identity> {
-    Some(Identity {
-        key: secret::entry(secret, KEY)?.into(),
-        chain: secret::entry(secret, CHAIN)?,
-        bundle: secret::entry(secret, BUNDLE)?,
-    })
+/// The cluster CA in a Secret, unless it is corrupt.
+pub(crate) fn stored_authority(secret: &Value) -> Option<Authority> {
+    identity(secret).map(Authority).filter(Authority::is_intact)
+}
+
+/// The key and the certificates in a Secret, unless they are corrupt.
+pub(crate) fn identity(secret: &Value) -> Option<Identity> {
+    let certificates = |entry| only_certificates(&secret::entry(secret, entry)?);
+    let identity = Identity {
+        key: without_mark(&secret::entry(secret, KEY)?).into(),
+        chain: certificates(CHAIN)?,
+        bundle: certificates(BUNDLE)?,
+    };
+    identity.is_intact().then_some(identity)
 }
