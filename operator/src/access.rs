@@ -14,7 +14,10 @@ use parking_lot::Mutex;
 
 use crate::{
     crd::{cluster::KafkaCluster, security::Listener},
-    pki::authority::{Authority, Identity},
+    pki::{
+        authority::{Authority, Identity},
+        renewal::Issued,
+    },
 };
 
 /// How the operator talks to the brokers of one cluster.
@@ -33,6 +36,9 @@ pub struct Access {
     /// The authority that issues the certificates of users. Its bundle is what clients trust, so it
     /// also has the roots of an own authority and of cert-manager's issuers.
     pub authority: Authority,
+    /// The content of the CA's Secret, in case somebody deletes or edits it. `None` if the Secret
+    /// is unusable: then [`Self::authority`] has no key.
+    pub stored_authority: Option<Issued>,
     /// The listeners with a `certificateIssuer` whose authority is in that bundle.
     pub private_issuers: BTreeSet<String>,
     /// Whether all brokers have an authorizer. A broker without one refuses ACL requests.

@@ -8,20 +8,22 @@ use std::{collections::BTreeSet, time::Duration};
 use k8s_openapi::jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::input::TlsInput;
+use super::{findings::Findings, input::TlsInput};
 use crate::{
     cluster::{
         model::{names::Names, obstacle::Obstacle},
         observe::objects::annotation,
-        resources::{optional::KINDS, plan::belongs_elsewhere, write::Write},
+        resources::{build::retained, plan::belongs_elsewhere, write::Write},
     },
+    crd::warnings::Warning,
     kubernetes::{
         difference::differs,
         manifest::{Kind, Manifest},
     },
     pki::{
-        authority::{Authority, Subject},
-        renewal::{BUNDLE, Issued},
+        authority::{Authority, Identity, Subject},
+        renewal::{BUNDLE, Issued, identity, stored_authority},
+        x509::Certificate,
     },
 };
 
@@ -29,13 +31,13 @@ use crate::{
 #[derive(Debug)]
 pub(super) struct PrivateCertificates {
     pub(super) authority: Authority,
-    of_authority: Issued,
+    pub(super) of_authority: Issued,
     of_brokers: Issued,
 }
 
 impl PrivateCertificates {
     /// Keeps the certificates that are not due, and replaces the others.
-    pub(super) fn renew(input: &TlsInput<'_>) -> Result<Self, Obstacle> {
+    pub(super) fn renew(input: &TlsInput<'_>, findings: &mut Findings) -> Result<Self, Obstacle> {
         let objects = input.names.certificate_objects();
         let existing = objects.map(|(kind, name)| input.object(kind, &name));
         let mut found = existing.into_iter().flatten();
@@ -44,7 +46,20 @@ impl PrivateCertificates {
         }
         let ([authority_secret, _, brokers_secret], renewal) = (existing, input.renewal);
         let failed = |error| cannot_issue(input.names, &error);
-        let of_authority = renewal.authority(authority_secret).map_err(failed)?;
+        let is_corrupt = authority_secret.is_some_and(|it| stored_authority(it).is_none());
+        let last = input.remembered.and_then(|it| it.stored_authority.as_ref());
+        let repaired = last.filter(|_| is_corrupt).map(Issued::document);
+        if repaired.is_some() {
+            let note = format!(
+                "the Secret {} had no valid cluster CA, so the operator has reverted it. Your own \
+                 CA belongs in certificates.authoritySecret",
+                input.names.authority()
+            );
+            findings.events.push(Warning::new("SecretRepaired", note));
+        }
+        let of_authority = renewal
+            .authority(repaired.as_ref().or(authority_secret))
+            .map_err(failed)?;
         let authority = Authority(of_authority.identity.clone());
         let subject = Subject::Brokers(hosts(input));
         let of_brokers = renewal.certificate(brokers_secret, &authority, subject);
@@ -56,11 +71,18 @@ impl PrivateCertificates {
     }
 
     /// The writes that store them. The authority comes before the certificate that it has signed.
-    /// The ConfigMap gets the `bundle` that clients trust, and the note of the optional `kinds`.
-    pub(super) fn writes(&self, input: &TlsInput<'_>, bundle: &str, kinds: &str) -> Vec<Write> {
+    /// The ConfigMap gets the `bundle` that clients trust, and these `notes` as annotations.
+    pub(super) fn writes(
+        &self,
+        input: &TlsInput<'_>,
+        bundle: &str,
+        notes: [(&str, &str); 2],
+    ) -> Vec<Write> {
         let mut public = json!({ "data": { BUNDLE: bundle } });
-        if !kinds.is_empty() || !noted_kinds(input).is_empty() {
-            public["metadata"] = json!({ "annotations": { KINDS: kinds } });
+        for (key, note) in notes {
+            if !note.is_empty() || !noted(input, key).is_empty() {
+                public["metadata"]["annotations"][key] = note.into();
+            }
         }
         let documents = [
             self.of_authority.document(),
@@ -84,20 +106,42 @@ impl PrivateCertificates {
     }
 }
 
-/// The optional kinds of which the cluster may have objects.
-pub(super) fn noted_kinds<'a>(input: &TlsInput<'a>) -> &'a str {
+/// An annotation of the CA's ConfigMap, or empty text.
+pub(super) fn noted<'a>(input: &TlsInput<'a>, key: &str) -> &'a str {
     let public = input.object(Kind::ConfigMap, &input.names.authority());
     public
-        .and_then(|it| annotation(it, KINDS))
+        .and_then(|it| annotation(it, key))
         .unwrap_or_default()
 }
 
 /// The write of an object, unless it is up to date.
 pub(super) fn write(input: &TlsInput<'_>, kind: Kind, name: &str, body: Value) -> Option<Write> {
     let manifest = Manifest::new(kind, name, input.origin, body);
+    let manifest = retained(manifest, input.origin, input.spec.deletion_policy);
     let existing = input.object(kind, name);
     let is_needed = existing.is_none_or(|existing| differs(&manifest.document, existing));
     is_needed.then_some(Write::Apply(manifest))
+}
+
+/// The `ca.crt` that clients have.
+pub(super) fn published<'a>(input: &TlsInput<'a>) -> Option<&'a str> {
+    input.object(Kind::ConfigMap, &input.names.authority())?["data"][BUNDLE].as_str()
+}
+
+/// The certificate that the brokers have.
+pub(super) fn mounted(input: &TlsInput<'_>) -> Option<Identity> {
+    identity(input.object(Kind::Secret, &input.names.certificate())?)
+}
+
+/// Whether brokers can start with the wanted settings, although nothing can be issued.
+pub(super) fn is_sufficient(input: &TlsInput<'_>) -> bool {
+    let chain = mounted(input).and_then(|it| Certificate::read_all(&it.chain));
+    let leaf = chain.as_ref().and_then(|it| it.first());
+    input
+        .running
+        .iter()
+        .any(|it| it.listeners == input.wanted.listeners)
+        && leaf.is_some_and(|it| hosts(input).iter().all(|host| it.names(host)))
 }
 
 /// The host names in the brokers' certificate. During a roll the certificate serves brokers with
@@ -118,8 +162,9 @@ fn hosts(input: &TlsInput<'_>) -> Vec<String> {
 /// The obstacle for a private authority that cannot sign.
 pub(super) fn cannot_issue(names: &Names, error: &rcgen::Error) -> Obstacle {
     let message = format!(
-        "the certificate authority in the Secret {} cannot sign: {error}. Restore the Secret, or \
-         delete it to get a new authority, which clients do not trust yet",
+        "the certificate authority in the Secret {} cannot sign: {error}. Clients keep working \
+         until their certificates or the brokers' expire. Restore the Secret, or delete it to get \
+         a new authority, which locks out all TLS clients",
         names.authority()
     );
     Obstacle::permanent("CannotIssueCertificate", message)

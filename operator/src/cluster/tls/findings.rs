@@ -8,16 +8,22 @@ use crate::{
 };
 
 /// The pause before the next look at a Secret or a route that is not ready. They cause no events.
-const RETRY: Duration = Duration::from_secs(10);
+pub(super) const RETRY: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
 pub(super) struct Findings {
     pub(super) obstacles: Vec<Obstacle>,
     pub(super) warnings: Vec<Warning>,
+    /// The Events for Secrets that brokers must load at once.
+    pub(super) events: Vec<Warning>,
     /// The first thing that brokers wait for.
     pub(super) awaited: Option<Activity>,
     /// Whether brokers could not start with the new settings.
     pub(super) holds_brokers: bool,
+    /// The first route that its Gateway has not answered.
+    pub(super) unanswered_route: Option<Activity>,
+    /// Whether brokers would begin to advertise a host that no Gateway serves.
+    pub(super) lacks_route: bool,
     /// The longest time until the cluster must be reconciled again.
     pub(super) due_in: Option<Duration>,
 }

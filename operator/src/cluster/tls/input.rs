@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use crate::{
+    access::Access,
     cluster::{
         model::{names::Names, network::Network},
         observe::objects::Observed,
@@ -23,6 +24,8 @@ pub(super) struct TlsInput<'a> {
     pub(super) origin: &'a Origin,
     pub(super) observed: &'a Observed,
     pub(super) renewal: Renewal,
+    /// The credentials from this process's last reconciliation of the cluster.
+    pub(super) remembered: Option<&'a Access>,
     /// The settings for brokers that start now.
     pub(super) wanted: &'a Network,
     /// The settings of the pods and of their templates.

@@ -4,6 +4,7 @@
 //! - [`security`]: its result, which restricts the plan and adds to the status
 //! - `input`, `findings`: what the following parts get, and what they report
 //! - `certificates`: the private authority, and the certificate between brokers
+//! - `replacement`, `token`: a CA or an admin token that was deleted, edited or restored
 //! - `own_authority`: the listeners' certificate from an authority that the user brings
 //! - `issuer`: the listeners' certificates from cert-manager
 //! - `trusted`: the authorities of identity providers and of clients
@@ -17,6 +18,8 @@ mod issuer;
 pub(crate) mod migration;
 mod own_authority;
 pub mod prepare;
+mod replacement;
 mod routes;
 pub mod security;
+mod token;
 mod trusted;

@@ -6,15 +6,19 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use kube::{Client, ResourceExt, api::ListParams};
+use kube::{Client, Resource, ResourceExt, api::ListParams};
+use odradek_client::Secret;
+use serde_json::json;
 
 use super::{
     certificates::{self, PrivateCertificates},
     findings::Findings,
     input::TlsInput,
-    issuer, migration, own_authority, routes,
+    issuer, migration, own_authority,
+    replacement::{self, REPLACED},
+    routes,
     security::{Security, StoredCertificates},
-    trusted,
+    token, trusted,
 };
 use crate::{
     access::Access,
@@ -25,23 +29,27 @@ use crate::{
             network::{Endpoint, Network, TlsStage},
             validate::origin,
         },
-        observe::objects::{Observed, api, document},
+        observe::objects::{Observed, annotation, api, document},
         resources::{
             apply::{apply, refused},
-            build::ADMIN_TOKEN,
-            optional::{OptionalApi, OptionalObjects},
+            optional::{KINDS, OptionalApi, OptionalObjects},
+            retention,
+            write::Write,
         },
     },
     crd::cluster::{KafkaCluster, KafkaClusterSpec},
-    kubernetes::{manifest::Kind, secret},
+    kubernetes::{events::warn, manifest::Kind},
     pki::{
-        authority::{Authority, Subject},
-        renewal::Renewal,
+        authority::{Authority, Identity, Subject},
+        renewal::{Issued, Renewal},
     },
 };
 
 /// Each reconciliation issues a new certificate for the operator, so it need not last long.
 const OPERATOR_VALIDITY: Duration = Duration::from_hours(24);
+
+/// The annotation of pods with the time of the last unplanned change of their Secrets.
+const SECRETS_CHANGED_AT: &str = "kafka.odradek.io/secrets-changed-at";
 
 /// Adds the objects of listeners to `observed`, renews the certificates that are due, and puts the
 /// operator's credentials into the keyring.
@@ -58,12 +66,22 @@ pub async fn prepare<B>(
     let running = migration::networks(observed);
     let network = observe_network(&context.client, names, spec, &running, brokers, observed).await;
     let mut network = network.map_err(ReconcileError::read)?;
+    let retained = retention::keep(
+        &context.client,
+        names,
+        &origin,
+        spec.deletion_policy,
+        observed,
+    )
+    .await;
+    let remembered = context.keyring.get(cluster);
     let input = TlsInput {
         spec,
         names,
         origin: &origin,
         observed,
         renewal: Renewal::new(&spec.certificates, (context.now)()),
+        remembered: remembered.as_deref(),
         wanted: &network,
         running: &running,
         brokers,
@@ -72,17 +90,37 @@ pub async fn prepare<B>(
     let mut findings = Findings::default();
     let optional = observe_optional(&context.client, &input, &mut findings).await;
     let optional = optional.map_err(ReconcileError::read)?;
+    let (token, repair) = token::plan(&input, context.new_token, &mut findings);
+    let repaired = apply(&context.client, names, repair.as_slice()).await;
+    if let Err(error) = repaired.and(retained) {
+        findings.events.clear();
+        findings.report(refused(&error).ok_or(error)?);
+    }
     let stored = if spec.paused && running.is_empty() {
         None
     } else {
-        store_certificates(context, cluster, &input, &optional.note(), &mut findings).await?
+        store_certificates(
+            context,
+            cluster,
+            &input,
+            token,
+            &optional.note(),
+            &mut findings,
+        )
+        .await?
     };
+    announce(context, cluster, &input, &findings).await;
     let requests = issuer::plan(&input, &optional, &mut findings);
     let requested = input.networks().flat_map(issuer::listeners);
     let requested = requested.map(|(.., name)| name.clone()).collect();
     routes::check(&input, &optional, &mut findings);
     trusted::check_mounts(&input, &mut findings);
     network.provider_authorities = trusted::providers(&input, &mut findings);
+    if let Some(Write::Apply(secret)) = repair {
+        observed
+            .objects
+            .insert((secret.kind, secret.name), secret.document);
+    }
     Ok(Security {
         network,
         due_in: findings.due_in.unwrap_or(Duration::MAX),
@@ -102,12 +140,22 @@ async fn store_certificates<B>(
     context: &Context<B>,
     cluster: &KafkaCluster,
     input: &TlsInput<'_>,
+    token: Option<Secret>,
     optional_kinds: &str,
     findings: &mut Findings,
 ) -> Result<Option<StoredCertificates>, ReconcileError> {
-    let Ok(private) = PrivateCertificates::renew(input).map_err(|it| findings.block(it)) else {
-        return Ok(None);
+    let private = match PrivateCertificates::renew(input, findings) {
+        Ok(private) => private,
+        Err(obstacle) => {
+            findings.holds_brokers |= !certificates::is_sufficient(input);
+            findings.report(obstacle);
+            if let Some(access) = borrowed_access(input, token) {
+                context.keyring.insert(cluster, access);
+            }
+            return Ok(None);
+        }
     };
+    let (replaced, of_previous) = replacement::plan(input, cluster, &private.authority, findings);
     let own = own_authority::plan(input, &private.authority, findings);
     let of_issuers = issuer::authorities(input);
     let roots = own.iter().flat_map(|it| it.presented.roots());
@@ -115,15 +163,26 @@ async fn store_certificates<B>(
     let mut bundle = private.authority.0.bundle.clone();
     bundle.extend(roots.into_iter().map(String::as_str));
     // Clients get a root before the Secret notes the begin of its trust period.
-    let mut writes = private.writes(input, &bundle, optional_kinds);
+    let mut writes = Vec::from_iter(of_previous);
+    let notes = [(KINDS, optional_kinds), (REPLACED, &replaced)];
+    writes.extend(private.writes(input, &bundle, notes));
     writes.extend(own.as_ref().and_then(|it| it.write.clone()));
     if let Err(error) = apply(&context.client, input.names, &writes).await {
+        findings.events.clear();
         findings.block(refused(&error).ok_or(error)?);
         return Ok(None);
     }
-    let private_issuers = of_issuers.into_keys().collect();
-    match access(input, private.authority.clone(), bundle, private_issuers) {
-        Ok(access) => context.keyring.insert(cluster, access),
+    let now = input.renewal.now();
+    match private
+        .authority
+        .issue(&Subject::Operator, now, OPERATOR_VALIDITY)
+    {
+        Ok(identity) => {
+            let stored = Some(private.of_authority.clone());
+            context
+                .keyring
+                .insert(cluster, access(input, token, identity, stored, bundle));
+        }
         Err(error) => {
             findings.block(certificates::cannot_issue(input.names, &error));
             return Ok(None);
@@ -135,6 +194,37 @@ async fn store_certificates<B>(
         expires_at: of_listeners.fold(private.expires_at(), Ord::min),
         switch_at: own.and_then(|it| it.switch_at),
     }))
+}
+
+/// Publishes the Events, and changes an annotation of each pod. The kubelet then updates the
+/// mounted Secrets at once. Otherwise brokers would refuse each other for a minute or two.
+async fn announce<B>(
+    context: &Context<B>,
+    cluster: &KafkaCluster,
+    input: &TlsInput<'_>,
+    findings: &Findings,
+) {
+    if findings.events.is_empty() {
+        return;
+    }
+    for event in &findings.events {
+        warn(
+            &context.recorder,
+            &cluster.object_ref(&()),
+            event.reason,
+            &event.message,
+        )
+        .await;
+    }
+    let annotations = json!({ SECRETS_CHANGED_AT: input.renewal.now() });
+    let writes = input.observed.pods.iter().map(|pod| Write::LabelPod {
+        name: pod.name.clone(),
+        patch: json!({ "metadata": { "annotations": annotations } }),
+    });
+    let writes: Vec<_> = writes.collect();
+    if let Err(error) = apply(&context.client, input.names, &writes).await {
+        tracing::warn!("{error}");
+    }
 }
 
 /// The settings for brokers that start now. Reads the cluster's Services, also those of removed
@@ -174,6 +264,17 @@ async fn observe_network(
                 .insert((kind, name), document(kind, object));
         }
     }
+    let public = observed.objects.get(&(Kind::ConfigMap, names.authority()));
+    let (kind, name) = (Kind::Secret, names.previous_authority());
+    if public
+        .and_then(|it| annotation(it, REPLACED))
+        .is_some_and(|it| !it.is_empty())
+        && let Some(object) = api(client, names, kind).get_opt(&name).await?
+    {
+        observed
+            .objects
+            .insert((kind, name), document(kind, object));
+    }
     let endpoints = network.endpoints(brokers);
     let addresses = endpoints.filter_map(|endpoint| load_balancer(names, endpoint, observed));
     network.addresses = addresses.collect();
@@ -192,7 +293,7 @@ async fn observe_optional(
         .collect();
     let certificates = issuer::listeners(input.wanted);
     needed.extend(certificates.map(|(.., name)| (OptionalApi::Certificate, name.clone())));
-    let noted = certificates::noted_kinds(input);
+    let noted = certificates::noted(input, KINDS);
     let (objects, obstacles) =
         OptionalObjects::observe(client, input.names, &needed, noted).await?;
     for obstacle in obstacles {
@@ -217,21 +318,32 @@ fn load_balancer(
     Some((name, address.as_str()?.to_owned()))
 }
 
+/// Credentials while the CA is unusable: the operator presents the brokers' certificate.
+fn borrowed_access(input: &TlsInput<'_>, token: Option<Secret>) -> Option<Access> {
+    let identity = certificates::mounted(input).filter(|_| !input.running.is_empty())?;
+    let bundle = certificates::published(input)
+        .unwrap_or(&identity.bundle)
+        .to_owned();
+    let last = input.remembered.and_then(|it| it.stored_authority.clone());
+    Some(access(input, token, identity, last, bundle))
+}
+
 /// Credentials that work with all running and new brokers. The operator trusts only the private
 /// authority, and users get the whole `bundle`.
 fn access(
     input: &TlsInput<'_>,
-    mut authority: Authority,
+    token: Option<Secret>,
+    identity: Identity,
+    stored_authority: Option<Issued>,
     bundle: String,
-    private_issuers: BTreeSet<String>,
-) -> Result<Access, rcgen::Error> {
-    let token = input.object(Kind::Secret, &input.names.brokers());
-    let token = token.and_then(|it| secret::entry(it, ADMIN_TOKEN));
+) -> Access {
     let requires_tls = input.networks().all(|it| it.stage != TlsStage::Off);
-    let identity = authority.issue(&Subject::Operator, input.renewal.now(), OPERATOR_VALIDITY)?;
-    authority.0.bundle = bundle;
-    Ok(Access {
-        token: token.map(Into::into),
+    let (key, chain) = match &stored_authority {
+        Some(it) => (it.identity.key.clone(), it.identity.chain.clone()),
+        None => ("".into(), identity.bundle.clone()),
+    };
+    Access {
+        token,
         requires_tls,
         port: if requires_tls {
             REPLICATION_PORT
@@ -240,8 +352,9 @@ fn access(
         },
         server_name: input.names.any_broker(),
         identity,
-        authority,
-        private_issuers,
+        authority: Authority(Identity { key, chain, bundle }),
+        stored_authority,
+        private_issuers: issuer::authorities(input).into_keys().collect(),
         has_authorizer: input.networks().all(|it| it.authorization.enabled),
-    })
+    }
 }

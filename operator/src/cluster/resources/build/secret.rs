@@ -5,6 +5,7 @@ use k8s_openapi::{
     api::core::v1::{KeyToPath, Secret, SecretVolumeSource, Volume, VolumeMount},
 };
 
+use super::retained::retained;
 use crate::{
     cluster::model::validate::ValidCluster,
     crd::listener_options::TrustedCertificates,
@@ -28,7 +29,8 @@ pub fn secret(cluster: &ValidCluster, token: &str) -> Manifest {
         ..Secret::default()
     };
     let name = cluster.names.brokers();
-    Manifest::of(Kind::Secret, &name, &cluster.origin, &secret)
+    let manifest = Manifest::of(Kind::Secret, &name, &cluster.origin, &secret);
+    retained(manifest, &cluster.origin, cluster.deletion_policy)
 }
 
 /// A volume with the entries of any Secret, and its mount. Only the pod's `fsGroup` can read them.
