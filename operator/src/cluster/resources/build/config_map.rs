@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::ConfigMap;
 
 use super::{
-    bucket, listeners,
+    bucket, isolation, listeners,
     secret::{ADMIN_TOKEN, SECRETS},
 };
 use crate::{
@@ -58,7 +58,8 @@ pub(super) fn config_map(
                 zone: layout.zone_of(id),
                 controllers: (!voters.contains(id)).then_some(&controllers),
             };
-            let text = properties(cluster, startup, place);
+            let overrides = isolation::settings(cluster, pod, &controllers);
+            let text = properties_with(cluster, startup, place, overrides);
             files.insert(format!("{pod}.properties"), text);
         }
     }
@@ -72,6 +73,15 @@ pub(super) fn config_map(
 
 /// The configuration of one broker.
 pub fn properties(cluster: &ValidCluster, startup: &Startup, place: Place<'_>) -> String {
+    properties_with(cluster, startup, place, Vec::new())
+}
+
+fn properties_with(
+    cluster: &ValidCluster,
+    startup: &Startup,
+    place: Place<'_>,
+    overrides: Vec<(&'static str, String)>,
+) -> String {
     let names = &cluster.names;
     let any_controller = format!("{}:{CONTROLLER_PORT}", names.any_broker());
     let (roles, controllers) = match place.controllers {
@@ -114,6 +124,7 @@ pub fn properties(cluster: &ValidCluster, startup: &Startup, place: Place<'_>) -
         ]);
     }
     settings.extend(bucket::settings(startup));
+    settings.extend(overrides);
     for (key, value) in startup.config() {
         settings.insert(key, value.to_string());
     }

@@ -4,9 +4,11 @@
 //!
 //! - [`pod`], [`security_context`]: the pods in the template of a StatefulSet
 //! - [`meta`]: labels and selectors
+//! - [`mod@retained`]: the metadata of objects that outlive the cluster
 //! - [`listeners`]: the keys, ports and certificates of listeners
 //! - [`logins`]: the keys for tokens, and for client certificates of a foreign authority
 //! - [`bucket`]: the keys, volumes and labels for the object store
+//! - [`isolation`]: the parts that keep a copy away from its original
 //! - [`external`]: Services for clients outside Kubernetes
 //!
 //! Pods meet Kubernetes' *restricted* security standard. Their file system is read-only, except for
@@ -17,12 +19,14 @@ mod certificate;
 mod config_map;
 mod disruption_budget;
 mod external;
+mod isolation;
 mod listeners;
 mod logins;
 mod meta;
 mod network_policy;
 mod pod;
 mod pod_monitor;
+mod retained;
 mod route;
 mod secret;
 mod security_context;
@@ -30,7 +34,12 @@ mod service;
 mod service_account;
 mod stateful_set;
 
-pub(crate) use self::{certificate::certificate, listeners::protection, route::route};
+pub(crate) use self::{
+    certificate::certificate,
+    listeners::protection,
+    retained::{GENERATED_FOR, mark_retained, retained},
+    route::route,
+};
 pub use self::{
     config_map::{Place, properties},
     secret::{ADMIN_TOKEN, CLUSTER_ID, secret},

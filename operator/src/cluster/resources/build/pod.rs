@@ -10,15 +10,16 @@ use k8s_openapi::{
 };
 
 use super::{
-    bucket,
+    bucket, isolation,
     listeners::{certificates, container_ports},
-    meta::{Texts, matching, one, selector, unless_empty},
+    meta::{Texts, brokers, one, unless_empty},
     secret::{self, SECRETS},
     security_context::{self, restrict},
 };
 use crate::{
     cluster::model::{
         additions::{Additions, BROKER_CONTAINER},
+        isolation::NAMESPACE_VARIABLE,
         names::Names,
         pod_revision::Startup,
         validate::ValidCluster,
@@ -29,6 +30,9 @@ use crate::{
 
 /// The volume with a broker's records.
 pub(super) const DATA: &str = "data";
+
+/// The volume with the configs of all brokers.
+const CONFIGURATION: &str = "configuration";
 
 /// Seconds that a stopping broker has to hand over its partitions and to write its remaining data.
 const TERMINATION_SECONDS: i64 = 120;
@@ -44,7 +48,8 @@ pub(super) fn pod(cluster: &ValidCluster, startup: &Startup, set: &BrokerSet) ->
     }
     let secrets = settings.image_pull_secrets.iter().cloned();
     let affinity = unless_empty(settings.affinity.clone());
-    let (volumes, mounts): (Vec<_>, _) = volumes(names, startup).into_iter().unzip();
+    let (volumes, mut mounts): (Vec<_>, Vec<_>) = volumes(names, startup).into_iter().unzip();
+    mounts.push(isolation::mount(names, CONFIGURATION));
     let additions = &cluster.additions;
     let account = settings.additions.service_account_name.clone();
     // The broker comes first, so that tools take it for the pod's main container.
@@ -60,6 +65,7 @@ pub(super) fn pod(cluster: &ValidCluster, startup: &Startup, set: &BrokerSet) ->
         image_pull_secrets: unless_empty(
             secrets.map(|name| LocalObjectReference { name }).collect(),
         ),
+        host_aliases: isolation::host_aliases(cluster),
         node_selector: unless_empty(node_selector),
         affinity: affinity.and_then(|it| serde_json::from_value(it.into()).ok()),
         tolerations: unless_empty(settings.tolerations.iter().map(toleration).collect()),
@@ -98,7 +104,7 @@ fn spread(names: &Names, additions: &Additions) -> Vec<TopologySpreadConstraint>
     for constraint in &mut constraints {
         constraint
             .label_selector
-            .get_or_insert_with(|| matching(selector(names)));
+            .get_or_insert_with(|| brokers(names));
     }
     constraints
 }
@@ -106,7 +112,7 @@ fn spread(names: &Names, additions: &Additions) -> Vec<TopologySpreadConstraint>
 /// The volumes beside the one with the records, and their mounts.
 fn volumes(names: &Names, startup: &Startup) -> Vec<(Volume, VolumeMount)> {
     let configuration = Volume {
-        name: "configuration".to_owned(),
+        name: CONFIGURATION.to_owned(),
         config_map: Some(ConfigMapVolumeSource {
             name: names.brokers(),
             ..ConfigMapVolumeSource::default()
@@ -147,16 +153,13 @@ fn container(startup: &Startup, additions: &Additions, mounts: Vec<VolumeMount>)
         mount_path: "/var/lib/odradek".to_owned(),
         ..VolumeMount::default()
     };
-    let args = [
-        "/etc/odradek/$(POD_NAME).properties",
-        "--log-format",
-        "json",
-    ];
+    let mut args = isolation::arguments(startup, &startup.file_name("$(POD_NAME)"));
+    args.extend(["--log-format", "json"].map(str::to_owned));
     Container {
         name: BROKER_CONTAINER.to_owned(),
         image: Some(startup.image().to_owned()),
         command: Some(vec!["/bin/odradek-broker".to_owned()]),
-        args: Some(args.map(str::to_owned).into()),
+        args: Some(args),
         env: Some(variables(additions)),
         ports: Some(container_ports(startup.network())),
         volume_mounts: Some([vec![data], mounts, additions.volume_mounts.clone()].concat()),
@@ -177,7 +180,11 @@ fn container(startup: &Startup, additions: &Additions, mounts: Vec<VolumeMount>)
 
 /// A variable of `spec.pod.env` replaces the operator's variable of the same name.
 fn variables(additions: &Additions) -> Vec<EnvVar> {
-    let mut variables = vec![pod_name(), memory_request()];
+    let mut variables = vec![
+        of_pod("POD_NAME", "metadata.name"),
+        memory_request(),
+        of_pod(NAMESPACE_VARIABLE, "metadata.namespace"),
+    ];
     variables.retain(|own| additions.env.iter().all(|it| it.name != own.name));
     variables.extend_from_slice(&additions.env);
     variables
@@ -201,13 +208,13 @@ fn memory_request() -> EnvVar {
     }
 }
 
-fn pod_name() -> EnvVar {
+fn of_pod(name: &str, path: &str) -> EnvVar {
     let field = ObjectFieldSelector {
-        field_path: "metadata.name".to_owned(),
+        field_path: path.to_owned(),
         api_version: None,
     };
     EnvVar {
-        name: "POD_NAME".to_owned(),
+        name: name.to_owned(),
         value: None,
         value_from: Some(EnvVarSource {
             field_ref: Some(field),

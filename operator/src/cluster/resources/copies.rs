@@ -1,0 +1,211 @@
+//! Holds a cluster whose volumes were restored from another namespace, until a person adopts it.
+//!
+//! Invariant: no broker of a copy starts with the settings of its original. An adoption deletes the
+//! copied StatefulSets and pods before it notes the new location on the PVCs. Until then no
+//! other stage runs, and pods that cannot start stay, because Velero restores files through them.
+
+use kube::{
+    Client, ResourceExt,
+    api::{DeleteParams, Patch, PropagationPolicy},
+};
+use serde_json::{Value, json};
+
+use super::{
+    apply::{WriteError, annotate, apply, manager, only},
+    write::Write,
+};
+use crate::{
+    cluster::{
+        model::{
+            isolation::{Isolation, NAMESPACE},
+            names::Names,
+            obstacle::Obstacle,
+        },
+        observe::{
+            location::{LOCATION, Location, configured, configured_service},
+            objects::{Observed, api},
+            pods::BrokerPod,
+        },
+    },
+    crd::cluster::KafkaCluster,
+    kubernetes::manifest::Kind,
+};
+
+/// The annotation of a KafkaCluster with its namespace, and then its bucket, if it has one. So it
+/// does not count for the next copy, or after a sync has brought back the original's bucket.
+const ADOPT: &str = "kafka.odradek.io/adopt-copy";
+
+#[derive(Debug)]
+enum Step {
+    /// The cluster is no copy, or is adopted. All its PVCs get this location, if there is one.
+    Proceed(Option<Location>),
+    /// The copy waits for a person.
+    Hold(Obstacle),
+    /// The same, but one of its brokers could run.
+    Stop(Obstacle),
+    Adopt(Location),
+}
+
+fn next_step(names: &Names, cluster: &KafkaCluster, observed: &Observed) -> Step {
+    let (location, here) = (Location::of(names, observed), names.any_broker());
+    if location.service == here {
+        let mut noted = observed.claims.iter().filter_map(Location::noted);
+        return Step::Proceed(noted.any(|it| it == location).then_some(location));
+    }
+    // An earlier operator let volumes move to another namespace. Such a cluster keeps running.
+    let has_moved = configured_service(names, observed) == Some(&here)
+        && observed.pods.iter().any(|it| it.ready && is_legacy(it));
+    if has_moved {
+        return Step::Proceed(Some(Location::new(&here)));
+    }
+    if is_confirmed(names, cluster) {
+        return Step::Adopt(location.adopted(names, observed));
+    }
+    let message = format!(
+        "the volumes are a copy of those of {}, so no broker starts. To run it as a cluster of its \
+         own, wait until the restore has ended, and remove the original's hosts and node ports \
+         from spec.listeners. {}",
+        location.service,
+        remedy(names, cluster)
+    );
+    let obstacle = Obstacle::permanent("CopiedCluster", message);
+    let can_start = |pod: &BrokerPod| {
+        let pinned = format!("{}.{}:", pod.name, location.service);
+        let mut admin = configured(names, observed, "admin.listener");
+        let is_pinned = admin.any(|it| it.starts_with(&pinned));
+        pod.annotations
+            .get(NAMESPACE)
+            .map_or(!is_pinned, |it| it == names.namespace())
+    };
+    if observed.pods.iter().any(can_start) {
+        Step::Stop(obstacle)
+    } else {
+        Step::Hold(obstacle)
+    }
+}
+
+fn is_legacy(pod: &BrokerPod) -> bool {
+    !pod.annotations.contains_key(NAMESPACE)
+}
+
+fn is_confirmed(names: &Names, cluster: &KafkaCluster) -> bool {
+    let given = cluster.annotations().get(ADOPT).map_or("", String::as_str);
+    let (namespace, url) = given.split_once(',').unwrap_or((given, ""));
+    namespace == names.namespace() && cluster.spec.bucket.as_ref().is_none_or(|it| it.url == url)
+}
+
+fn remedy(names: &Names, cluster: &KafkaCluster) -> String {
+    let (namespace, name) = (names.namespace(), names.cluster());
+    let command = format!(
+        "kubectl -n {namespace} annotate --overwrite kafkacluster {name} {ADOPT}={namespace}"
+    );
+    if cluster.spec.bucket.is_none() {
+        return format!("Then run: {command}");
+    }
+    format!(
+        "Remove spec.bucket, which may be the original's, and run: {command}. To keep a bucket \
+         that no other cluster uses, add a comma and spec.bucket.url to that value"
+    )
+}
+
+/// The isolation of a cluster that may run. Refuses an unconfirmed bucket in an adopted copy.
+pub(crate) fn isolation(
+    names: &Names,
+    cluster: &KafkaCluster,
+    observed: &Observed,
+) -> Result<Isolation, Obstacle> {
+    let blocked_hosts = Location::of(names, observed).former_hosts;
+    if !blocked_hosts.is_empty() && cluster.spec.bucket.is_some() && !is_confirmed(names, cluster) {
+        let message = format!("this cluster is a copy. {}", remedy(names, cluster));
+        return Err(Obstacle::permanent("CopiedCluster", message));
+    }
+    let legacy = observed.pods.iter().filter(|it| is_legacy(it));
+    Ok(Isolation {
+        blocked_hosts,
+        legacy_pods: legacy.map(|it| it.name.clone()).collect(),
+    })
+}
+
+/// Takes the next step for a copy. Returns why the other stages must not run.
+pub(crate) async fn hold(
+    client: &Client,
+    names: &Names,
+    cluster: &KafkaCluster,
+    observed: &Observed,
+) -> Result<Option<Obstacle>, WriteError> {
+    match next_step(names, cluster, observed) {
+        Step::Proceed(None) => Ok(None),
+        Step::Proceed(Some(location)) => {
+            note(client, names, observed, &location).await.map(|_| None)
+        }
+        Step::Hold(obstacle) => Ok(Some(obstacle)),
+        Step::Stop(obstacle) => stop(client, names, observed).await.map(|()| Some(obstacle)),
+        Step::Adopt(location) => {
+            stop(client, names, observed).await?;
+            let is_stopped = observed.sets.is_empty() && observed.pods.is_empty();
+            let (kind, name) = (Kind::ConfigMap, names.brokers());
+            if is_stopped
+                && note(client, names, observed, &location).await?
+                && let Some(uid) = observed.objects.get(&(kind, name.clone())).map(uid_of)
+            {
+                apply(client, names, &[Write::Delete { kind, name, uid }]).await?;
+            }
+            let message = "waiting until the copied StatefulSets and pods are gone";
+            Ok(Some(Obstacle::temporary("Deleting", message)))
+        }
+    }
+}
+
+/// Returns whether all PVCs have this location now.
+async fn note(
+    client: &Client,
+    names: &Names,
+    observed: &Observed,
+    location: &Location,
+) -> Result<bool, WriteError> {
+    let annotations = json!({ LOCATION: json!(location).to_string() });
+    let mut is_noted = true;
+    for claim in &observed.claims {
+        if Location::noted(claim).as_ref() != Some(location) {
+            is_noted &= annotate(client, names, claim, &annotations).await?;
+        }
+    }
+    Ok(is_noted)
+}
+
+/// Deletes the StatefulSets and the pods, and keeps the PVCs.
+async fn stop(client: &Client, names: &Names, observed: &Observed) -> Result<(), WriteError> {
+    let sets = api(client, names, Kind::StatefulSet);
+    let policy = json!({ "persistentVolumeClaimRetentionPolicy": { "whenDeleted": "Retain" } });
+    let retain = Patch::Merge(json!({ "spec": policy }));
+    for (name, set) in &observed.sets {
+        let failed = |source| WriteError {
+            action: format!("delete the copied StatefulSet {name}"),
+            source: Box::new(source),
+        };
+        let orphan = DeleteParams {
+            propagation_policy: Some(PropagationPolicy::Orphan),
+            ..only(&uid_of(set))
+        };
+        if set["metadata"]["deletionTimestamp"].is_null() {
+            sets.patch(name, &manager(), &retain)
+                .await
+                .map_err(failed)?;
+            sets.delete(name, &orphan).await.map_err(failed)?;
+        }
+    }
+    let pods = observed.pods.iter().filter(|it| !it.terminating);
+    let writes = pods.map(|it| Write::ReplacePod {
+        name: it.name.clone(),
+        uid: it.uid.clone(),
+    });
+    let writes: Vec<_> = writes.collect();
+    apply(client, names, &writes).await
+}
+
+fn uid_of(object: &Value) -> String {
+    object["metadata"]["uid"]
+        .as_str()
+        .unwrap_or_default()
+        .to_owned()
+}
