@@ -5,7 +5,7 @@ kind: KafkaCluster
 metadata: {name: events}
 spec:
   replicas: 5
-  storage: {size: 500Gi, class: fast}
+  storage: {size: 500Gi, class: fast, retainPersistentVolumes: true}
   resources:
     requests: {cpu: 2, memory: 8Gi}
     limits: {memory: 8Gi}
@@ -15,8 +15,10 @@ spec:
   config:
     log.retention.hours: 72
   topicDefaults: {partitions: 12, replicationFactor: 3, minInSyncReplicas: 2}
+  topicDeletion: {gracePeriodSeconds: 86400, confirmAbove: 10}
   deletionPolicy: Retain
   networkPolicy: true
+  metrics: {namespaces: [monitoring]}
 ---
 apiVersion: kafka.odradek.io/v1alpha1
 kind: KafkaTopic

@@ -14,7 +14,7 @@ use odradek_client::{
     },
 };
 
-use crate::step::{Existing, MIN_IN_SYNC, Step};
+use crate::step::{Existing, MIN_IN_SYNC, RETENTION_KEYS, Step};
 
 /// Partitions in one request; a broker applies them all at once.
 const PARTITIONS_PER_REQUEST: usize = 2_000;
@@ -78,6 +78,9 @@ async fn read_configs(
         if let Some(least) = least.and_then(|it| it.value.as_ref()?.parse().ok()) {
             existing.min_in_sync.insert(name.clone(), least);
         }
+        let value = |key| Some((key, values.iter().find(|it| it.name == key)?.value.clone()?));
+        let retention = RETENTION_KEYS.into_iter().filter_map(value).collect();
+        existing.retention.insert(name.clone(), retention);
         let own = values
             .into_iter()
             .filter(|value| value.source == ConfigSource::Topic)

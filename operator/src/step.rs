@@ -16,6 +16,19 @@ pub const MOVES_AT_ONCE: usize = 20;
 /// The key of the number of replicas that must have a record before it is acknowledged.
 pub const MIN_IN_SYNC: &str = "min.insync.replicas";
 
+/// The topic configs that decide which records stay.
+pub const RETENTION_KEYS: [&str; 6] = [
+    "cleanup.policy",
+    "delete.retention.ms",
+    "min.compaction.lag.ms",
+    "remote.storage.enable",
+    "retention.bytes",
+    "retention.ms",
+];
+
+/// The values of [`RETENTION_KEYS`] for one topic.
+pub type Retention = BTreeMap<&'static str, String>;
+
 /// The brokers and topics of a cluster.
 #[derive(Debug, Clone, Default)]
 pub struct Existing {
@@ -25,10 +38,12 @@ pub struct Existing {
     pub topics: BTreeMap<String, Topic>,
     /// Partitions that move.
     pub moving: BTreeSet<TopicPartition>,
-    /// The configs of topics by name; only for topics that have a resource.
+    /// The configs of topics by name; only for the topics that were asked for.
     pub configs: BTreeMap<String, BTreeMap<String, String>>,
     /// [`MIN_IN_SYNC`] of the same topics, whether they set it or inherit it.
     pub min_in_sync: BTreeMap<String, usize>,
+    /// Their retention, also whether they set it or inherit it.
+    pub retention: BTreeMap<String, Retention>,
     /// The topics that come from the backup; only while a resource waits for a restore.
     pub restores: Vec<TopicRestore>,
 }

@@ -16,11 +16,13 @@ use super::{
     bucket::{Bucket, Restore, RestoreStatus},
     conditions::Condition,
     console::Console,
+    metrics::Metrics,
     namespaces::AllowedNamespaces,
     pod::{Metadata, PodAdditions},
     quantity,
     scalar::{self, Scalar},
     security::{Authorization, Certificates, Listener, ListenerStatus},
+    topic_deletion::TopicDeletion,
     upkeep::{Failover, Moves, Rebalance, Repair, Upgrade, Wait},
 };
 
@@ -193,6 +195,10 @@ pub struct KafkaClusterSpec {
     /// Defaults for topics that do not set these values.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub topic_defaults: Option<TopicDefaults>,
+    /// A grace period and a limit for the deletion of topics. If unset, a topic is deleted a few
+    /// seconds after its KafkaTopic.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub topic_deletion: Option<TopicDeletion>,
     /// Other namespaces that may have KafkaTopics or KafkaUsers for this cluster. By default, only
     /// the cluster's own namespace may have them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -220,8 +226,7 @@ pub struct KafkaClusterSpec {
     #[serde(default)]
     pub deletion_policy: DeletionPolicy,
     /// Creates a NetworkPolicy: only the brokers and the operator can reach the ports that are not
-    /// for clients. Other sources, such as Prometheus in another namespace, then need their own
-    /// NetworkPolicy.
+    /// for clients. `metrics.namespaces` admits Prometheus.
     #[serde(default)]
     pub network_policy: bool,
     /// Creates a PodMonitor for the Prometheus operator, which must be installed.
@@ -231,6 +236,9 @@ pub struct KafkaClusterSpec {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = 64))]
     pub pod_monitor_labels: BTreeMap<String, Scalar>,
+    /// How Prometheus scrapes the brokers. A change restarts no broker.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub metrics: Option<Metrics>,
     /// Pauses the reconciliation of this cluster, its topics and its users. The operator still
     /// applies `deletionPolicy` and renews the brokers' certificate. The brokers continue to run.
     #[serde(default)]
@@ -255,6 +263,11 @@ pub struct Storage {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253))]
     pub class: Option<String>,
+    /// Sets the reclaim policy of the PVs to `Retain` in advance, so that they also survive a
+    /// deletion while no operator runs. You then delete PVs and disks yourself, with any
+    /// `deletionPolicy`. Needs the chart's `volumes.replace`.
+    #[serde(default)]
+    pub retain_persistent_volumes: bool,
 }
 
 /// CPU and memory, as in the `resources` of a container.
@@ -361,13 +374,28 @@ fn default_partitions() -> i32 {
 }
 
 /// How brokers are restarted.
-#[derive(JsonSchema, Deserialize, Serialize, Clone, Copy, Debug, PartialEq, Eq, Default)]
-#[serde(rename_all = "camelCase")]
+#[derive(JsonSchema, Deserialize, Serialize, Clone, Copy, Debug, PartialEq, Eq)]
+#[serde(rename_all = "camelCase", default)]
 pub struct Rollout {
     /// Pauses a rolling restart before the next broker, until you set it to `false`. A restart that
     /// has already begun is completed.
-    #[serde(default)]
     pub paused: bool,
+    /// For how many seconds the first restarted broker must lead its partitions without a failure,
+    /// before other brokers get the change.
+    #[schemars(range(min = 0))]
+    pub canary_seconds: i32,
+    /// Stops a broker without checking that its next pod can be created and run.
+    pub skip_preflight: bool,
+}
+
+impl Default for Rollout {
+    fn default() -> Self {
+        Self {
+            paused: false,
+            canary_seconds: 30,
+            skip_preflight: false,
+        }
+    }
 }
 
 /// Whether data is retained or deleted when its resource is deleted.
@@ -445,7 +473,7 @@ pub struct KafkaClusterStatus {
     pub authority_switch_at: Option<String>,
     /// `Ready`, `Reconciling`, `Stalled` and others.
     #[serde(default)]
-    #[schemars(length(max = 16))]
+    #[schemars(length(max = 32))]
     #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
     pub conditions: Vec<Condition>,
 }

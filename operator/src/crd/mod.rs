@@ -4,8 +4,9 @@
 //! - [`cluster`]: the resource `KafkaCluster`
 //! - [`security`]: its listeners, authorization and certificates
 //! - [`listener_options`]: the parts of a listener that refer to other systems
-//! - [`console`]: its web console
+//! - [`console`], [`metrics`]: its web console, and how it is scraped
 //! - [`bucket`]: its bucket, and the restore of a backup
+//! - [`topic_deletion`]: its safeguards against deleted KafkaTopics
 //! - [`topic`], [`topic_restore`]: the resource `KafkaTopic`
 //! - [`user`]: the resource `KafkaUser`
 //! - [`namespaces`], [`namespace_pattern`]: the namespaces that a cluster allows
@@ -29,6 +30,7 @@ pub mod conditions;
 pub mod console;
 pub mod grants;
 pub mod listener_options;
+pub mod metrics;
 pub mod namespace_pattern;
 pub mod namespaces;
 pub mod pod;
@@ -36,6 +38,7 @@ mod quantity;
 pub mod scalar;
 pub mod security;
 pub mod topic;
+pub mod topic_deletion;
 pub mod topic_restore;
 pub mod upkeep;
 pub mod user;

@@ -1,6 +1,8 @@
 //! Publishes events, which `kubectl describe` shows. There is one event whenever the reason of a
 //! condition changes, and for facts that no condition shows.
 
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::runtime::events::{Event, EventType, Recorder};
 
@@ -42,6 +44,42 @@ pub async fn warn_about(
         ..said(EventType::Warning, reason, note)
     };
     publish(recorder, resource, &event).await;
+}
+
+/// Publishes a warning that the recorder merges only with those of the same note. It is logged too,
+/// because Kubernetes keeps events for an hour.
+pub async fn warn_distinctly(
+    recorder: &Recorder,
+    resource: &ObjectReference,
+    reason: &str,
+    note: &str,
+) {
+    let (cluster, namespace) = (resource.name.as_deref(), resource.namespace.as_deref());
+    tracing::info!(cluster, namespace, reason, "{note}");
+    let digest = BuildHasherDefault::<DefaultHasher>::default().hash_one(note);
+    let event = Event {
+        action: format!("{ACTION}-{digest:016x}"),
+        ..said(EventType::Warning, reason, note)
+    };
+    publish(recorder, resource, &event).await;
+}
+
+/// Publishes a fact about many names, in as few warnings as hold all of them.
+pub async fn warn_of_all(
+    recorder: &Recorder,
+    resource: &ObjectReference,
+    reason: &str,
+    fact: &str,
+    names: &[String],
+) {
+    let mut names = names.iter().peekable();
+    while let Some(first) = names.next() {
+        let mut note = format!("{fact}: {first}");
+        while let Some(name) = names.next_if(|it| note.len() + 2 + it.len() <= NOTE_BYTES_MAX) {
+            note.extend([", ", name]);
+        }
+        warn_distinctly(recorder, resource, reason, &note).await;
+    }
 }
 
 /// Publishes an action of the operator.

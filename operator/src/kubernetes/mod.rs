@@ -2,6 +2,7 @@
 //!
 //! - [`manifest`]: one object that the operator wants, with its owner
 //! - [`difference`]: whether an existing object differs from it
+//! - [`definition`]: whether a resource went with its CRD
 //! - [`events`]: publishes events
 //! - [`lease`]: leader election between several operators
 //! - [`pages`]: reads long lists page by page
@@ -10,6 +11,7 @@
 //! - [`stored`]: resources that may not be readable
 //! - [`strict`]: reads parts of a specification that the API server has not checked
 
+pub mod definition;
 pub mod difference;
 pub mod events;
 pub mod lease;

@@ -2,7 +2,7 @@
 
 use std::future::ready;
 
-use futures_util::StreamExt;
+use futures_util::{Stream, StreamExt, stream};
 use kube::{
     Api,
     runtime::{
@@ -27,6 +27,19 @@ pub(super) async fn fill(api: Api<Stored<KafkaCluster>>, mut writer: Writer<Kafk
         ready(())
     };
     events.for_each(store).await;
+}
+
+/// Adds an empty list after the error of a watch whose CRD is missing. The error is logged as
+/// usual, and the conditions of clusters still follow.
+pub(super) fn empty_without_crd<K>(
+    event: watcher::Result<Event<K>>,
+) -> impl Stream<Item = watcher::Result<Event<K>>> {
+    let is_missing = matches!(
+        &event,
+        Err(watcher::Error::InitialListFailed(kube::Error::Api(status))) if status.code == 404
+    );
+    let list = is_missing.then_some([Ok(Event::Init), Ok(Event::InitDone)]);
+    stream::iter([event].into_iter().chain(list.into_iter().flatten()))
 }
 
 /// The same event with the parsed resource.

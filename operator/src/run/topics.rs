@@ -14,12 +14,14 @@ use kube::{
         watcher,
     },
 };
+use parking_lot::Mutex;
 use tokio::time::{Instant, interval, sleep_until};
 
 use super::{
     DEBOUNCE, Scope,
     agenda::Agenda,
     attempt::{attempt, waiting_for_brokers, waiting_for_cluster},
+    store::empty_without_crd,
 };
 use crate::{
     brokers::Brokers,
@@ -33,10 +35,11 @@ use crate::{
     kubernetes::stored::Stored,
     telemetry::Metrics,
     topic::{
-        self, SyncError, Synced,
+        self, SyncError,
         declared::{Declared, Key},
         publish::Publisher,
-        resources::{Gone, Resources},
+        resources::Resources,
+        state::State,
     },
 };
 
@@ -45,16 +48,6 @@ const RETRY: Duration = Duration::from_secs(2);
 
 /// The longest time until a change of a cluster's specification is noticed.
 const INTERVAL: Duration = Duration::from_secs(1);
-
-/// The result for the topics of a cluster.
-enum Outcome {
-    /// The topics were reconciled. The value holds the remaining work.
-    Done(Synced),
-    /// The brokers are not ready yet.
-    Waiting,
-    /// The cluster is paused or missing. Topics are deleted after a pause.
-    Resting,
-}
 
 /// Reconciles topics. Runs until it is dropped.
 pub(super) async fn look_after<B: Brokers>(
@@ -69,7 +62,7 @@ pub(super) async fn look_after<B: Brokers>(
     }
     let api = scope.api::<Stored<KafkaTopic>>(&context.client);
     let events = watcher(api, watcher::Config::default()).default_backoff();
-    let mut events = pin!(events);
+    let mut events = pin!(events.flat_map(empty_without_crd));
     let (mut resources, mut agenda) = (Resources::default(), Agenda::default());
     let (mut ticks, mut at_work) = (interval(INTERVAL), FuturesUnordered::new());
     loop {
@@ -77,11 +70,14 @@ pub(super) async fn look_after<B: Brokers>(
         tokio::select! {
             event = events.next() => match event {
                 Some(Ok(event)) => {
-                    for cluster in resources.observe(event) {
+                    for cluster in resources.observe(event, Instant::now()) {
                         agenda.add(cluster, Instant::now() + DEBOUNCE);
                     }
                 }
-                Some(Err(error)) => tracing::warn!("watch topics: {error}"),
+                Some(Err(error)) => {
+                    tracing::warn!("watch topics: {error}");
+                    resources.interrupt();
+                }
                 None => return,
             },
             now = ticks.tick() => {
@@ -90,19 +86,9 @@ pub(super) async fn look_after<B: Brokers>(
                 }
             }
             Some(ended) = at_work.next() => {
-                let (look, outcome): (Look, Outcome) = ended;
+                let (look, pause): (Look, Duration) = ended;
                 agenda.end(&look.key);
-                if let Outcome::Done(synced) = &outcome {
-                    let mut done = look.gone;
-                    done.retain(|gone| !synced.undeleted.contains(gone));
-                    resources.forget(&done);
-                }
-                let is_shared = look.cluster.is_some_and(|it| topic::is_shared(&it));
-                if is_shared || resources.concern(&look.key) {
-                    let pause = match outcome {
-                        Outcome::Waiting | Outcome::Done(Synced { is_waiting: true, .. }) => RETRY,
-                        Outcome::Done(_) | Outcome::Resting => topic::REFRESH,
-                    };
+                if look.cluster.is_some() || !look.topics.is_empty() {
                     agenda.add(look.key, Instant::now() + pause);
                 }
             }
@@ -116,13 +102,12 @@ pub(super) async fn look_after<B: Brokers>(
     }
 }
 
-/// The clusters with a new specification that concerns topics.
+/// The clusters with a new specification or confirmation.
 fn changed(clusters: &Store<KafkaCluster>, resources: &Resources) -> Vec<Key> {
     let changed = clusters.state().into_iter().filter_map(|cluster| {
         let key = (cluster.namespace().unwrap_or_default(), cluster.name_any());
-        let is_news = cluster.metadata.deletion_timestamp.is_none()
-            && resources.is_outdated(&key, &cluster)
-            && (topic::is_shared(&cluster) || resources.concern(&key));
+        let is_news =
+            cluster.metadata.deletion_timestamp.is_none() && resources.is_outdated(&key, &cluster);
         is_news.then_some(key)
     });
     changed.collect()
@@ -133,7 +118,7 @@ struct Look {
     key: Key,
     cluster: Option<Arc<KafkaCluster>>,
     topics: Vec<Arc<Declared>>,
-    gone: Vec<Gone>,
+    state: Arc<Mutex<State>>,
 }
 
 impl Look {
@@ -142,21 +127,22 @@ impl Look {
         let cluster = clusters.get(&ObjectRef::new(name).within(namespace));
         // A cluster that is being deleted counts as deleted.
         let cluster = cluster.filter(|cluster| cluster.metadata.deletion_timestamp.is_none());
-        resources.meet(&key, cluster.as_ref());
+        let state = resources.meet(&key, cluster.as_ref());
         Self {
             cluster,
             topics: resources.of(&key),
-            gone: resources.gone(&key),
+            state,
             key,
         }
     }
 
+    /// Returns the pause before the next reconciliation.
     async fn run<B: Brokers>(
         self,
         scope: &Scope,
         context: &Context<B>,
         metrics: &Metrics,
-    ) -> (Self, Outcome) {
+    ) -> (Self, Duration) {
         let (mut admitted, mut refusals) = (Vec::new(), Vec::new());
         for topic in self.topics.iter().map(Arc::as_ref) {
             match self.admit(scope, topic) {
@@ -181,7 +167,17 @@ impl Look {
             .flat_map(|status| &status.conditions)
             .filter(|it| it.type_ == STALLED && it.status == ConditionStatus::True);
         metrics.show_stalled_topics(namespace, name, stalled.count());
-        (self, outcome.unwrap_or(Outcome::Waiting))
+        let pause = outcome.unwrap_or_else(|_| self.retry());
+        (self, pause)
+    }
+
+    /// The pause while the brokers cannot be asked. Without KafkaTopics nobody waits for them.
+    fn retry(&self) -> Duration {
+        if self.topics.is_empty() {
+            super::RETRY
+        } else {
+            RETRY
+        }
     }
 
     /// Decides whether a resource may use the cluster.
@@ -196,38 +192,41 @@ impl Look {
         context: &Context<B>,
         publisher: Publisher<'_>,
         topics: &[&Declared],
-    ) -> Result<Outcome, SyncError> {
+    ) -> Result<Duration, SyncError> {
         let (namespace, name) = &self.key;
         // Topics that are up to date keep their status during a pause or a failure.
         let pending: Vec<_> = topics.iter().copied().filter(|it| is_pending(it)).collect();
         let Some(cluster) = self.cluster.as_deref() else {
             let told = publisher.tell_all(topics, &waiting_for_cluster(name)).await;
-            return told.map(|()| Outcome::Resting);
+            return told.map(|()| topic::REFRESH);
         };
-        if cluster.spec.paused {
-            let told = publisher.tell_all(&pending, &paused(name)).await;
-            return told.map(|()| Outcome::Resting);
-        }
-        if !is_serving(cluster, topics) {
-            let told = publisher.tell_all(topics, &waiting_for_brokers(name)).await;
-            return told.map(|()| Outcome::Waiting);
-        }
-        // The operator has not read the cluster's Secrets yet, or they are damaged.
-        let Some(access) = context.keyring.get(cluster) else {
-            let told = publisher
-                .tell_all(&pending, &waiting_for_brokers(name))
-                .await;
-            return told.map(|()| Outcome::Waiting);
+        let access = context.keyring.get(cluster);
+        let wait = if cluster.spec.paused {
+            Some((&pending[..], paused(name), topic::REFRESH))
+        } else if !is_serving(cluster, topics) {
+            Some((topics, waiting_for_brokers(name), self.retry()))
+        } else if access.is_none() {
+            // The operator has not read the cluster's Secrets yet, or they are damaged.
+            Some((&pending[..], waiting_for_brokers(name), RETRY))
+        } else {
+            None
         };
         let sync = topic::Sync {
             cluster,
             resources: topics,
-            brokers: &context.brokers.with_access(Some(access)),
+            brokers: &context.brokers.with_access(access),
             bootstrap: &Names::new(name, namespace).bootstrap_host(),
+            state: &self.state,
             publisher,
         };
-        let error = match sync.run(&self.gone).await {
-            Ok(synced) => return Ok(Outcome::Done(synced)),
+        let sooner = |pause: Duration, due_in: Option<Duration>| pause.min(due_in.unwrap_or(pause));
+        if let Some((waiting, progress, pause)) = wait {
+            let told = publisher.tell_all(waiting, &progress).await;
+            return Ok(sooner(pause, told.and(sync.defer().await)?));
+        }
+        let error = match Box::pin(sync.run()).await {
+            Ok(synced) if synced.is_waiting => return Ok(RETRY),
+            Ok(synced) => return Ok(sooner(topic::REFRESH, synced.due_in)),
             Err(error) => error,
         };
         let (reason, message) = match &error {
@@ -235,7 +234,9 @@ impl Look {
                 "BrokersUnreachable",
                 format!("the operator cannot ask the brokers of the KafkaCluster {name}: {error}"),
             ),
-            SyncError::ReadOwners(_) => ("RequestFailed", error.to_string()),
+            SyncError::ReadOwners(_) | SyncError::ReadDeletions(_) => {
+                ("RequestFailed", error.to_string())
+            }
             _ => return Err(error),
         };
         let progress = Progress::Underway { reason, message };

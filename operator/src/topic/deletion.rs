@@ -1,65 +1,159 @@
 //! Deletes the topics whose KafkaTopics were deleted.
 //!
-//! Invariant: a topic is deleted by its id, for the namespace that owns it, and only while its
-//! cluster exists and allows that namespace.
+//! Invariant: a topic is deleted by its id, for the namespace that owns it, and only while its CRD
+//! and its cluster exist, and the cluster allows that namespace. An Event comes first.
 
-use std::collections::BTreeMap;
-
-use kube::{Api, Client, Resource, ResourceExt};
-use odradek_client::{Uuid, uuid_text};
-
-use super::{Sync, SyncError, owners::Owners, resources::Gone};
-use crate::{
-    brokers::Brokers, cluster::observe::objects::namespaces, crd::cluster::KafkaCluster,
-    kubernetes::events::warn, step::Existing,
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::ControlFlow,
 };
 
-/// Returns the topics that the brokers refuse to delete.
-pub(super) async fn delete<B: Brokers>(
-    sync: &Sync<'_, B>,
+use kube::{Api, Client, Resource, ResourceExt, api::ListParams};
+use odradek_client::{Uuid, parse_uuid, uuid_text};
+use tokio::time::Instant;
+
+use super::{
+    Sync, SyncError,
+    declared::{Declared, Key},
+    owners::Owners,
+    queue::Deletion,
+};
+use crate::{
+    brokers::Brokers,
+    cluster::observe::objects::namespaces,
+    crd::{
+        admission::{Kind, admit},
+        cluster::KafkaCluster,
+        topic::KafkaTopic,
+        topic_deletion::CONFIRMATION,
+    },
+    kubernetes::{definition::Definition, pages},
+    step::Existing,
+};
+
+/// The controller applies the deletions of one request at once.
+const TOPICS_PER_REQUEST: usize = 200;
+
+/// Checks the deletions in the queue against the API server, and starts their grace periods.
+pub(super) async fn schedule<B>(sync: &Sync<'_, B>) -> kube::Result<()> {
+    if sync.state.lock().queue.is_empty() {
+        return Ok(());
+    }
+    let (client, checked) = (sync.publisher.client, Instant::now());
+    let definition = Definition::read::<KafkaTopic>(client).await?;
+    let Some(cluster) = present(client, sync.cluster).await? else {
+        sync.state.lock().queue.retain(|_| false);
+        return Ok(());
+    };
+    let policy = cluster.spec.topic_deletion.unwrap_or_default();
+    let (retained, scheduled) = {
+        let (queue, key) = (&mut sync.state.lock().queue, key(&cluster));
+        queue.retain(|it| admit(Kind::Topic, &it.namespace, &key, Some(&cluster)).is_ok());
+        let retained = queue.drop_unintended(&definition);
+        if let Some(token) = cluster.annotations().get(CONFIRMATION) {
+            queue.confirm(token);
+        }
+        (
+            retained,
+            queue.schedule(policy, checked, sync.publisher.now),
+        )
+    };
+    let fact = "these topics stay, because their KafkaTopics may have gone with the CRD. Apply the \
+                KafkaTopics again to adopt them";
+    sync.warn("TopicsRetained", fact, &retained).await;
+    if 0 < policy.grace_period_seconds {
+        let fact = format!(
+            "these topics will be deleted in {} s at the earliest, unless their KafkaTopics are \
+             applied again",
+            policy.grace_period_seconds
+        );
+        sync.warn("TopicDeletionScheduled", &fact, &scheduled).await;
+    }
+    Ok(())
+}
+
+/// Whether the topic of a deletion still exists, and belongs to the namespace that asked.
+pub(super) fn is_valid(
+    deletion: &Deletion,
+    home: &str,
     owners: &Owners,
     existing: &Existing,
-    gone: &[Gone],
-) -> Result<Vec<Gone>, SyncError> {
-    let (cluster, publisher) = (sync.cluster, sync.publisher);
-    let home = cluster.namespace().unwrap_or_default();
-    let by_id = |gone: &Gone| {
-        let topic = existing.topics.get(&gone.topic)?;
-        let is_own = !topic.internal && owners.of_topic(topic, &home) == gone.namespace;
-        (is_own && uuid_text(topic.id) == gone.id).then(|| (topic.id, gone.clone()))
-    };
-    let mut by_id: BTreeMap<Uuid, Gone> = gone.iter().filter_map(by_id).collect();
-    if !by_id.is_empty() {
-        let present = present(publisher.client, cluster).await;
-        let present = present.map_err(|error| SyncError::Cluster(Box::new(error)))?;
-        by_id.retain(|_, gone| present.as_ref().is_some_and(|it| gone.is_admitted_by(it)));
+) -> bool {
+    existing.topics.get(&deletion.topic).is_some_and(|topic| {
+        !topic.internal
+            && uuid_text(topic.id) == deletion.id
+            && owners.of_topic(topic, home) == deletion.namespace
+    })
+}
+
+/// Deletes the topics that are due, and returns whether there were any. Refused ones stay due.
+pub(super) async fn delete<B: Brokers>(
+    sync: &Sync<'_, B>,
+    is_valid: impl Fn(&Deletion) -> bool,
+) -> Result<bool, SyncError> {
+    cancel_reapplied(sync).await.map_err(SyncError::deletions)?;
+    let mut due = sync.state.lock().queue.due(sync.publisher.now);
+    due.retain(is_valid);
+    for batch in due.chunks(TOPICS_PER_REQUEST) {
+        let by_id = batch
+            .iter()
+            .filter_map(|it| Some((parse_uuid(&it.id)?, it)));
+        let mut by_id: BTreeMap<Uuid, &Deletion> = by_id.collect();
+        let topics: Vec<_> = batch.iter().map(|it| it.topic.clone()).collect();
+        let fact = "the operator deletes these topics with all their records, because their \
+                    KafkaTopics were deleted";
+        sync.warn("DeletingTopics", fact, &topics).await;
+        for id in by_id.keys() {
+            sync.state.lock().inventory.forget(*id, Instant::now());
+        }
+        let ids = by_id.keys().copied().collect();
+        let mut refused = BTreeMap::<String, Vec<String>>::new();
+        for (id, refusal) in sync.brokers.delete(sync.bootstrap, ids).await? {
+            let topic = by_id.remove(&id).map(|it| it.topic.clone());
+            refused.entry(refusal).or_default().extend(topic);
+        }
+        let deleted: BTreeSet<_> = by_id.values().map(|it| &it.id).collect();
+        sync.state
+            .lock()
+            .queue
+            .retain(|it| !deleted.contains(&it.id));
+        for (refusal, topics) in refused {
+            let fact = format!("the brokers keep a topic whose KafkaTopic is gone: {refusal:.200}");
+            sync.warn("TopicNotDeleted", &fact, &topics).await;
+        }
     }
-    if by_id.is_empty() {
-        return Ok(Vec::new());
-    }
-    let ids = by_id.keys().copied().collect();
-    let mut undeleted = Vec::new();
-    for (id, refusal) in sync.brokers.delete(sync.bootstrap, ids).await? {
-        let Some(gone) = by_id.remove(&id) else {
-            continue;
+    Ok(!due.is_empty())
+}
+
+/// Lists the KafkaTopics of the namespaces with due deletions, because the watch may be behind.
+async fn cancel_reapplied<B>(sync: &Sync<'_, B>) -> kube::Result<()> {
+    let due = sync.state.lock().queue.due(sync.publisher.now);
+    let namespaces: BTreeSet<_> = due.into_iter().map(|it| it.namespace).collect();
+    for namespace in namespaces {
+        let path = KafkaTopic::url_path(&(), Some(&namespace));
+        let cancel = |stored| {
+            let declared = Declared::new(&stored);
+            if declared.cluster() == key(sync.cluster) {
+                sync.state.lock().queue.cancel_pending(&declared);
+            }
+            ControlFlow::Continue(())
         };
-        // The topic's own resource is deleted, so the event belongs to the cluster.
-        let note = format!(
-            "the brokers refuse to delete the topic {}, whose KafkaTopic is gone: {refusal}",
-            gone.topic
-        );
-        tracing::warn!(cluster = cluster.name_any(), "{note}");
-        let reference = cluster.object_ref(&());
-        warn(publisher.recorder, &reference, "TopicNotDeleted", &note).await;
-        undeleted.push(gone);
+        pages::visit(sync.publisher.client, &path, ListParams::default(), cancel).await?;
     }
-    Ok(undeleted)
+    Ok(())
+}
+
+fn key(cluster: &KafkaCluster) -> Key {
+    (cluster.namespace().unwrap_or_default(), cluster.name_any())
 }
 
 /// The cluster as the API server has it, if it still exists. The watch of clusters may be later
 /// than that of topics. If a user deletes both, the topics must stay. The same holds in a namespace
 /// that is being deleted, where Kubernetes may delete the topics first.
-async fn present(client: &Client, cluster: &KafkaCluster) -> kube::Result<Option<KafkaCluster>> {
+pub(crate) async fn present(
+    client: &Client,
+    cluster: &KafkaCluster,
+) -> kube::Result<Option<KafkaCluster>> {
     let namespace = cluster.namespace().unwrap_or_default();
     let home = namespaces(client).get_opt(&namespace).await?;
     if home.is_some_and(|it| it.metadata.deletion_timestamp.is_some()) {

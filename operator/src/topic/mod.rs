@@ -6,48 +6,58 @@
 //! - `claims`, `granted`: decide which resource manages each topic
 //! - [`defaults`], [`plan`]: decide the next step for each topic
 //! - `restore_rules`, `restore`: bring topics back from the backup
-//! - `deletion`: deletes topics whose resources were deleted
+//! - `queue`, `checkpoint`, `deletion`: schedule, save and carry out the deletions of topics
+//! - `inventory`: notices deleted topics and reduced retention
+//! - [`state`]: the memory between two reconciliations
 //! - [`status`], `patience`, `refusal`, [`publish`]: the status of each resource
 //!
 //! Invariants: the operator changes topics only because of resources. It ignores topics without a
 //! resource. A resource with a mistake holds up no other one.
 
+mod checkpoint;
 mod claims;
 pub mod declared;
 pub mod defaults;
 mod deletion;
 mod granted;
+mod inventory;
 pub mod owners;
 mod patience;
 pub mod plan;
 pub mod publish;
+mod queue;
 mod record;
 mod refusal;
 pub mod resources;
 mod restore;
 mod restore_rules;
+pub mod state;
 pub mod status;
 
 use std::{collections::BTreeMap, time::Duration};
 
-use kube::ResourceExt;
+use kube::{Resource, ResourceExt};
 use odradek_client::{Error, ErrorCode};
+use parking_lot::Mutex;
+use tokio::time::Instant;
 
-pub use self::record::is_shared;
+pub(crate) use self::deletion::present;
 use self::{
     declared::{Declared, Key},
     defaults::Defaults,
     owners::Wishes,
     plan::Planned,
-    publish::Publisher,
+    publish::{Notice, Publisher},
+    queue::Deletion,
     record::Record,
-    resources::Gone,
+    state::State,
     status::Failure,
 };
 use crate::{
     brokers::Brokers,
     cluster::model::names::Names,
     crd::{cluster::KafkaCluster, conditions::Progress},
+    kubernetes::events::warn_of_all,
     step::{Existing, Step},
 };
 
@@ -64,6 +74,8 @@ pub struct Sync<'a, B> {
     pub brokers: &'a B,
     /// Their host name.
     pub bootstrap: &'a str,
+    /// The memory of earlier reconciliations.
+    pub state: &'a Mutex<State>,
     /// Writes the statuses.
     pub publisher: Publisher<'a>,
 }
@@ -71,8 +83,8 @@ pub struct Sync<'a, B> {
 /// The work that remains after a reconciliation.
 #[derive(Debug)]
 pub struct Synced {
-    /// Topics of deleted resources that the brokers refuse to delete.
-    pub undeleted: Vec<Gone>,
+    /// The time until a deletion needs the next reconciliation.
+    pub due_in: Option<Duration>,
     /// Whether topics are being changed, or wait for stopped brokers.
     pub is_waiting: bool,
 }
@@ -83,8 +95,14 @@ pub enum SyncError {
     /// The brokers did not answer.
     #[error("ask the brokers: {0}")]
     Brokers(#[from] Error),
-    /// The check whether the cluster still exists failed, or the write of its status failed.
-    #[error("read or write the KafkaCluster: {0}")]
+    /// Without the saved deletions, no KafkaTopic could cancel one.
+    #[error("read the ConfigMap with the pending deletions of topics: {0}")]
+    ReadDeletions(#[source] Box<kube::Error>),
+    /// No topic is deleted without these checks. Everything else was done.
+    #[error("check or save the pending deletions of topics: {0}")]
+    Deletions(#[source] Box<kube::Error>),
+    /// The conditions of the cluster could not be written.
+    #[error("write the status of the KafkaCluster: {0}")]
     Cluster(#[source] Box<kube::Error>),
     /// Without the owners no topic can be changed.
     #[error("read the ConfigMap with the owners of topics: {0}")]
@@ -102,17 +120,66 @@ pub enum SyncError {
     },
 }
 
+impl SyncError {
+    fn deletions(error: kube::Error) -> Self {
+        Self::Deletions(Box::new(error))
+    }
+}
+
 type Plan = BTreeMap<Key, Planned>;
+
+impl<B> Sync<'_, B> {
+    /// Names topics in Events of the cluster, which outlives their resources.
+    async fn warn(&self, reason: &str, fact: &str, topics: &[String]) {
+        let cluster = self.cluster.object_ref(&());
+        warn_of_all(self.publisher.recorder, &cluster, reason, fact, topics).await;
+    }
+
+    /// Schedules, saves and shows deletions while the brokers cannot be asked.
+    pub async fn defer(&self) -> Result<Option<Duration>, SyncError> {
+        checkpoint::load(self).await?;
+        deletion::schedule(self)
+            .await
+            .map_err(SyncError::deletions)?;
+        self.report_deletions().await
+    }
+
+    /// Saves and shows the queue. Returns the time until it needs the next reconciliation.
+    async fn report_deletions(&self) -> Result<Option<Duration>, SyncError> {
+        let saved = checkpoint::save(self).await.map_err(SyncError::deletions);
+        let cancelled = std::mem::take(&mut self.state.lock().queue.cancelled);
+        let fact = "these topics stay, because their KafkaTopics were applied again";
+        self.warn("TopicDeletionCancelled", fact, &cancelled).await;
+        let finding = status::deletions(self.cluster, &self.state.lock().queue);
+        let notice = match (&*finding.reason, self.cluster.spec.topic_deletion) {
+            (status::CONFIRMATION_REQUIRED, _) => Notice::Event,
+            (_, Some(_)) => Notice::Condition,
+            (_, None) => Notice::UpdateOnly,
+        };
+        let told = self.publisher.tell_cluster(self.cluster, finding, notice);
+        told.await
+            .map_err(|error| SyncError::Cluster(Box::new(error)))?;
+        saved.map(|()| {
+            self.state
+                .lock()
+                .queue
+                .due_in(Instant::now(), self.publisher.now)
+        })
+    }
+}
 
 impl<B: Brokers> Sync<'_, B> {
     /// Creates and changes topics as their resources say, deletes topics whose resources were
     /// deleted, and updates the status of each resource.
-    pub async fn run(&self, gone: &[Gone]) -> Result<Synced, SyncError> {
+    pub async fn run(&self) -> Result<Synced, SyncError> {
         let record = Record::read(self.publisher.client, self.cluster).await;
         let mut record = record.map_err(|error| SyncError::ReadOwners(Box::new(error)))?;
+        record.recover(&self.state.lock().owners);
+        checkpoint::load(self).await?;
         let (mut existing, mut plan) = self.survey(&mut record).await?;
-        let undeleted = deletion::delete(self, &record.owners, &existing, gone).await?;
-        if undeleted.len() < gone.len() {
+        let deleted = self.delete(&record, &existing).await;
+        let reported = self.report_deletions().await;
+        if !matches!(deleted, Ok(false)) {
             (existing, plan) = self.survey(&mut record).await?;
         }
         let mut failures = BTreeMap::new();
@@ -135,6 +202,7 @@ impl<B: Brokers> Sync<'_, B> {
         let pending = pending.map(|(declared, _)| declared).collect();
         let mut restores = restore::advance(self, pending, &existing, &mut record).await;
         let saved = save(&mut record).await;
+        self.state.lock().owners = record.into_saved();
 
         let (mut statuses, mut described, mut is_waiting) = (Vec::new(), Vec::new(), false);
         for (declared, planned) in self.planned(&plan) {
@@ -159,19 +227,50 @@ impl<B: Brokers> Sync<'_, B> {
         let described = described.into_iter().collect();
         let told = self
             .publisher
-            .tell_cluster(self.cluster, &described, &existing);
-        told.await.and(saved).and(written)?;
+            .tell_described(self.cluster, &described, &existing);
+        told.await.and(saved).and(written).and(deleted)?;
+        let missing = self.state.lock().inventory.due_in();
         Ok(Synced {
-            undeleted,
+            due_in: reported?.into_iter().chain(missing).min(),
             is_waiting,
         })
+    }
+
+    /// Advances the deletions. Returns whether the brokers were asked to delete a topic.
+    async fn delete(&self, record: &Record, existing: &Existing) -> Result<bool, SyncError> {
+        let home = self.cluster.namespace().unwrap_or_default();
+        let is_valid = |it: &Deletion| deletion::is_valid(it, &home, &record.owners, existing);
+        self.state.lock().queue.retain(is_valid);
+        deletion::schedule(self)
+            .await
+            .map_err(SyncError::deletions)?;
+        deletion::delete(self, is_valid).await
+    }
+
+    /// Reads the topics, and announces the records that have gone since the last time.
+    async fn read(&self) -> Result<Existing, SyncError> {
+        let topics = self.state.lock().inventory.watched(self.resources);
+        let existing = self.brokers.read(self.bootstrap, &topics).await?;
+        let losses = self
+            .state
+            .lock()
+            .inventory
+            .compare(self.resources, &existing, Instant::now());
+        let fact = "these topics are gone with all their records, and the operator has not deleted \
+                    them. A topic with a KafkaTopic is created again, empty";
+        self.warn("TopicsDeletedExternally", fact, &losses.deleted)
+            .await;
+        for (change, topics) in losses.reduced {
+            let fact = format!("{change}, so the brokers may delete records of these topics");
+            self.warn("RetentionReduced", &fact, &topics).await;
+        }
+        Ok(existing)
     }
 
     /// Reads the topics, brings their owners up to date, and plans.
     async fn survey(&self, record: &mut Record) -> Result<(Existing, Plan), SyncError> {
         let resources = self.resources;
-        let topics: Vec<String> = resources.iter().map(|it| it.topic().to_owned()).collect();
-        let mut existing = self.brokers.read(self.bootstrap, &topics).await?;
+        let mut existing = self.read().await?;
         if resources
             .iter()
             .any(|it| restore_rules::is_pending(it, &existing))

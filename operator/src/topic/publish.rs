@@ -1,4 +1,4 @@
-//! Writes the statuses of KafkaTopics, and the condition of their cluster about its topics.
+//! Writes the statuses of KafkaTopics, and single conditions of their cluster.
 //!
 //! Invariant: a status that cannot be written holds up no other one.
 
@@ -18,15 +18,26 @@ use crate::{
     cluster::resources::apply::FIELD_MANAGER,
     crd::{
         cluster::KafkaCluster,
-        conditions::{Progress, conditions},
+        conditions::{Finding, Progress, conditions},
         topic::{KafkaTopic, KafkaTopicStatus},
     },
-    kubernetes::{events::announce, stored::Stored},
+    kubernetes::{
+        events::{announce, warn_distinctly},
+        stored::Stored,
+    },
     step::Existing,
 };
 
-/// The field manager for the condition that this module writes into the status of a KafkaCluster.
-const FIELD_MANAGER_OF_TOPICS: &str = "odradek-operator-topics";
+/// How much attention a condition of the cluster needs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Notice {
+    /// The condition is written only if the cluster has it already.
+    UpdateOnly,
+    /// The condition is always written.
+    Condition,
+    /// Each new message is also a warning Event.
+    Event,
+}
 
 /// The most statuses that are written at the same time.
 const CONCURRENCY: usize = 8;
@@ -117,7 +128,7 @@ impl Publisher<'_> {
 
     /// Lists the topics without a KafkaTopic in the status of the cluster. Such a topic was created
     /// by a client, or its resource was deleted while no operator ran.
-    pub(super) async fn tell_cluster(
+    pub(super) async fn tell_described(
         &self,
         cluster: &KafkaCluster,
         described: &BTreeSet<&str>,
@@ -125,12 +136,36 @@ impl Publisher<'_> {
     ) -> Result<(), SyncError> {
         let others = existing.topics.values().filter(|topic| !topic.internal);
         let others = others.map(|topic| &*topic.name);
-        let others = others.filter(|name| !described.contains(name));
-        let finding = status::described(&cluster.name_any(), &others.collect::<Vec<_>>());
+        let others: Vec<_> = others.filter(|name| !described.contains(name)).collect();
+        let notice = if others.is_empty() && described.is_empty() {
+            Notice::UpdateOnly
+        } else {
+            Notice::Condition
+        };
+        let finding = status::described(&cluster.name_any(), &others);
+        let told = self.tell_cluster(cluster, finding, notice).await;
+        told.map_err(|error| SyncError::Cluster(Box::new(error)))
+    }
+
+    /// Writes one condition of the cluster, if it has changed.
+    pub(crate) async fn tell_cluster(
+        &self,
+        cluster: &KafkaCluster,
+        finding: Finding,
+        notice: Notice,
+    ) -> kube::Result<()> {
         let earlier = cluster.status.as_ref();
         let earlier = earlier
             .map(|status| &status.conditions[..])
             .unwrap_or_default();
+        let old = earlier.iter().find(|it| it.type_ == finding.type_);
+        if notice == Notice::UpdateOnly && old.is_none() {
+            return Ok(());
+        }
+        if notice == Notice::Event && old.is_none_or(|it| it.message != finding.message) {
+            let reference = cluster.object_ref(&());
+            warn_distinctly(self.recorder, &reference, &finding.reason, &finding.message).await;
+        }
         let generation = cluster.metadata.generation;
         let all = conditions(earlier, vec![finding], generation, self.now);
         let Some(present) = all.first().filter(|present| !earlier.contains(present)) else {
@@ -143,8 +178,8 @@ impl Publisher<'_> {
         });
         let namespace = cluster.namespace().unwrap_or_default();
         let api: Api<Stored<KafkaCluster>> = Api::namespaced(self.client.clone(), &namespace);
-        // The other conditions have another owner.
-        let parameters = PatchParams::apply(FIELD_MANAGER_OF_TOPICS).force();
+        // A shared field manager would remove the conditions that it does not repeat.
+        let parameters = PatchParams::apply(&format!("{FIELD_MANAGER}-{}", present.type_)).force();
         let patch = Patch::Apply(&document);
         let written = api
             .patch_status(&cluster.name_any(), &parameters, &patch)
@@ -153,7 +188,7 @@ impl Publisher<'_> {
             Ok(_) => Ok(()),
             // It was deleted meanwhile.
             Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
-            Err(error) => Err(SyncError::Cluster(Box::new(error))),
+            Err(error) => Err(error),
         }
     }
 }

@@ -37,7 +37,7 @@ pub(super) struct Record {
 }
 
 /// Whether a cluster allows KafkaTopics in other namespaces.
-pub fn is_shared(cluster: &KafkaCluster) -> bool {
+fn is_shared(cluster: &KafkaCluster) -> bool {
     let allowed = cluster.spec.allowed_namespaces.as_ref();
     allowed.is_some_and(|it| !it.topics.is_empty())
 }
@@ -69,6 +69,22 @@ impl Record {
             is_shared: is_shared(cluster),
             home: namespace,
         })
+    }
+
+    /// Takes the owners from memory if the ConfigMap is needed and was deleted.
+    pub(super) fn recover(&mut self, remembered: &Owners) {
+        if self.is_shared && self.metadata.is_none() {
+            self.owners = remembered.clone();
+        }
+    }
+
+    /// The owners to remember.
+    pub(super) fn into_saved(self) -> Owners {
+        if self.metadata.is_some() {
+            self.saved
+        } else {
+            self.owners
+        }
     }
 
     /// Whether the cluster has a ConfigMap, or needs one.

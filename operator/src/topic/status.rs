@@ -1,22 +1,27 @@
-//! Makes the status of a KafkaTopic. Pure.
+//! Makes the status of a KafkaTopic, and the conditions of its cluster about topics. Pure.
 //!
 //! Invariant: only the resource that manages a topic is `Ready`, and describes the topic.
 
 use std::collections::BTreeMap;
 
 use k8s_openapi::jiff::Timestamp;
+use kube::ResourceExt;
 use odradek_client::{cluster::image::Topic, uuid_text};
 
 use super::{
     declared::Declared,
     patience,
     plan::{Planned, replicas},
+    queue::Queue,
     refusal::REFUSED,
 };
 use crate::{
+    cluster::model::names::Names,
     crd::{
-        conditions::{Finding, Progress, conditions},
+        cluster::KafkaCluster,
+        conditions::{Finding, Progress, TIME, conditions},
         topic::KafkaTopicStatus,
+        topic_deletion::CONFIRMATION,
         topic_restore::TopicRestoreStatus,
         warnings::{self, Warning},
     },
@@ -152,18 +157,55 @@ pub fn described(cluster: &str, others: &[&str]) -> Finding {
         let message = "every topic has a KafkaTopic";
         return Finding::new(TOPICS_DESCRIBED, true, "EveryTopicHasResource", message);
     }
-    let more = match others.len().saturating_sub(NAMED_MAX) {
-        0 => String::new(),
-        more => format!(" and {more} more"),
-    };
-    let named = others.iter().take(NAMED_MAX).copied();
     let message = format!(
-        "{}{more}: these topics have no KafkaTopic. If a KafkaTopic was deleted while the operator \
-         was down, delete its topic: kubectl exec service/{cluster}-kafka -- kafka-topics.sh \
-         --bootstrap-server localhost:9092 --delete --topic NAME",
-        named.collect::<Vec<_>>().join(", "),
+        "{}: these topics have no KafkaTopic. Apply one to adopt its topic, after installing the \
+         CRD if that was deleted. Or delete the topic: kubectl exec service/{cluster}-kafka -- \
+         kafka-topics.sh --bootstrap-server localhost:9092 --delete --topic NAME",
+        named(others),
     );
     Finding::new(TOPICS_DESCRIBED, false, "TopicsWithoutResource", message)
+}
+
+/// The first names, and the number of the others.
+pub(crate) fn named(names: &[&str]) -> String {
+    match names.split_at(names.len().min(NAMED_MAX)) {
+        (first, []) => first.join(", "),
+        (first, more) => format!("{} and {} more", first.join(", "), more.len()),
+    }
+}
+
+/// `TopicDeletionPending`: topics of deleted KafkaTopics still exist.
+const DELETION_PENDING: &str = "TopicDeletionPending";
+pub(super) const CONFIRMATION_REQUIRED: &str = "ConfirmationRequired";
+
+/// The cluster's condition about pending deletions.
+pub(super) fn deletions(cluster: &KafkaCluster, queue: &Queue) -> Finding {
+    let Some(first) = queue.pending().map(|it| it.due.0).min() else {
+        let message = "no topic waits for its deletion";
+        return Finding::new(DELETION_PENDING, false, "NoPendingDeletions", message);
+    };
+    let (name, namespace) = (cluster.name_any(), cluster.namespace().unwrap_or_default());
+    let token = queue.token();
+    let shown = queue
+        .pending()
+        .filter(|it| it.needs_confirmation() == token.is_some());
+    let topics: Vec<_> = shown.map(|it| it.deletion.topic.as_str()).collect();
+    let facts = format!(
+        "{}: the KafkaTopics were deleted. Apply them again to keep the records. The ConfigMap {} \
+         lists all {} pending deletions",
+        named(&topics),
+        Names::new(&name, &namespace).topic_deletions(),
+        queue.pending().count()
+    );
+    let Some(token) = token else {
+        let message = format!("{facts}. The first is due at {}", first.strftime(TIME));
+        return Finding::new(DELETION_PENDING, true, "GracePeriod", message);
+    };
+    let message = format!(
+        "{facts}. To delete the topics after their grace period: kubectl annotate kafkacluster \
+         {name} --namespace {namespace} --overwrite {CONFIRMATION}={token}"
+    );
+    Finding::new(DELETION_PENDING, true, CONFIRMATION_REQUIRED, message)
 }
 
 fn describe(topic: &Topic, status: KafkaTopicStatus) -> KafkaTopicStatus {

@@ -22,6 +22,12 @@ pub(crate) fn read(stored: &Existing, names: &[String], inherited: usize) -> Exi
     };
     for name in names.iter().filter(|it| stored.topics.contains_key(*it)) {
         let config = stored.configs.get(name).cloned().unwrap_or_default();
+        let time = config
+            .get("retention.ms")
+            .map_or("604800000", String::as_str);
+        existing
+            .retention
+            .insert(name.clone(), [("retention.ms", time.to_owned())].into());
         existing.configs.insert(name.clone(), config);
         let least = min_in_sync(stored, name, inherited);
         existing.min_in_sync.insert(name.clone(), least);

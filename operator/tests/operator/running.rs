@@ -95,6 +95,7 @@ async fn topics_survive_when_they_are_deleted_together_with_their_cluster() {
             world.begin().await;
             for path in order {
                 world.server.delete(path);
+                sleep(Duration::from_secs(3)).await;
             }
             world.server.delete_cluster();
             world.wait_for_refresh().await;
@@ -140,9 +141,9 @@ async fn an_idle_operator_leaves_the_api_server_alone() {
         let requests = world.server.take_requests();
         let writes = requests.iter().filter(|it| !it.starts_with("GET"));
         assert_eq!(writes.count(), 0, "{requests:?}");
-        // Two requests a minute read the owners of topics.
+        // Two requests a minute read the owners of topics. Each watch is renewed 12 times an hour.
         assert!(
-            requests.len() <= 60 * 6,
+            requests.len() <= 60 * 8,
             "{} requests in an hour",
             requests.len()
         );

@@ -94,6 +94,11 @@ async fn a_bad_change_leaves_the_topic_as_it_is(world: &mut World<impl Brokers>)
             assert_eq!(configs[topic]["retention.ms"], value);
         }
     }
+    let notes = json!(world.server.events()).to_string();
+    assert!(
+        notes.contains("retention.ms went from 604800000 to 7,"),
+        "{notes}"
+    );
     let status = world.apply("a.b", retention(json!(6))).await;
     assert_eq!(reason(&status), "TopicReady");
 }

@@ -9,7 +9,7 @@ use kube::runtime::watcher::Event;
 use odradek_operator::{
     brokers::Brokers,
     crd::{cluster::KafkaCluster, topic::KafkaTopic},
-    kubernetes::stored::Stored,
+    kubernetes::{definition::QUIET_PERIOD, stored::Stored},
     step::{Existing, Step},
     topic::{Sync, SyncError, Synced, publish::Publisher, resources::Resources},
 };
@@ -111,8 +111,13 @@ impl<B: Brokers> World<B> {
     /// Replaces the operator by one that knows nothing.
     pub(crate) fn restart(&mut self) {
         self.resources = Resources::default();
-        self.resources.observe(Event::Init);
-        self.resources.observe(Event::InitDone);
+        self.list_nothing();
+    }
+
+    /// The watch starts again with an empty list.
+    pub(crate) fn list_nothing(&mut self) {
+        self.resources.observe(Event::Init, Instant::now());
+        self.resources.observe(Event::InitDone, Instant::now());
     }
 
     fn stored(&self, resource: &str) -> Stored<KafkaTopic> {
@@ -137,11 +142,12 @@ impl<B: Brokers> World<B> {
         self.status(resource)
     }
 
-    /// Deletes a resource, and the watch reports that.
+    /// Deletes a resource, and the watch has reported that a quiet period ago.
     pub(crate) fn delete(&mut self, resource: &str) {
         let stored = self.stored(resource);
         self.delete_unseen(resource);
-        self.resources.observe(Event::Delete(stored));
+        self.resources
+            .observe(Event::Delete(stored), Instant::now() - QUIET_PERIOD);
     }
 
     /// Deletes a resource, and the watch does not report that.
@@ -172,30 +178,28 @@ impl<B: Brokers> World<B> {
     pub(crate) async fn sync(&mut self) -> Result<Synced, SyncError> {
         for resource in &self.watched {
             let stored = self.stored(resource);
-            self.resources.observe(Event::Apply(stored));
+            self.resources.observe(Event::Apply(stored), Instant::now());
         }
         if let Some(cluster) = self.server.get(CLUSTER) {
             self.cluster = serde_json::from_value(cluster).unwrap();
         }
         let context = operator(&self.server, &MemoryBrokers::default());
         let key = ("default".to_owned(), "demo".to_owned());
-        self.resources.meet(&key, Some(&self.cluster));
-        let (mut gone, resources) = (self.resources.gone(&key), self.resources.of(&key));
+        let state = self.resources.meet(&key, Some(&self.cluster));
+        let resources = self.resources.of(&key);
         let sync = Sync {
             cluster: &self.cluster,
             resources: &resources.iter().map(AsRef::as_ref).collect::<Vec<_>>(),
             brokers: &self.brokers,
             bootstrap: HOST,
+            state: &state,
             publisher: Publisher {
                 client: &context.client,
                 recorder: &context.recorder,
                 now: self.now,
             },
         };
-        let synced = Box::pin(sync.run(&gone)).await?;
-        gone.retain(|it| !synced.undeleted.contains(it));
-        self.resources.forget(&gone);
-        Ok(synced)
+        Box::pin(sync.run()).await
     }
 
     /// The brokers' state, with the configs of this topic.

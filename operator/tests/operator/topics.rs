@@ -1,7 +1,6 @@
 //! KafkaTopics: from resources to topics, and back into their statuses.
 #![allow(clippy::unwrap_used)]
 
-use kube::runtime::watcher::Event;
 use serde_json::json;
 
 use super::topic_world::{World, reason};
@@ -67,14 +66,14 @@ async fn a_topic_whose_resource_went_unseen_is_named_with_the_command_that_delet
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_resource_that_went_while_the_watch_was_interrupted_takes_its_topic_along() {
+async fn a_resource_that_a_new_list_lacks_as_after_a_restore_of_etcd_leaves_its_topic() {
     let mut world = World::new();
     world.apply("orders", json!({})).await;
     world.delete_unseen("orders");
-    world.resources.observe(Event::Init);
-    world.resources.observe(Event::InitDone);
+    world.list_nothing();
+    tokio::time::sleep(std::time::Duration::from_mins(1)).await;
     world.sync().await.unwrap();
-    assert_eq!(world.topics().await, Vec::<String>::new());
+    assert_eq!(world.topics().await, ["orders"]);
 }
 
 #[tokio::test(start_paused = true)]

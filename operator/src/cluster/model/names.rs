@@ -1,11 +1,17 @@
 //! The names and labels of a cluster's objects.
 
+use std::collections::BTreeMap;
+
 use serde_json::{Value, json};
 
 use crate::kubernetes::manifest::Kind;
 
 /// The label that every object of a cluster has, with the cluster's name.
 pub const CLUSTER: &str = "kafka.odradek.io/cluster";
+/// The label of pods and claims with the name of their StatefulSet.
+pub const SET: &str = "kafka.odradek.io/set";
+/// The label that Kubernetes gives to each pod of a StatefulSet.
+pub const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
 
 /// The port with mutual TLS for other brokers and for the operator.
 pub const REPLICATION_PORT: u16 = 9091;
@@ -70,6 +76,11 @@ impl Names {
         format!("{}-ca", self.bootstrap())
     }
 
+    /// The Secret with a CA that was replaced.
+    pub fn previous_authority(&self) -> String {
+        format!("{}-previous", self.authority())
+    }
+
     /// The Secret with the brokers' certificate.
     pub fn certificate(&self) -> String {
         format!("{}-certificate", self.brokers())
@@ -115,6 +126,16 @@ impl Names {
         format!("{}-topic-owners", self.bootstrap())
     }
 
+    /// The ConfigMap with the pending deletions of topics.
+    pub fn topic_deletions(&self) -> String {
+        format!("{}-topic-deletions", self.bootstrap())
+    }
+
+    /// The Secret with a copy of the passwords of KafkaUsers.
+    pub fn passwords(&self) -> String {
+        format!("{}-passwords", self.bootstrap())
+    }
+
     /// The host name of the Service for clients inside Kubernetes.
     pub fn bootstrap_host(&self) -> String {
         format!("{}.{}.svc", self.bootstrap(), self.namespace)
@@ -130,18 +151,52 @@ impl Names {
         format!("{pod}.{}", self.any_broker())
     }
 
-    /// The labels of every object of this cluster.
-    pub fn labels(&self) -> Value {
-        json!({
-            "app.kubernetes.io/name": "odradek",
-            "app.kubernetes.io/instance": self.cluster,
-            "app.kubernetes.io/component": "broker",
-            "app.kubernetes.io/managed-by": "odradek-operator",
-            CLUSTER: self.cluster,
-        })
+    /// Whether a StatefulSet of this name is the cluster's. Applications may have its label, too.
+    pub fn is_set(&self, name: &str) -> bool {
+        let zone = name.strip_prefix(&format!("{}-broker", self.cluster));
+        matches!(zone.map(str::as_bytes), Some([] | [b'-', b'a'..=b'z']))
     }
 
-    /// The labels by which the brokers' pods are selected.
+    /// Whether a pod of this name is a broker's.
+    pub fn is_pod(&self, name: &str) -> bool {
+        // A Job or a DaemonSet appends five random characters, which may all be digits.
+        let parts = name.rsplit_once('-');
+        parts.is_some_and(|(set, ordinal)| self.is_set(set) && ordinal.parse::<u8>().is_ok())
+    }
+
+    /// The labels of every object of this cluster. The pods of all releases have them.
+    pub fn label_texts(&self) -> BTreeMap<String, String> {
+        let labels = [
+            ("app.kubernetes.io/name", "odradek"),
+            ("app.kubernetes.io/instance", &self.cluster),
+            ("app.kubernetes.io/component", "broker"),
+            ("app.kubernetes.io/managed-by", "odradek-operator"),
+            (CLUSTER, &self.cluster),
+        ];
+        labels.map(|(key, it)| (key.into(), it.into())).into()
+    }
+
+    /// The same labels as JSON.
+    pub fn labels(&self) -> Value {
+        json!(self.label_texts())
+    }
+
+    /// The labels of a broker's pod and of its PVC.
+    pub fn pod_labels(&self, pod: &str) -> BTreeMap<String, String> {
+        let mut labels = self.label_texts();
+        labels.extend(
+            pod.rsplit_once('-')
+                .map(|(set, _)| (SET.into(), set.into())),
+        );
+        labels
+    }
+
+    /// The selector of the brokers' pods, as text.
+    pub fn pod_selector_text(&self) -> String {
+        format!("{},{SET},{POD_NAME}", self.selector_text())
+    }
+
+    /// The label by which the cluster's objects are listed.
     pub fn selector(&self) -> Value {
         json!({ CLUSTER: self.cluster })
     }

@@ -1,0 +1,250 @@
+//! A topic goes only when somebody meant that, and an Event says so.
+#![allow(clippy::unwrap_used)]
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use super::{
+    definitions::CREATED,
+    topic_namespaces::OWNERS,
+    topic_world::{CLUSTER, World, condition, path, reason},
+};
+
+const MAPS: &str = "/api/v1/namespaces/default/configmaps";
+const CHECKPOINT: &str = "/api/v1/namespaces/default/configmaps/demo-kafka-topic-deletions";
+
+/// A cluster with this `spec.topicDeletion` and these topics.
+async fn cluster(policy: Value, topics: &[&str]) -> World {
+    let mut world = World::new();
+    set_policy(&world, policy);
+    for topic in topics {
+        world.put(topic, json!({}));
+        world.server.patch(
+            &path(topic),
+            json!({ "metadata": { "creationTimestamp": CREATED } }),
+        );
+    }
+    world.settle().await;
+    world
+}
+
+fn set_policy(world: &World, policy: Value) {
+    let spec = Value::from_iter([("topicDeletion", policy)]);
+    world.server.patch(CLUSTER, json!({ "spec": spec }));
+}
+
+/// The topics after so many more seconds.
+async fn after(world: &mut World, seconds: u64) -> Vec<String> {
+    world.now += Duration::from_secs(seconds);
+    sleep(Duration::from_secs(seconds)).await;
+    world.settle().await;
+    world.topics().await
+}
+
+/// The topics that the cluster's Events of this reason name.
+fn named(world: &World, reason: &str) -> Vec<String> {
+    let mut events = world.server.events();
+    events.retain(|it| it["reason"] == reason && it["regarding"]["kind"] == "KafkaCluster");
+    let lists = events
+        .iter()
+        .filter_map(|it| it["note"].as_str()?.rsplit(": ").next());
+    lists
+        .flat_map(|it| it.split(", "))
+        .map(str::to_owned)
+        .collect()
+}
+
+fn pending(world: &World) -> Value {
+    condition(&world.server.cluster()["status"], "TopicDeletionPending")
+}
+
+/// The patch of the command in the condition.
+fn confirmation(world: &World) -> Value {
+    let pending = pending(world);
+    assert_eq!(pending["reason"], "ConfirmationRequired");
+    let last = pending["message"].as_str().unwrap().rsplit(' ').next();
+    let (key, token) = last.unwrap().split_once('=').unwrap();
+    json!({ "metadata": { "annotations": { key: token } } })
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_deleted_crd_deletes_no_topic_and_new_resources_adopt_them() {
+    for (has_rights, is_replaced) in [(true, false), (true, true), (false, false), (false, true)] {
+        let mut world = cluster(Value::Null, &["a", "shop/b"]).await;
+        let id = world.status("shop/b")["topicId"].clone();
+        world.server.terminate_crd("kafkatopics");
+        world.delete("a");
+        world.delete("shop/b");
+        if !has_rights {
+            world.server.hide_crds();
+        }
+        if is_replaced {
+            world.server.reinstall_crd("kafkatopics");
+        }
+        if is_replaced && !has_rights {
+            world.resources.interrupt();
+        }
+        world.settle().await;
+        assert_eq!(named(&world, "TopicsRetained"), ["a", "b"]);
+        world.server.reinstall_crd("kafkatopics");
+        assert_eq!(after(&mut world, 3600).await, ["a", "b"]);
+        assert_eq!(world.apply("shop/b", json!({})).await["topicId"], id);
+        world.delete("shop/b");
+        assert_eq!(after(&mut world, 0).await, ["a"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_grace_period_outlasts_the_operator_and_its_field_and_ends_with_a_new_resource() {
+    let mut world = cluster(json!({ "gracePeriodSeconds": 100 }), &["a", "b", "c", "d"]).await;
+    let id = world.status("a")["topicId"].clone();
+    for topic in ["a", "b", "c", "d"] {
+        world.delete(topic);
+    }
+    world.settle().await;
+    assert_eq!(pending(&world)["reason"], "GracePeriod");
+    world.restart();
+    set_policy(&world, Value::Null);
+    assert_eq!(world.apply("a", json!({})).await["topicId"], id);
+    assert_eq!(after(&mut world, 99).await.len(), 4);
+    // The watch has not reported `b` yet, and `c` is another topic now.
+    super::topic_world::put(&world.server, "b", json!({}));
+    world.brokers.existing.lock().topics.remove("c");
+    world.create_by_client("c", &[]).await;
+    assert_eq!(after(&mut world, 1).await, ["a", "b", "c"]);
+    assert_eq!(named(&world, "TopicDeletionCancelled"), ["a", "b"]);
+    assert_eq!(named(&world, "DeletingTopics"), ["d"]);
+    assert_eq!(pending(&world)["status"], "False");
+    assert_eq!(world.server.get(CHECKPOINT), None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_prune_waits_and_a_confirmation_covers_no_later_deletion() {
+    let mut world = cluster(json!({ "confirmAbove": 1 }), &["a", "b", "c", "d", "e"]).await;
+    for topic in ["a", "b"] {
+        world.delete(topic);
+        after(&mut world, 20).await;
+    }
+    let outdated = confirmation(&world);
+    world.delete("c");
+    world.settle().await;
+    world.server.patch(CLUSTER, outdated);
+    world.restart();
+    assert_eq!(after(&mut world, 600).await.len(), 5);
+    world.server.patch(CLUSTER, confirmation(&world));
+    world.delete("d");
+    world.delete("e");
+    world.settle().await;
+    assert_eq!(after(&mut world, 600).await, ["d", "e"]);
+    // The rest of a wrong prune does not slip under the limit.
+    world.put("d", json!({}));
+    assert_eq!(after(&mut world, 600).await, ["d", "e"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_deleted_checkpoint_returns_and_an_old_or_copied_one_deletes_nothing() {
+    let mut world = cluster(json!({}), &["a"]).await;
+    world.delete("a");
+    world.settle().await;
+    world.server.delete(CHECKPOINT);
+    world.settle().await;
+    let backup = world.server.get(CHECKPOINT).unwrap();
+    world
+        .apply("a", json!({ "deletionPolicy": "Retain" }))
+        .await;
+    world.delete("a");
+    world.server.put(MAPS, backup.clone());
+    assert_eq!(after(&mut world, 60).await, ["a"]);
+    assert_eq!(world.server.get(CHECKPOINT), None);
+
+    let mut copy = backup.clone();
+    copy["data"]["clusterUid"] = "another".into();
+    for (map, age, expected) in [
+        (copy, 0, "NoPendingDeletions"),
+        (backup, 7200, "ConfirmationRequired"),
+    ] {
+        world.server.put(MAPS, map);
+        world.restart();
+        assert_eq!(after(&mut world, age).await, ["a"]);
+        assert_eq!(pending(&world)["reason"], expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_deleted_copy_leaves_the_topic_even_if_the_owners_were_deleted() {
+    let mut world = cluster(Value::Null, &["shop/a"]).await;
+    let status = json!({ "status": world.status("shop/a") });
+    for copy in ["a", "bank/a", "shop/copy"] {
+        world.server.delete(OWNERS);
+        world.put(copy, json!({ "topicName": "a" }));
+        world.server.patch(&path(copy), status.clone());
+        world.delete(copy);
+        world.settle().await;
+        assert_eq!(
+            world.status("shop/a")["topicId"],
+            status["status"]["topicId"]
+        );
+        assert_eq!(reason(&world.status("shop/a")), "TopicReady");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_few_events_name_each_of_a_thousand_deleted_topics() {
+    let names: Vec<_> = (0..1000).map(|it| format!("topic-{it:04}")).collect();
+    let topics: Vec<_> = names.iter().map(String::as_str).collect();
+    let mut world = cluster(json!({ "confirmAbove": 10 }), &topics).await;
+    let before = world.server.events().len();
+    for topic in topics {
+        world.delete(topic);
+    }
+    world.settle().await;
+    world.restart();
+    world.server.patch(CLUSTER, confirmation(&world));
+    assert!(after(&mut world, 60).await.is_empty());
+    after(&mut world, 60).await;
+    assert_eq!(named(&world, "DeletingTopics"), names);
+    assert!(named(&world, "TopicsDeletedExternally").is_empty());
+    assert!(world.server.events().len() < before + 40);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_topic_that_a_client_deletes_is_announced_but_not_one_that_a_broker_lists_late() {
+    let mut world = cluster(Value::Null, &["a", "b"]).await;
+    world.create_by_client("c", &[]).await;
+    world.create_by_client("late", &[]).await;
+    world.restart();
+    for topic in ["a", "b", "c"] {
+        world.brokers.existing.lock().topics.remove(topic);
+        world.settle().await;
+    }
+    let late = world.brokers.existing.lock().topics.remove_entry("late");
+    world.settle().await;
+    world.brokers.existing.lock().topics.extend(late);
+    after(&mut world, 5).await;
+    assert_eq!(named(&world, "TopicsDeletedExternally"), ["a", "b", "c"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shorter_retention_is_announced_whoever_sets_it() {
+    let mut world = cluster(Value::Null, &["a", "b"]).await;
+    world.create_by_client("c", &[]).await;
+    for (topic, days) in [("a", 1), ("b", 20)] {
+        world
+            .apply(
+                topic,
+                json!({ "config": { "retention.ms": days * 86_400_000 } }),
+            )
+            .await;
+    }
+    let config = [("retention.ms".to_owned(), "1".to_owned())];
+    world
+        .brokers
+        .existing
+        .lock()
+        .configs
+        .insert("c".to_owned(), config.into());
+    world.settle().await;
+    assert_eq!(named(&world, "RetentionReduced"), ["a", "c"]);
+}
