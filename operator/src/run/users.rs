@@ -26,7 +26,12 @@ use kube::{
 use serde_json::json;
 use tokio::time::{Instant, interval, timeout};
 
-use super::{RETRY, Scope, agenda::Agenda, attempt::attempt, store::parsed};
+use super::{
+    RETRY, Scope,
+    agenda::Agenda,
+    attempt::attempt,
+    store::{empty_without_crd, parsed},
+};
 use crate::{
     access::Access,
     brokers::Brokers,
@@ -40,7 +45,7 @@ use crate::{
     kubernetes::stored::Stored,
     telemetry::Metrics,
     topic::resources::Key,
-    user::{self, Inputs, Reconciled, UserError, Users},
+    user::{self, Departures, Inputs, Reconciled, UserError, Users},
 };
 
 /// The longest time until a change is noticed.
@@ -63,18 +68,19 @@ pub(super) async fn reconcile_all<B: Brokers>(
     let (users, writer) = reflector::store();
     let api = scope.api::<Stored<KafkaUser>>(&context.client);
     let events = watcher(api, watcher::Config::default()).default_backoff();
+    let events = events.flat_map(empty_without_crd);
     let events = events.map(|event| event.map(|it| parsed(it, read)));
     let mut events = pin!(events.reflect(writer));
     // With an incomplete list, users would seem to be deleted, and would lose their accounts.
     let is_complete = || matches!(users.wait_until_ready().now_or_never(), Some(Ok(())));
     let (mut agenda, mut fingerprints) = (Agenda::default(), BTreeMap::new());
+    let mut departures = Arc::<Departures>::default();
     let mut results = BTreeMap::<Key, Settled>::new();
     let (mut ticks, mut at_work) = (interval(INTERVAL), FuturesUnordered::new());
     loop {
         tokio::select! {
             event = events.next() => match event {
-                Some(Ok(_)) => {}
-                Some(Err(error)) => tracing::warn!("watch users: {error}"),
+                Some(event) => note(event, &users, &mut departures),
                 None => return,
             },
             Some(ended) = at_work.next() => {
@@ -87,7 +93,7 @@ pub(super) async fn reconcile_all<B: Brokers>(
                 if !is_complete() {
                     continue;
                 }
-                let mut groups = groups(context, clusters, &users);
+                let mut groups = groups(context, clusters, &users, &departures);
                 fingerprints.retain(|key, _| groups.contains_key(key));
                 for (key, group) in &groups {
                     let fingerprint = group.fingerprint();
@@ -105,6 +111,26 @@ pub(super) async fn reconcile_all<B: Brokers>(
             }
         }
     }
+}
+
+/// Notes the deletions and the interruptions of the watch.
+fn note(
+    event: watcher::Result<watcher::Event<KafkaUser>>,
+    users: &Store<KafkaUser>,
+    departures: &mut Arc<Departures>,
+) {
+    if let Err(error) = &event {
+        tracing::warn!("watch users: {error}");
+    }
+    let user = match event {
+        Ok(watcher::Event::Delete(user)) => user,
+        Ok(watcher::Event::Apply(user)) if user.metadata.deletion_timestamp.is_some() => user,
+        Ok(watcher::Event::Init) | Err(_) if users.is_empty() => {
+            return Arc::make_mut(departures).interrupt(Instant::now());
+        }
+        _ => return,
+    };
+    Arc::make_mut(departures).add(user.uid().unwrap_or_default(), Instant::now());
 }
 
 /// Reads a stored user. A status that cannot be parsed counts as missing. A user whose
@@ -151,6 +177,7 @@ struct Group {
     cluster: Option<Arc<KafkaCluster>>,
     access: Option<Arc<Access>>,
     users: Vec<Arc<KafkaUser>>,
+    departures: Arc<Departures>,
 }
 
 /// Groups the users by cluster. Resources that are being deleted count as deleted.
@@ -158,6 +185,7 @@ fn groups<B>(
     context: &Context<B>,
     clusters: &Store<KafkaCluster>,
     users: &Store<KafkaUser>,
+    departures: &Arc<Departures>,
 ) -> BTreeMap<Key, Group> {
     let (mut clusters, mut users) = (clusters.state(), users.state());
     clusters.retain(|it| it.metadata.deletion_timestamp.is_none());
@@ -170,6 +198,7 @@ fn groups<B>(
         let group = groups.entry(key).or_default();
         group.access = context.keyring.get(&cluster);
         group.cluster = Some(cluster);
+        group.departures = Arc::clone(departures);
     }
     for user in users {
         let (own, spec) = (user.namespace().unwrap_or_default(), &user.spec);
@@ -193,7 +222,12 @@ impl Group {
         if let Some(status) = self.cluster.as_ref().and_then(|it| it.status.as_ref()) {
             let stalled = status.conditions.iter().find(|it| it.type_ == STALLED);
             let is_stalled = stalled.is_some_and(|it| it.status == ConditionStatus::True);
-            is_stalled.hash(&mut hasher);
+            // The reconciliation of the cluster may put an earlier value of this condition back.
+            let described = status
+                .conditions
+                .iter()
+                .find(|it| it.type_ == user::USERS_DESCRIBED);
+            (is_stalled, described.map(|it| &it.message)).hash(&mut hasher);
             for listener in &status.listeners {
                 listener.bootstrap_servers.hash(&mut hasher);
             }
@@ -265,6 +299,8 @@ impl Group {
                 let users = Users {
                     admitted: &admitted,
                     is_hidden: &is_hidden,
+                    departures: &self.departures,
+                    observed: Instant::now(),
                 };
                 apply(&context.for_cluster(cluster), cluster, access, &users).await
             }

@@ -1,8 +1,9 @@
 //! The accounts that the operator manages and their owners, in a ConfigMap of the cluster's
 //! namespace. Pure.
 //!
-//! An account in the list without a KafkaUser is removed from the brokers. So a KafkaUser needs no
-//! finalizer, and may be deleted while no operator runs. Other accounts are never changed.
+//! An account in the list without a KafkaUser is removed from the brokers, unless it went with the
+//! CRD. So a KafkaUser needs no finalizer, and may be deleted while no operator runs. Other
+//! accounts are never changed.
 //!
 //! Invariant: an account has one owner. It passes to another namespace only when the brokers have
 //! nothing left of it.
@@ -19,11 +20,7 @@ use super::{
 };
 use crate::{
     accounts::Account,
-    crd::{
-        cluster::DeletionPolicy,
-        user::{Credential, KafkaUser},
-    },
-    kubernetes::manifest::{Kind, Manifest, Origin},
+    crd::user::{Credential, KafkaUser},
 };
 
 /// The accounts, each with [`Entry::has_acls`]. The first release reads only this entry.
@@ -182,23 +179,13 @@ impl Ledger {
         })
     }
 
-    /// The ConfigMap. The accounts are on the brokers' volumes, so it is retained if they are.
-    pub(super) fn manifest(&self, name: &str, origin: &Origin, policy: DeletionPolicy) -> Manifest {
+    /// The ConfigMap without its name.
+    pub(super) fn document(&self) -> Value {
         let accounts = self.0.iter().map(|(name, entry)| (name, entry.has_acls));
-        let document = json!({ "data": {
+        json!({ "data": {
             ACCOUNTS: json!(accounts.collect::<BTreeMap<_, _>>()).to_string(),
             OWNERS: json!(self.0).to_string(),
-        }});
-        let mut manifest = Manifest::new(Kind::ConfigMap, name, origin, document);
-        if policy == DeletionPolicy::Retain {
-            manifest.document["metadata"]["ownerReferences"] = json!([]);
-            // Argo CD would take an object without an owner for its own, and prune it.
-            manifest.document["metadata"]["annotations"] = json!({
-                "argocd.argoproj.io/compare-options": "IgnoreExtraneous",
-                "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
-            });
-        }
-        manifest
+        }})
     }
 }
 

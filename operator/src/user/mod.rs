@@ -4,6 +4,7 @@
 //! - `names`: the name of a user on the brokers
 //! - `tenant`: the names and ACLs that a user of another namespace may have
 //! - `ledger`: which KafkaUser owns which account of the brokers
+//! - `departures`, `retention`: the accounts and passwords that outlive their KafkaUsers
 //! - `password`: the password in a Secret of the user's own
 //! - `credentials`: the entries of the Secret that the operator writes
 //! - `secret`: the metadata and the ownership of that Secret
@@ -17,6 +18,7 @@
 //! after any write.
 
 mod credentials;
+mod departures;
 mod error;
 mod inputs;
 mod ledger;
@@ -24,6 +26,7 @@ mod names;
 mod password;
 mod plan;
 mod reconcile;
+mod retention;
 mod secret;
 mod status;
 mod store;
@@ -32,9 +35,11 @@ mod tenant;
 use std::time::Duration;
 
 pub use self::{
+    departures::Departures,
     error::UserError,
     inputs::Inputs,
     reconcile::{Reconciled, Users, reconcile},
+    retention::USERS_DESCRIBED,
     status::{after_patience, is_ready, tell, tell_failure, waiting_for},
 };
 

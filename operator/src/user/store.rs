@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use kube::{
     Api, Client, ResourceExt,
-    api::{DeleteParams, DynamicObject, Patch, PatchParams, PostParams, Preconditions},
+    api::{DeleteParams, DynamicObject, ListParams, Patch, PatchParams, PostParams, Preconditions},
 };
 use odradek_client::Secret;
 use serde_json::{Value, json};
@@ -44,11 +44,12 @@ impl<'a> Store<'a> {
     }
 
     /// Writes the user's Secret, and then deletes the Secret of its earlier name. Adds the Secret
-    /// with the user's own password to `inputs`.
+    /// with the user's own password to `inputs`. A missing Secret gets the `retained` password.
     pub(super) async fn update(
         &self,
         issuer: &Issuer<'_>,
         names: &Names,
+        retained: Option<Secret>,
         inputs: &mut Inputs,
     ) -> Result<Stored, UserError> {
         let (user, mut stored) = (self.user, Stored::default());
@@ -67,6 +68,10 @@ impl<'a> Store<'a> {
                 secret::check_owner(user, existing)?;
             }
             let known = existing.as_ref().or(earlier.as_ref());
+            if known.is_none() && self.is_deleted().await.map_err(failed(name))? {
+                return Err(UserError::Deleting(format!("Secret {name}")));
+            }
+            let given = given.or_else(|| retained.filter(|_| known.is_none()));
             let credentials = issuer.credentials(user, known, given)?;
             let wanted = secret::wanted(user, names, name, credentials.document)?;
             stored.version = self.write(name, wanted, existing).await?;
@@ -76,6 +81,23 @@ impl<'a> Store<'a> {
             self.delete(&earlier).await?;
         }
         Ok(stored)
+    }
+
+    /// Whether the Secret went with its KafkaUser, which the watch may not have reported yet. Only
+    /// a Secret that was deleted by itself asks for new credentials.
+    async fn is_deleted(&self) -> kube::Result<bool> {
+        let user = self.user;
+        if user
+            .status
+            .as_ref()
+            .is_none_or(|it| it.secret_version.is_none())
+        {
+            return Ok(false);
+        }
+        let api = Api::<KafkaUser>::namespaced(self.api.clone().into_client(), namespace(user));
+        let by_name = ListParams::default().fields(&format!("metadata.name={}", user.name_any()));
+        let mut present = api.list_metadata(&by_name).await?.into_iter();
+        Ok(!present.any(|it| it.uid() == user.uid() && it.metadata.deletion_timestamp.is_none()))
     }
 
     /// The Secret that the operator has written for the user under another name than `name`.

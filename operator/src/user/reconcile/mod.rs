@@ -2,6 +2,8 @@
 //!
 //! Invariant: the failure of one user goes into its own status, and holds up no other user.
 
+mod unclaimed;
+
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::{StreamExt, stream};
@@ -11,15 +13,20 @@ use kube::{
 };
 use odradek_client::Secret;
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
+use self::unclaimed::Spared;
 use super::{
     CONCURRENCY, REFRESH,
     credentials::Issuer,
+    departures::Departures,
     error::UserError,
     inputs::Inputs,
     ledger::{Claim, Ledger},
     names::{self, account_name},
-    plan, status,
+    plan,
+    retention::Holders,
+    status,
     store::{Store, Stored},
     tenant::Tenant,
 };
@@ -34,12 +41,15 @@ use crate::{
         resources::{apply::FIELD_MANAGER, plan::belongs_elsewhere},
     },
     crd::{
-        cluster::KafkaCluster,
+        cluster::{DeletionPolicy, KafkaCluster},
         conditions::Progress,
         user::{KafkaUser, KafkaUserStatus},
         warnings,
     },
-    kubernetes::{difference::differs, manifest::Kind},
+    kubernetes::{
+        difference::differs,
+        manifest::{Kind, Manifest},
+    },
     pki::renewal::Renewal,
     topic::owners::Owners,
 };
@@ -48,6 +58,8 @@ use crate::{
 const WAIT: Duration = Duration::from_secs(10);
 /// The pause before a refused change is tried again.
 const RETRY: Duration = Duration::from_secs(30);
+/// The pause before the quiet period of a deleted user is checked again.
+const SOON: Duration = Duration::from_secs(1);
 
 /// The users of one cluster.
 pub struct Users<'a> {
@@ -55,6 +67,10 @@ pub struct Users<'a> {
     pub admitted: &'a [Arc<KafkaUser>],
     /// Whether the cluster allows a namespace that the operator cannot see. Its accounts stay.
     pub is_hidden: &'a (dyn Fn(&str) -> bool + Sync),
+    /// The KafkaUsers that the watch saw go.
+    pub departures: &'a Departures,
+    /// When these facts were taken from the watch.
+    pub observed: Instant,
 }
 
 /// The result of a reconciliation.
@@ -95,16 +111,33 @@ pub async fn reconcile<B: Brokers>(
         existing: BTreeMap::new(),
     };
     let mut result = Reconciled::after(REFRESH);
-    let config_map = pass.read(&pass.names.ledger()).await?;
+    let config_map = pass.read(Kind::ConfigMap, &pass.names.ledger()).await?;
     if users.admitted.is_empty() && config_map.is_none() {
         return Ok(result);
     }
     pass.observe(users.admitted, &mut result.inputs).await?;
     let mut ledger = Ledger::read(config_map.as_ref(), &namespace);
     let mut works = pass.assign_accounts(&mut ledger, users.admitted);
-    pass.write_ledger(&ledger, config_map).await?;
-    result.inputs.merge(pass.store_secrets(&mut works).await);
-    result.unreported = pass.change_accounts(&ledger, &mut works, users).await?;
+    pass.write(
+        Kind::ConfigMap,
+        &pass.names.ledger(),
+        ledger.document(),
+        config_map,
+    )
+    .await?;
+    let secret = pass.read(Kind::Secret, &pass.names.passwords()).await?;
+    let mut holders = Holders::read(secret.as_ref());
+    let spared = pass.spare(&ledger, &works, users, &mut holders).await?;
+    if spared.values().any(|it| *it == Spared::Undecided) {
+        result.pause = SOON;
+    }
+    result
+        .inputs
+        .merge(pass.store_secrets(&mut works, &holders).await);
+    let saved = pass.save_holders(holders, &works, &spared, secret).await;
+    let unremoved = pass.change_accounts(&ledger, &mut works, &spared).await?;
+    let told = pass.tell_cluster(&spared).await;
+    result.unreported = unremoved.or_else(|| saved.and(told).err());
     pass.report(works, &mut result).await;
     Ok(result)
 }
@@ -141,7 +174,7 @@ impl<B: Brokers> Pass<'_, B> {
     ) -> Result<(), UserError> {
         if users.iter().any(|user| names::is_tenant(user)) {
             let name = self.names.topic_owners();
-            let record = self.read(&name).await?;
+            let record = self.read(Kind::ConfigMap, &name).await?;
             inputs.add(
                 Kind::ConfigMap,
                 self.names.namespace(),
@@ -187,33 +220,46 @@ impl<B: Brokers> Pass<'_, B> {
         decided.into_iter().map(work).collect()
     }
 
-    async fn write_ledger(
+    /// Writes an object about accounts. They are on the volumes, so it is retained if those are.
+    async fn write(
         &self,
-        ledger: &Ledger,
+        kind: Kind,
+        name: &str,
+        document: Value,
         existing: Option<Value>,
     ) -> Result<(), UserError> {
-        let (name, origin) = (self.names.ledger(), origin(self.cluster, &self.names));
+        let (object, origin) = (
+            format!("{} {name}", kind.text()),
+            origin(self.cluster, &self.names),
+        );
         match existing
             .as_ref()
             .and_then(|it| belongs_elsewhere(&origin, it))
         {
-            Some(it) if it.passes => return Err(UserError::Deleting(format!("ConfigMap {name}"))),
+            Some(it) if it.passes => return Err(UserError::Deleting(object)),
             Some(obstacle) => return Err(UserError::NameTaken(obstacle.message)),
             None => {}
         }
-        let manifest = ledger.manifest(&name, &origin, self.cluster.spec.deletion_policy);
-        if existing.is_none_or(|it| differs(&manifest.document, &it)) {
-            let api = api(&self.context.client, &self.names, Kind::ConfigMap);
+        let mut document = Manifest::new(kind, name, &origin, document).document;
+        if self.cluster.spec.deletion_policy == DeletionPolicy::Retain {
+            document["metadata"]["ownerReferences"] = json!([]);
+            // Argo CD would take an object without an owner for its own, and prune it.
+            document["metadata"]["annotations"] = json!({
+                "argocd.argoproj.io/compare-options": "IgnoreExtraneous",
+                "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
+            });
+        }
+        if existing.is_none_or(|it| differs(&document, &it)) {
+            let api = api(&self.context.client, &self.names, kind);
             let parameters = PatchParams::apply(FIELD_MANAGER).force();
-            let patch = Patch::Apply(&manifest.document);
-            let written = api.patch(&name, &parameters, &patch).await;
-            written.map_err(|error| UserError::of_request(format!("ConfigMap {name}"), error))?;
+            let written = api.patch(name, &parameters, &Patch::Apply(&document)).await;
+            written.map_err(|error| UserError::of_request(object, error))?;
         }
         Ok(())
     }
 
     /// Returns the Secrets that passwords come from.
-    async fn store_secrets(&self, works: &mut [Work<'_>]) -> Inputs {
+    async fn store_secrets(&self, works: &mut [Work<'_>], holders: &Holders) -> Inputs {
         let issuer = Issuer {
             access: self.access,
             renewal: Renewal::new(&self.cluster.spec.certificates, (self.context.now)()),
@@ -225,7 +271,14 @@ impl<B: Brokers> Pass<'_, B> {
             updates.push(async {
                 let store = Store::new(&self.context.client, work.user);
                 let mut inputs = Inputs::default();
-                match Box::pin(store.update(&issuer, &self.names, &mut inputs)).await {
+                let account = account_name(work.user);
+                let is_known = self
+                    .existing
+                    .get(&account)
+                    .is_some_and(|it| it.has_password);
+                let retained = holders.password(&account, work.user, self.cluster);
+                let retained = retained.filter(|_| is_known);
+                match Box::pin(store.update(&issuer, &self.names, retained, &mut inputs)).await {
                     Ok(stored) => work.stored = Some(stored),
                     Err(error) => work.failure = Some(error),
                 }
@@ -245,12 +298,12 @@ impl<B: Brokers> Pass<'_, B> {
         &self,
         ledger: &Ledger,
         works: &mut [Work<'_>],
-        users: &Users<'_>,
+        spared: &BTreeMap<String, Spared>,
     ) -> Result<Option<UserError>, UserError> {
         let owners = works.iter_mut().filter(|work| work.is_owner);
         let mut owners: BTreeMap<_, _> = owners.map(|it| (account_name(it.user), it)).collect();
         let mut changes = BTreeMap::new();
-        for (account, namespace, existing) in ledger.accounts(&self.existing) {
+        for (account, _, existing) in ledger.accounts(&self.existing) {
             let needed = match owners.get_mut(account) {
                 Some(work) => {
                     let (wanted, tenant) = (self.wanted(work), self.tenant(work.user));
@@ -258,7 +311,7 @@ impl<B: Brokers> Pass<'_, B> {
                         tenant.as_ref().is_none_or(|it| it.may_have(acl))
                     })
                 }
-                None if (users.is_hidden)(namespace) => continue,
+                None if spared.contains_key(account) => continue,
                 None => plan::changes(&existing, &Account::default(), None, |_| false),
             };
             if !needed.is_empty() {
@@ -331,12 +384,15 @@ impl<B: Brokers> Pass<'_, B> {
         Tenant::of(user, &self.cluster.spec, &self.topic_owners)
     }
 
-    /// Reads a ConfigMap in the cluster's namespace.
-    async fn read(&self, name: &str) -> Result<Option<Value>, UserError> {
-        let api = api(&self.context.client, &self.names, Kind::ConfigMap);
+    /// Reads an object in the cluster's namespace.
+    async fn read(&self, kind: Kind, name: &str) -> Result<Option<Value>, UserError> {
+        let api = api(&self.context.client, &self.names, kind);
         match api.get_opt(name).await {
             Ok(object) => Ok(object.map(|it| json!(it))),
-            Err(error) => Err(UserError::of_request(format!("ConfigMap {name}"), error)),
+            Err(error) => Err(UserError::of_request(
+                format!("{} {name}", kind.text()),
+                error,
+            )),
         }
     }
 }

@@ -1,0 +1,132 @@
+//! The steps for accounts whose KafkaUsers are gone: which of them stay, and who had them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kube::ResourceExt;
+use serde_json::Value;
+
+use super::{Pass, Users, Work};
+use crate::{
+    brokers::Brokers,
+    crd::{
+        admission::{self, admit},
+        user::KafkaUser,
+    },
+    kubernetes::{definition::Definition, manifest::Kind},
+    topic::{
+        present,
+        publish::{Notice, Publisher},
+    },
+    user::{
+        error::UserError,
+        ledger::Ledger,
+        names::account_name,
+        retention::{self, Holders},
+    },
+};
+
+/// Why an account without a KafkaUser stays.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Spared {
+    /// The operator cannot see its namespace, or the cluster goes too.
+    OutOfReach,
+    /// The quiet period lasts.
+    Undecided,
+    /// The KafkaUser went with its CRD.
+    Retained,
+}
+
+impl<B: Brokers> Pass<'_, B> {
+    /// Decides which accounts stay without a KafkaUser.
+    pub(super) async fn spare(
+        &self,
+        ledger: &Ledger,
+        works: &[Work<'_>],
+        users: &Users<'_>,
+        holders: &mut Holders,
+    ) -> Result<BTreeMap<String, Spared>, UserError> {
+        let client = &self.context.client;
+        let failed =
+            |what: &'static str| move |error| UserError::of_request(what.to_owned(), error);
+        let definition = Definition::read::<KafkaUser>(client).await;
+        let definition = definition.map_err(failed("CRD of KafkaUser"))?;
+        holders.check(&definition, users.departures);
+        let (claimed, mut spared) = (claimed(works), BTreeMap::new());
+        let accounts = ledger.accounts(&self.existing);
+        let unclaimed: Vec<_> = accounts.filter(|(it, ..)| !claimed.contains(*it)).collect();
+        if unclaimed.is_empty() {
+            return Ok(spared);
+        }
+        let cluster = present(client, self.cluster)
+            .await
+            .map_err(failed("KafkaCluster"))?;
+        let key = (self.names.namespace().to_owned(), self.cluster.name_any());
+        for (account, namespace, _) in unclaimed {
+            let holder = holders.get(account);
+            let why = if cluster.is_none() || (users.is_hidden)(namespace) {
+                Spared::OutOfReach
+            } else if admit(admission::Kind::User, namespace, &key, Some(self.cluster)).is_err() {
+                continue;
+            } else if definition == Definition::Removed || holder.is_some_and(|it| it.is_retained) {
+                Spared::Retained
+            } else if holder.is_some_and(|it| users.departures.is_recent(&it.uid, users.observed)) {
+                Spared::Undecided
+            } else {
+                continue;
+            };
+            spared.insert(account.clone(), why);
+        }
+        Ok(spared)
+    }
+
+    pub(super) async fn save_holders(
+        &self,
+        mut holders: Holders,
+        works: &[Work<'_>],
+        spared: &BTreeMap<String, Spared>,
+        existing: Option<Value>,
+    ) -> Result<(), UserError> {
+        let claimed = claimed(works);
+        holders.retain(|account| claimed.contains(account) || spared.contains_key(account));
+        for Work { user, stored, .. } in works {
+            if let Some(stored) = stored {
+                holders.set(
+                    account_name(user),
+                    user,
+                    self.cluster,
+                    stored.password.as_ref(),
+                );
+            }
+        }
+        let document = holders.document(self.names.namespace());
+        self.write(Kind::Secret, &self.names.passwords(), document, existing)
+            .await
+    }
+
+    pub(super) async fn tell_cluster(
+        &self,
+        spared: &BTreeMap<String, Spared>,
+    ) -> Result<(), UserError> {
+        let retained = spared.iter().filter(|(_, it)| **it == Spared::Retained);
+        let retained: Vec<_> = retained.map(|(account, _)| account.as_str()).collect();
+        let notice = if retained.is_empty() {
+            Notice::UpdateOnly
+        } else {
+            Notice::Event
+        };
+        let publisher = Publisher {
+            client: &self.context.client,
+            recorder: &self.context.recorder,
+            now: (self.context.now)(),
+        };
+        let told = publisher.tell_cluster(self.cluster, retention::described(&retained), notice);
+        told.await
+            .map_err(|error| UserError::of_request("KafkaCluster".to_owned(), error))
+    }
+}
+
+/// The accounts that have a KafkaUser.
+fn claimed(works: &[Work<'_>]) -> BTreeSet<String> {
+    let owners = works.iter().filter(|work| work.is_owner);
+    owners.map(|work| account_name(work.user)).collect()
+}
