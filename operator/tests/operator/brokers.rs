@@ -411,12 +411,14 @@ impl Brokers for MemoryBrokers {
         _: &str,
         targets: BTreeMap<TopicPartition, Vec<i32>>,
     ) -> Result<BTreeMap<TopicPartition, String>, Error> {
-        assert!(self.throttle.lock().is_some(), "a move without a throttle");
+        let is_throttled = self.throttle.lock().is_some();
         self.count_write()?;
         let mut existing = self.existing.lock();
         for (at, brokers) in targets {
             let topic = existing.topics.get_mut(&*at.topic).expect("it exists");
             let partition = topic.partitions.get_mut(&at.partition).expect("it exists");
+            let copies = brokers.iter().any(|id| !partition.replicas.contains(id));
+            assert!(is_throttled || !copies, "a move without a throttle");
             partition.replicas = brokers;
         }
         Ok(BTreeMap::new())

@@ -16,11 +16,11 @@ fn image(world: &World) -> Value {
     set["spec"]["template"]["spec"]["containers"][0]["image"].clone()
 }
 
-fn has_line(world: &World, line: &str) -> bool {
+fn has_line(world: &World, file: &str, line: &str) -> bool {
     let files = world
         .server
         .get("/api/v1/namespaces/default/configmaps/demo-brokers");
-    let file = &files.expect("it was created")["data"]["demo-broker-0.properties"];
+    let file = &files.expect("it was created")["data"][file];
     file.as_str().expect("a text").lines().any(|it| it == line)
 }
 
@@ -95,7 +95,10 @@ async fn a_wish_for_fewer_brokers_leaves_the_defaults_for_replication() {
         "default.replication.factor=3",
         "min.insync.replicas=2",
     ] {
-        assert!(has_line(&world, line), "{line}");
+        assert!(
+            has_line(&world, "demo-broker-0.properties.1", line),
+            "{line}"
+        );
     }
 }
 
@@ -109,7 +112,11 @@ async fn a_size_that_never_ran_sets_no_default() {
     world.reconcile().await;
     world.change(json!({ "replicas": 1 }));
     world.settle().await;
-    assert!(has_line(&world, "default.replication.factor=1"));
+    assert!(has_line(
+        &world,
+        "demo-broker-0.properties",
+        "default.replication.factor=1"
+    ));
 }
 
 /// Does what `kubectl rollout restart` does.
@@ -178,5 +185,7 @@ async fn the_memory_request_reaches_an_old_template_without_a_restart_and_can_be
     let own = json!({ "name": "ODRADEK_MEMORY_REQUEST", "value": "0" });
     world.change(json!({ "pod": { "env": [own] } }));
     world.settle().await;
-    assert_eq!(container()["env"], json!([old["env"][0], own]));
+    let env = container()["env"].take();
+    assert_eq!(env[1]["name"], "ODRADEK_NAMESPACE");
+    assert_eq!(env, json!([old["env"][0], env[1], own]));
 }

@@ -199,9 +199,11 @@ async fn a_restarted_broker_is_elected_only_after_the_backoff_of_librdkafka() {
             .values_mut()
             .for_each(|it| it.leader = Some(1));
     }
-    world.change(json!({ "image": "odradek:2" }));
-    world.reconcile().await;
-    world.server.run_pods();
+    world.change(json!({ "image": "odradek:2", "rollout": { "canarySeconds": 0 } }));
+    for _ in 0..3 {
+        world.reconcile().await;
+        world.server.run_pods();
+    }
     assert_eq!(world.reconcile().await, ["demo-broker-0"]);
     world.server.run_pods();
     ready_at(&world, 50);

@@ -66,13 +66,26 @@ impl Additions {
         let none = PodAdditions::default();
         let pod = spec.pod.as_ref().map_or(&none, |pod| &pod.additions);
         let additions = Self {
-            pods: UserMetadata::read("spec.pod", Some(&pod.metadata))?,
             claims: UserMetadata::read("spec.volumeClaims", spec.volume_claims.as_ref())?,
             services: UserMetadata::read("spec.services", spec.services.as_ref())?,
             pod_monitor: UserMetadata::of_labels(
                 "spec.podMonitorLabels",
                 &spec.pod_monitor_labels,
             )?,
+            ..Self::of_pod(pod)?
+        };
+        additions.check_env()?;
+        let bucket = spec.bucket.as_ref();
+        additions.check_volumes(bucket.is_some_and(|it| it.credentials.secret.is_some()))?;
+        additions.check_spread()?;
+        let warnings = additions.check_containers(network)?;
+        Ok((additions, warnings))
+    }
+
+    /// Only the additions to pods, without their checks.
+    pub(crate) fn of_pod(pod: &PodAdditions) -> Result<Self, String> {
+        Ok(Self {
+            pods: UserMetadata::read("spec.pod", Some(&pod.metadata))?,
             security_context: optional("securityContext", pod.security_context.as_ref())?,
             container_security_context: optional(
                 "containerSecurityContext",
@@ -87,20 +100,17 @@ impl Additions {
                 "topologySpreadConstraints",
                 &pod.topology_spread_constraints,
             )?,
-        };
-        additions.check_env()?;
-        let bucket = spec.bucket.as_ref();
-        additions.check_volumes(bucket.is_some_and(|it| it.credentials.secret.is_some()))?;
-        additions.check_spread()?;
-        let warnings = additions.check_containers(network)?;
-        Ok((additions, warnings))
+            ..Self::default()
+        })
     }
 
     fn check_env(&self) -> Result<(), String> {
         let mut names = BTreeSet::new();
         for EnvVar { name, .. } in &self.env {
             let mistake = match name.as_str() {
-                "POD_NAME" => "remove it, because the operator sets it",
+                "POD_NAME" | super::isolation::NAMESPACE_VARIABLE => {
+                    "remove it, because the operator sets it"
+                }
                 "" => "give each variable a name",
                 name if name.starts_with("KAFKA_") || name == "CLUSTER_ID" => {
                     "the broker's keys belong in spec.config"

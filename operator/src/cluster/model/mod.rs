@@ -9,13 +9,17 @@
 //! - `listener_checks`: mistakes in the listeners
 //! - [`pod_revision`]: the settings that brokers start with
 //! - [`restore`]: the settings and the stage of a restore from a backup
+//! - [`isolation`]: keeps a copy of a cluster away from its original
 //! - [`voters`]: the brokers that vote on the metadata
+//! - [`discard`]: the volumes that a person has given up
 //! - [`task`]: the current task of each broker, stored in its volume claim
 //! - [`activity`]: the progress of work on the brokers
 //! - [`obstacle`]: why something is not done
 
 pub mod activity;
 pub mod additions;
+pub mod discard;
+pub mod isolation;
 mod listener_checks;
 pub(crate) mod listener_keys;
 pub mod metadata;
@@ -26,6 +30,7 @@ pub mod pod_revision;
 mod quantities;
 mod reserved_keys;
 pub mod restore;
+pub(crate) mod rollout;
 pub mod scheduling;
 pub mod storage_class;
 pub mod task;

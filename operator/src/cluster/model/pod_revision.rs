@@ -30,6 +30,12 @@ pub const STARTUP: &str = "kafka.odradek.io/startup";
 /// The annotation that `kubectl rollout restart` writes to a template, and that new pods inherit.
 pub const RESTARTED_AT: &str = "kubectl.kubernetes.io/restartedAt";
 
+/// Node autoscalers read these annotations from running pods, so a change needs no restart.
+pub const AUTOSCALER_ANNOTATIONS: [&str; 2] = [
+    "karpenter.sh/do-not-disrupt",
+    "cluster-autoscaler.kubernetes.io/safe-to-evict",
+];
+
 /// The settings with which brokers are started.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -94,6 +100,9 @@ pub struct Chosen {
     /// The number of brokers that a restore waits for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore_brokers: Option<usize>,
+    /// The number of changes that needed a restart, if there were any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub revision: Option<u32>,
 }
 
 /// The user of a pod's processes, and the group of its volumes.
@@ -134,6 +143,7 @@ impl Startup {
                 keeps_min_in_sync: false,
                 standalone_image: None,
                 ids: None,
+                revision: None,
                 restore_brokers: spec.restore.as_ref().map(|_| brokers),
             },
         }
@@ -173,7 +183,18 @@ impl Startup {
         let mut next = Self { specified, chosen };
         next.chosen.keeps_min_in_sync = earlier.manages_min_in_sync()
             || next.min_in_sync_replicas() != earlier.min_in_sync_replicas();
+        if next.needs_restart_of(&earlier) {
+            next.chosen.revision = Some(earlier.chosen.revision.unwrap_or(0).wrapping_add(1));
+        }
         next
+    }
+
+    /// The config file that a pod with these settings reads.
+    pub fn file_name(&self, pod: &str) -> String {
+        match self.chosen.revision {
+            Some(revision) => format!("{pod}.properties.{revision}"),
+            None => format!("{pod}.properties"),
+        }
     }
 
     /// Whether the operator sets `min.insync.replicas` as a dynamic default. It never stops again,
@@ -191,13 +212,20 @@ impl Startup {
         let restart_at = &self.specified.restart_at;
         self.image() != running.image()
             || self.resources() != running.resources()
-            || self.pod() != running.pod()
+            || self.static_pod() != running.static_pod()
             || self.bucket() != running.bucket()
             || self.specified.bucket_authorities != running.specified.bucket_authorities
             || self.network().needs_restart_of(running.network())
             || self.static_config().ne(running.static_config())
             || numbers(self) != numbers(running)
             || restart_at.is_some() && *restart_at != running.specified.restart_at
+    }
+
+    fn static_pod(&self) -> PodSettings {
+        let mut pod = self.pod().clone();
+        let annotations = &mut pod.additions.metadata.annotations;
+        annotations.retain(|key, _| !AUTOSCALER_ANNOTATIONS.contains(&key.as_str()));
+        pod
     }
 
     fn static_config(&self) -> impl Iterator<Item = (&String, &Scalar)> {

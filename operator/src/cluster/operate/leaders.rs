@@ -1,14 +1,15 @@
-//! The partitions that a restarted broker has to catch up with, and to lead again. Pure.
+//! The partitions that a broker has to catch up with, and to lead. Pure.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use odradek_client::TopicPartition;
+use odradek_placement::moves::{Goal, Host, Partition, plan};
 
 use crate::{cluster::observe::pods::BrokerPod, step::Existing};
 
 /// The most elections in one reconciliation. Each makes clients refresh their metadata.
-const ELECTIONS_AT_ONCE: usize = 200;
+pub(super) const ELECTIONS_AT_ONCE: usize = 200;
 
 /// librdkafka waits up to 10 s before it connects again to a broker that has refused it (ADR 0018).
 /// One more second, because Kubernetes cuts its times to whole seconds.
@@ -48,5 +49,35 @@ pub(crate) fn next_elections(
     away.into_iter()
         .map(|(at, _)| at)
         .take(ELECTIONS_AT_ONCE)
+        .collect()
+}
+
+/// The next partitions that get another preferred leader, so that all brokers lead equally many.
+pub(super) fn next_reorderings(existing: &Existing) -> BTreeMap<TopicPartition, Vec<i32>> {
+    let host = |id: &i32| Host {
+        id: *id,
+        rack: None,
+        is_open: true,
+    };
+    let hosts: Vec<_> = existing.brokers.keys().map(host).collect();
+    let all: Vec<_> = existing.partitions().collect();
+    let partitions = all.iter().map(|(at, it)| {
+        let is_free = !existing.moving.contains(at)
+            && it
+                .replicas
+                .iter()
+                .all(|id| existing.brokers.contains_key(id));
+        Partition {
+            topic: &at.topic,
+            index: at.partition,
+            replicas: it.replicas.clone(),
+            bytes: 0,
+            wanted: is_free.then_some(it.replicas.len()),
+        }
+    });
+    let moves = plan(&hosts, &partitions.collect::<Vec<_>>(), Goal::EvenLeaders);
+    let moves = moves.into_iter().flatten().take(ELECTIONS_AT_ONCE);
+    moves
+        .map(|it| (TopicPartition::new(it.topic, it.index), it.to))
         .collect()
 }

@@ -3,13 +3,18 @@
 //! - `repair`: replaces pods of dead nodes, and lost volumes
 //! - `dynamic_config`: changes dynamic configuration without a restart
 //! - [`rolling_update`], `restart_order`, `restart`, `leaders`: restart brokers, one at a time
+//! - `preflight`, `canary`: find a bad change before the first restart, or after it
 //! - [`scale`], `reassignments`: add brokers and give them their share, and remove others
 //! - `replace`: gives brokers new volumes, in another zone or of another class
+//! - `leader_balance`: evens out the leaders after these two
 //! - [`features`]: finalizes an upgrade
 
+mod canary;
 pub(crate) mod dynamic_config;
 pub mod features;
+mod leader_balance;
 pub(crate) mod leaders;
+mod preflight;
 pub(crate) mod reassignments;
 pub(crate) mod repair;
 pub(crate) mod replace;
@@ -62,6 +67,9 @@ pub(crate) async fn step<B: Brokers>(
         Resumed::Busy(step) | Resumed::Waiting(step) => step,
     };
     report.add_lesser(next);
+    if report.activity.is_none() {
+        report.add(leader_balance::balance(input).await?);
+    }
     if report.activity.is_some() || observed.ready() != replicas {
         return Ok((report, Features::default()));
     }

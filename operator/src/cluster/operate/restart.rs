@@ -51,7 +51,7 @@ pub(crate) struct RestartState {
     pub(crate) message: String,
     /// Whether the operator must poll.
     pub(crate) is_silent: bool,
-    /// Why Kubernetes does not evict the pod.
+    /// Why the roll cannot go on.
     pub(crate) refusal: Option<Obstacle>,
 }
 
@@ -77,11 +77,11 @@ impl RestartState {
 
 /// The reasons against a restart now.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Objections {
+pub(crate) struct Objections {
     /// The condition that the restart waits for.
-    awaited: Option<String>,
+    pub(crate) awaited: Option<String>,
     /// Partitions that are unavailable during the restart; waiting does not help them.
-    never_safe: Vec<String>,
+    pub(crate) never_safe: Vec<String>,
 }
 
 /// The status message until a claim is read again.
@@ -102,41 +102,38 @@ impl<'a, B: Brokers> Restart<'a, B> {
         }
     }
 
-    /// Drains the broker and evicts its pod, as far as that is possible now.
-    pub(crate) async fn begin(
+    /// Drains the broker, as far as that is possible now. It may stop if nothing is awaited.
+    pub(crate) async fn prepare(
         &self,
         round: &Round<'_>,
         broker: &Broker<'_>,
-    ) -> Result<RestartState, WriteError> {
+    ) -> Result<Objections, WriteError> {
+        let wait = |awaited| Objections {
+            awaited: Some(awaited),
+            never_safe: Vec::new(),
+        };
         if self.is_down(broker).await {
-            return self.evict(broker, &[]).await;
+            return Ok(Objections::default());
         }
         if let Some(missing) = round.missing_beside(broker) {
-            return Ok(RestartState::polled(format!(
-                "waiting until {} is ready",
-                missing.name
-            )));
+            return Ok(wait(format!("waiting until {} is ready", missing.name)));
         }
         // The drain makes the other brokers leaders.
         let now = (self.context.now)();
         let mut others = round.ready().filter(|pod| pod.name != broker.name);
         if let Some(fresh) = others.find(|pod| leaders::is_too_fresh(pod, now)) {
-            return Ok(RestartState::polled(reconnecting(&fresh.name)));
+            return Ok(wait(reconnecting(&fresh.name)));
         }
         // A drained broker gets no new replicas, so a blocked roll must not begin with the drain.
         if let Some(awaited) = self.objections(round, broker).await.awaited {
-            return Ok(RestartState::polled(awaited));
+            return Ok(wait(awaited));
         }
         if broker.is_ready()
             && let Some(awaited) = self.drain(broker).await?
         {
-            return Ok(RestartState::polled(awaited));
+            return Ok(wait(awaited));
         }
-        let objections = self.objections(round, broker).await;
-        match objections.awaited {
-            Some(awaited) => Ok(RestartState::polled(awaited)),
-            None => self.evict(broker, &objections.never_safe).await,
-        }
+        Ok(self.objections(round, broker).await)
     }
 
     /// Whether the broker surely serves no client. A pod that is not ready is no proof: its kubelet
@@ -204,6 +201,21 @@ impl<'a, B: Brokers> Restart<'a, B> {
         }
         self.assign(broker, None).await?;
         Ok(format!("{name} leads its partitions again"))
+    }
+
+    /// The reason why a ready broker does not carry its load yet. One that a person has drained
+    /// cannot be elected, and counts as loaded.
+    pub(crate) async fn awaited_by(&self, broker: &Broker<'_>) -> Option<String> {
+        let orders = Orders::new(self.context, self.cluster, self.observed);
+        let recovery = orders.recovery(broker.id).await;
+        if recovery.ok().flatten().is_some_and(|it| !it.is_done) {
+            return Some(self.catching_up(broker).await);
+        }
+        if leaders::is_too_fresh(broker.pod?, (self.context.now)()) {
+            return Some(reconnecting(&broker.name));
+        }
+        let leads = self.restore_leaders(broker).await.unwrap_or(true);
+        (!leads).then(|| format!("moving leadership back to {}", broker.name))
     }
 
     /// The message for a broker that is not in sync yet.
@@ -277,7 +289,7 @@ impl<'a, B: Brokers> Restart<'a, B> {
     }
 
     /// Evicts a broker's pod.
-    async fn evict(
+    pub(crate) async fn evict(
         &self,
         broker: &Broker<'_>,
         never_safe: &[String],

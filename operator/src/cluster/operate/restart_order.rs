@@ -7,6 +7,7 @@ use crate::cluster::{
         plan::{is_settled, startup, template_startup},
         restore,
         revision::is_restart_requested,
+        rollout,
     },
 };
 
@@ -25,9 +26,9 @@ pub(crate) enum Next<'a> {
 #[derive(Debug)]
 pub(crate) struct Round<'a> {
     /// The brokers, grouped by zone.
-    brokers: Vec<Broker<'a>>,
-    /// Whether a pod that is made now gets the new settings.
-    is_prepared: bool,
+    pub(crate) brokers: Vec<Broker<'a>>,
+    /// Whether the StatefulSets know the new settings.
+    pub(crate) is_prepared: bool,
 }
 
 #[derive(Debug, PartialEq)]
@@ -38,6 +39,8 @@ pub(crate) struct Broker<'a> {
     pub(crate) pod: Option<&'a BrokerPod>,
     /// Whether it lacks new settings.
     is_outdated: bool,
+    /// Whether it has left the stable settings. The correction of a change is tried on it first.
+    pub(crate) is_canary: bool,
     /// Whether it was drained for its restart.
     pub(crate) is_drained: bool,
 }
@@ -61,6 +64,8 @@ impl<'a> Round<'a> {
         wrong_role: Option<usize>,
     ) -> Option<Self> {
         let wanted = startup(cluster, observed);
+        let stable = rollout::current(&wanted, observed).map(|it| it.stable);
+        let is_canary = |pod| stable.as_ref().is_some_and(|it| !rollout::runs(pod, it));
         let is_outdated = |pod: &BrokerPod| {
             let running = pod.startup.as_ref();
             running.is_none_or(|running| wanted.needs_restart_of(running))
@@ -81,6 +86,7 @@ impl<'a> Round<'a> {
             Broker {
                 id,
                 is_outdated: pod.is_some_and(is_outdated) || wrong_role == Some(id),
+                is_canary: pod.is_some_and(is_canary),
                 is_drained: observed.task(&name) == Some(Task::Restart),
                 pod,
                 name,
@@ -115,7 +121,12 @@ impl<'a> Round<'a> {
         let outdated = self.brokers.iter().filter(|broker| broker.is_outdated);
         let is_late = |broker: &&Broker<'_>| {
             let is_controller = Some(broker.id) == controller;
-            (!broker.is_drained, broker.is_ready(), is_controller)
+            (
+                !broker.is_drained,
+                broker.is_ready(),
+                !broker.is_canary,
+                is_controller,
+            )
         };
         let next = outdated.min_by_key(is_late);
         let (true, Some(next)) = (self.is_prepared, next) else {

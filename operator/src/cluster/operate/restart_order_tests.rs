@@ -16,6 +16,7 @@ fn round<'a>(pods: &'a [BrokerPod], outdated: &[usize]) -> Round<'a> {
         name: pod.name.clone(),
         pod: Some(pod),
         is_outdated: outdated.contains(&id),
+        is_canary: false,
         is_drained: false,
     };
     Round {

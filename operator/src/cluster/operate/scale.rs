@@ -13,8 +13,12 @@ use std::collections::BTreeMap;
 
 use kube::Resource;
 use odradek_client::{Error, ErrorCode, TopicPartition};
+use serde_json::json;
 
-use super::reassignments::{outlook, refusal, removal_backlog, throttle};
+use super::{
+    leader_balance::BALANCE_LEADERS,
+    reassignments::{outlook, refusal, removal_backlog, throttle},
+};
 use crate::{
     brokers::{Brokers, Order, waits_for_unfencing},
     cluster::{
@@ -23,7 +27,7 @@ use crate::{
         model::{
             activity::{Activity, Report},
             obstacle::Obstacle,
-            task::Task,
+            task::{TASK, Task},
             validate::ValidCluster,
         },
         observe::{
@@ -33,7 +37,7 @@ use crate::{
             pods::BrokerPod,
         },
         resources::{
-            apply::{WriteError, apply, assign},
+            apply::{WriteError, annotate, apply, assign},
             restore,
             write::Write,
         },
@@ -300,7 +304,7 @@ impl<B: Brokers> Scaling<'_, B> {
             Ok(_) => {
                 // The broker may have lost its volume while it was drained for a restart.
                 if self.orders.give(member.id, Order::Undrain).await.is_ok()
-                    && self.assign(member, None).await?
+                    && self.finish(member, None).await?
                 {
                     let note = format!("all replicas on {name} are in sync");
                     self.tell("VolumeReplaced", &note).await;
@@ -389,7 +393,7 @@ impl<B: Brokers> Scaling<'_, B> {
             return Ok(unanswered(activity(&error.to_string())));
         }
         for member in leaving {
-            if self.assign(*member, Some(Task::Left)).await? {
+            if self.finish(*member, Some(Task::Left)).await? {
                 let note = format!(
                     "{} has left the cluster. Its volume is kept",
                     member.claim.pod
@@ -443,7 +447,7 @@ impl<B: Brokers> Scaling<'_, B> {
             Err(error) => return Ok(unanswered(Activity::silent(MOVING, error.to_string()))),
         }
         for member in new {
-            self.assign(*member, None).await?;
+            self.finish(*member, None).await?;
         }
         let note = "every broker has its share of the partitions";
         self.tell("PartitionsMoved", note).await;
@@ -528,6 +532,13 @@ impl<B: Brokers> Scaling<'_, B> {
             task,
         )
         .await
+    }
+
+    /// Ends a task that has moved replicas, and asks for even leaders.
+    async fn finish(&self, member: Member<'_>, next: Option<Task>) -> Result<bool, WriteError> {
+        let (client, names) = (&self.context.client, &self.cluster.names);
+        let annotations = json!({ TASK: next, BALANCE_LEADERS: "true" });
+        annotate(client, names, member.claim, &annotations).await
     }
 
     async fn tell(&self, reason: &str, note: &str) {

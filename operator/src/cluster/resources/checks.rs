@@ -12,6 +12,7 @@ use crate::{
         model::{
             network::TlsStage,
             obstacle::Obstacle,
+            pod_revision::Startup,
             validate::{ValidCluster, invalid},
         },
         observe::{objects::Observed, pods::BrokerPod},
@@ -48,7 +49,7 @@ pub(crate) fn retained_volumes(
     let message = format!(
         "the retained volumes belong to a cluster of {needed} brokers: set spec.replicas to \
          {needed}, and lower it when the cluster is ready. To start without the records, delete \
-         all volume claims of the cluster"
+         the KafkaCluster and all its volume claims"
     );
     Err(Obstacle::permanent("TooFewReplicas", message))
 }
@@ -72,12 +73,18 @@ pub(crate) fn late_restore(cluster: &ValidCluster, observed: &Observed) -> Resul
 pub(crate) async fn configuration(
     brokers: &impl Brokers,
     plan: &Plan,
+    startup: &Startup,
 ) -> std::io::Result<Option<Obstacle>> {
     let files = plan.writes.iter().find_map(|write| match write {
         Write::Apply(it) if it.kind == Kind::ConfigMap => it.document["data"].as_object(),
         _ => None,
     });
-    let Some(properties) = files.and_then(|files| files.values().next()?.as_str()) else {
+    let suffix = startup.file_name("");
+    let file = files
+        .into_iter()
+        .flatten()
+        .find(|it| it.0.ends_with(&suffix));
+    let Some(properties) = file.and_then(|it| it.1.as_str()) else {
         return Ok(None);
     };
     let mistake = brokers.check(properties).await?.err();

@@ -1,8 +1,11 @@
 //! The Kubernetes objects of a cluster.
 //!
 //! - [`deletion_policy`]: keeps or deletes the volumes, even if the cluster is invalid or paused
+//! - `retention`: lets the generated Secrets stay with the volumes
+//! - `copies`: holds a cluster that was restored from another namespace
 //! - `disruption_budget`: how many brokers may be evicted now
 //! - [`revision`]: the settings that brokers start with, and requests for a restart
+//! - `rollout`: keeps a change away from all brokers but the canary
 //! - `restore`: the settings of a restore, and the pods that lack them
 //! - [`build`]: the objects that the specification asks for
 //! - [`volumes`], `sizes`: how the volumes that exist differ from the specification
@@ -11,6 +14,7 @@
 //! - `relocation`: the zone and the class of each volume, and the zones of each StatefulSet
 //! - `recreate`: gives a StatefulSet another class for its claims
 //! - [`plan`]: chooses the objects to write now
+//! - `drift`, `selection`: edits that an apply would keep, and pods with wrong labels
 //! - `optional`: routes and Certificates, which only some listeners need
 //! - `checks`: mistakes that only the existing objects or the broker's program can show
 //! - [`mod@write`], [`apply`]: the writes
@@ -19,15 +23,20 @@ pub mod apply;
 pub mod build;
 pub(crate) mod checks;
 pub(crate) mod claim_metadata;
+pub(crate) mod copies;
 pub mod deletion_policy;
 pub(crate) mod disruption_budget;
+mod drift;
 pub(crate) mod optional;
 pub mod placement;
 pub mod plan;
 pub(crate) mod recreate;
 pub(crate) mod relocation;
 pub(crate) mod restore;
+pub(crate) mod retention;
 pub mod revision;
+pub(crate) mod rollout;
+mod selection;
 pub(crate) mod sizes;
 pub mod volumes;
 pub mod write;

@@ -7,7 +7,7 @@
 use serde_json::Value;
 
 pub use super::revision::{startup, template_startup};
-use super::{build, relocation, revision, sizes, volumes, write::Write};
+use super::{build, drift, relocation, revision, rollout, selection, sizes, volumes, write::Write};
 use crate::{
     cluster::{
         model::{
@@ -48,7 +48,8 @@ impl Plan {
     pub fn into_budget(mut self, observed: &Observed) -> Vec<Write> {
         self.writes.retain(|write| {
             !observed.sets.is_empty()
-                && matches!(write, Write::Apply(it) if it.kind == Kind::PodDisruptionBudget)
+                && matches!(write.updated(), Some((Kind::PodDisruptionBudget, _)))
+                || matches!(write, Write::LabelPod { .. })
         });
         self.writes
     }
@@ -60,13 +61,16 @@ pub fn plan(cluster: &ValidCluster, observed: &Observed, zones: &[String], token
     let layout = relocation::layout(cluster, observed);
     let layout = layout.unwrap_or_else(|| Layout::new(zones.to_vec()));
     let mut plan = objects(cluster, observed, &layout, token);
-    let claims = volumes::in_use(cluster, observed, &layout, plan.replicas);
+    let mut claims = volumes::in_use(cluster, observed, &layout, plan.replicas);
+    claims.retain(|claim| !observed.endangered.contains(&claim.pod));
     plan.obstacles
         .extend(volumes::missing_class(cluster, &claims));
     let sizes = sizes::compare(&cluster.storage, &claims);
     plan.writes.extend(sizes.writes);
     plan.obstacles.extend(sizes.obstacle);
     plan.warnings.extend(sizes.warning);
+    plan.warnings
+        .extend(selection::warning(&cluster.names, observed));
     plan
 }
 
@@ -83,7 +87,9 @@ fn objects(cluster: &ValidCluster, observed: &Observed, layout: &Layout, token: 
         replicas: plan.replicas,
         ..cluster.clone()
     };
-    let wanted = build::manifests(&cluster, &startup, layout, &voters);
+    let wanted = rollout::manifests(&cluster, observed, &startup, layout, &voters);
+    plan.writes
+        .extend(selection::pod_writes(&cluster, observed));
     delete_unwanted(&cluster, observed, &wanted, &mut plan);
     let mut secret = build::secret(&cluster, token);
     if let Some(quorum) = observed.quorum() {
@@ -98,7 +104,6 @@ fn objects(cluster: &ValidCluster, observed: &Observed, layout: &Layout, token: 
                 plan.writes.clear();
                 return plan;
             }
-            plan.writes.extend(adopt(&secret, existing));
             plan.writes.extend(copy_cluster_id(observed, existing));
         }
     }
@@ -106,13 +111,15 @@ fn objects(cluster: &ValidCluster, observed: &Observed, layout: &Layout, token: 
         let manifest = relocation::adjust(&cluster, observed, layout, manifest);
         apply(&cluster, observed, manifest, &mut plan);
     }
-    // The StatefulSet of an emptied zone stays, because its deletion could delete its volumes.
+    // The StatefulSet of an emptied zone stays, for the brokers that may return.
     for manifest in build::empty_sets(&cluster, &startup, layout) {
         if observed.sets.contains_key(&manifest.name) {
             apply(&cluster, observed, manifest, &mut plan);
         }
     }
-    replace_stuck_pods(observed, &mut plan);
+    if observed.endangered.is_empty() {
+        replace_stuck_pods(observed, &mut plan);
+    }
     if plan.has_taken_name() {
         // Write nothing: half a cluster beside another owner's objects is useless.
         plan.writes.clear();
@@ -127,7 +134,8 @@ const NAME_TAKEN: &str = "NameTaken";
 fn replicas(cluster: &ValidCluster, observed: &Observed, layout: &Layout) -> usize {
     let members = observed.volumes();
     let members = members.filter(|claim| claim.task != Some(Task::Left));
-    let ids = members.filter_map(|claim| layout.broker_of(&cluster.names, &claim.pod));
+    let pods = members.map(|claim| &claim.pod).chain(&observed.endangered);
+    let ids = pods.filter_map(|pod| layout.broker_of(&cluster.names, pod));
     ids.map(|id| id + 1).fold(cluster.replicas, usize::max)
 }
 
@@ -146,7 +154,11 @@ fn apply(cluster: &ValidCluster, observed: &Observed, mut manifest: Manifest, pl
         kind => observed.objects.get(&(kind, manifest.name.clone())),
     };
     if manifest.kind == Kind::StatefulSet {
+        rollout::annotate(&mut manifest.document, cluster, observed);
         revision::annotate(&mut manifest.document, existing, observed);
+    }
+    if manifest.kind == Kind::Service && manifest.name == cluster.names.bootstrap() {
+        selection::reach_all_brokers(&mut manifest.document, observed);
     }
     let Some(existing) = existing else {
         plan.writes.push(Write::Apply(manifest));
@@ -163,6 +175,7 @@ fn apply(cluster: &ValidCluster, observed: &Observed, mut manifest: Manifest, pl
             manifest.document["metadata"]["annotations"][STARTUP] = startup.into();
         }
     }
+    plan.writes.extend(drift::revert(&manifest, existing));
     if differs(&manifest.document, existing) {
         plan.writes.push(Write::Apply(manifest));
     }
@@ -175,17 +188,6 @@ fn keep_immutable_fields(wanted: &mut Value, existing: &Value) {
     }
 }
 
-/// The Secret is never applied again, so that its token stays, but it may have lost its owner.
-fn adopt(secret: &Manifest, existing: &Value) -> Option<Write> {
-    let uid = existing["metadata"]["uid"].as_str()?;
-    owners(existing).is_empty().then(|| Write::Adopt {
-        kind: secret.kind,
-        name: secret.name.clone(),
-        uid: uid.to_owned(),
-        owner: secret.document["metadata"]["ownerReferences"][0].clone(),
-    })
-}
-
 /// The Secret exists before the cluster has an id.
 fn copy_cluster_id(observed: &Observed, secret: &Value) -> Option<Write> {
     let cluster_id = observed.quorum()?.cluster_id;
@@ -194,7 +196,7 @@ fn copy_cluster_id(observed: &Observed, secret: &Value) -> Option<Write> {
     (!is_current).then_some(Write::CopyClusterId { uid, cluster_id })
 }
 
-fn owners(object: &Value) -> &[Value] {
+pub(super) fn owners(object: &Value) -> &[Value] {
     let owners = object.pointer("/metadata/ownerReferences");
     let owners = owners.and_then(Value::as_array);
     owners.map(Vec::as_slice).unwrap_or_default()
@@ -209,6 +211,16 @@ fn is_ours(origin: &Origin, object: &Value) -> bool {
     let mut ours = origin.labels.as_object().into_iter().flatten();
     owners.iter().any(|owner| owner["uid"] == *our_uid)
         || owners.is_empty() && ours.all(|(name, value)| labels[name] == *value)
+}
+
+/// Whether an object has neither an owner nor an annotation of the operator. Somebody may have
+/// copied the labels to an object of their own.
+pub(super) fn has_only_labels(object: &Value) -> bool {
+    let mut annotations = object["metadata"]["annotations"]
+        .as_object()
+        .into_iter()
+        .flatten();
+    owners(object).is_empty() && !annotations.any(|(key, _)| key.starts_with("kafka.odradek.io/"))
 }
 
 /// Why an existing object must not be written: it is being deleted, or has another owner.
@@ -261,7 +273,8 @@ fn delete_unwanted(
             continue;
         }
         let uid = existing["metadata"]["uid"].as_str();
-        if let (true, Some(uid)) = (is_ours(&cluster.origin, existing), uid) {
+        let is_made_here = *name == cluster.names.brokers() || !has_only_labels(existing);
+        if let (true, Some(uid)) = (is_made_here && is_ours(&cluster.origin, existing), uid) {
             plan.writes.push(Write::Delete {
                 kind: *kind,
                 name: name.clone(),
@@ -294,7 +307,7 @@ fn replace_stuck_pods(observed: &Observed, plan: &mut Plan) {
             .is_some_and(|revision| !is_current(revision));
         // A broker may serve beside a stuck sidecar. Only a rolling update may stop it.
         let is_down = pod.stuck.is_some() && pod.running_since.is_none();
-        if outdated && is_down && !pod.terminating {
+        if outdated && is_down && !pod.terminating && !rollout::is_canary(pod, observed) {
             plan.writes.push(Write::ReplacePod {
                 name: pod.name.clone(),
                 uid: pod.uid.clone(),

@@ -40,8 +40,11 @@ fn carried_out(observed: &Observed, plan: &Plan, stuck: Option<&Stuck>) -> Obser
         let name = manifest.name.clone();
         if manifest.kind == Kind::StatefulSet {
             let replicas = manifest.document["spec"]["replicas"].as_u64().unwrap();
+            let labels = &manifest.document["spec"]["template"]["metadata"]["labels"];
             observed.pods.extend((0..replicas).map(|ordinal| BrokerPod {
                 name: format!("{name}-{ordinal}"),
+                labels: serde_json::from_value(labels.clone()).unwrap(),
+                port_names: vec!["plain-9092".into(), "mtls-9091".into()],
                 stuck: stuck.cloned(),
                 ..BrokerPod::default()
             }));
@@ -129,12 +132,14 @@ fn a_cluster_whose_pods_cannot_start_takes_up_the_change_that_cures_it() {
     let cured = cluster(json!({ "replicas": 1, "image": "odradek:1" }));
     let cure = plan(&cured, &observed, &[], "t");
     assert_eq!(reasons(&cure), Vec::<&str>::new());
-    assert!(matches!(&cure.writes[..], [Write::Apply(set)] if set.kind == Kind::StatefulSet));
-
-    let mut set = match &cure.writes[0] {
-        Write::Apply(set) => set.document.clone(),
-        _ => unreachable!(),
+    let [Write::Apply(files), Write::Apply(set)] = &cure.writes[..] else {
+        panic!("{:?}", cure.writes);
     };
+    assert_eq!((files.kind, set.kind), (Kind::ConfigMap, Kind::StatefulSet));
+
+    let key = (files.kind, files.name.clone());
+    observed.objects.insert(key, files.document.clone());
+    let mut set = set.document.clone();
     set["status"] = json!({ "updateRevision": "new" });
     observed.sets.insert("demo-broker".to_owned(), set);
     observed.pods[0].revision = Some("old".to_owned());
@@ -277,7 +282,6 @@ fn objects_that_lost_their_owner_are_adopted_and_the_secret_keeps_its_token() {
                 let owner = &manifest.document["metadata"]["ownerReferences"][0];
                 (manifest.kind, owner)
             }
-            Write::Adopt { kind, owner, .. } => (*kind, owner),
             // It is not wanted any more.
             Write::Delete { kind, .. } => {
                 assert_eq!(*kind, Kind::NetworkPolicy);
@@ -286,12 +290,11 @@ fn objects_that_lost_their_owner_are_adopted_and_the_secret_keeps_its_token() {
             other => panic!("{other:?}"),
         };
         assert_eq!(owner["uid"], "ours");
-        let is_secret = kind == Kind::Secret;
-        assert_eq!(matches!(write, Write::Adopt { .. }), is_secret, "{kind:?}");
+        assert_ne!(kind, Kind::Secret);
     }
     assert_eq!(
         plan.writes.len(),
-        observed.objects.len() + observed.sets.len()
+        observed.objects.len() - 1 + observed.sets.len()
     );
 }
 

@@ -11,6 +11,7 @@ use super::restore;
 use crate::cluster::{
     model::{
         pod_revision::{RESTARTED_AT, STARTUP, Startup},
+        rollout::RolloutState,
         validate::ValidCluster,
     },
     observe::{
@@ -66,8 +67,14 @@ pub(super) fn has_served(startup: &Startup, observed: &Observed) -> bool {
     observed.quorum().is_some() || 0 < observed.ready() || startup.chosen.standalone_image.is_some()
 }
 
-/// The settings with which a StatefulSet starts its next pod.
+/// The settings of a StatefulSet's template, or those that wait for their canary.
 pub fn template_startup(set: &Value) -> Option<Startup> {
+    let target = RolloutState::of(set).map(|it| it.target);
+    target.or_else(|| next_pod_startup(set))
+}
+
+/// The settings with which a StatefulSet starts its next pod.
+pub(crate) fn next_pod_startup(set: &Value) -> Option<Startup> {
     match annotation(set.pointer("/spec/template")?, STARTUP) {
         Some(startup) => serde_json::from_str(startup).ok(),
         None => Startup::of_first_operator(set),

@@ -25,6 +25,7 @@ use serde_json::Value;
 
 use self::broker::Replacement;
 pub(crate) use self::destination::next_layout;
+use super::preflight::{self, Scope};
 use crate::{
     brokers::Brokers,
     cluster::{
@@ -124,6 +125,11 @@ pub(crate) async fn begin<B: Brokers>(
         .filter(is_lost)
         .max_by_key(|it| it.broker);
     let serving = due.volumes.iter().max_by_key(|it| it.broker);
+    if let Some(volume) = serving.filter(|_| is_idle && lost.is_none())
+        && let Err(obstacle) = preflight::check(input, &volume.claim.pod, Scope::Creation).await
+    {
+        return Ok(stalled(obstacle));
+    }
     match lost.or_else(|| serving.filter(|_| is_idle)) {
         Some(volume) => Replacement::new(input, due, volume).begin().await,
         None => Ok(Report::default()),
