@@ -527,18 +527,13 @@ async fn volumes_are_retained_from_the_moment_somebody_says_so() {
     let server = ApiServer::default();
     server.put_cluster(json!({ "replicas": 1, "deletionPolicy": "Delete" }));
     settle(&server).await;
-    let policy = || {
-        let set = "/apis/apps/v1/namespaces/default/statefulsets/demo-broker";
-        let set = server.get(set).expect("the cluster was created");
-        set["spec"]["persistentVolumeClaimRetentionPolicy"].clone()
-    };
-    assert_eq!(policy()["whenDeleted"], "Delete");
+    let owners = || server.get(&World::claim(0)).unwrap()["metadata"]["ownerReferences"].take();
+    assert_eq!(owners()[0]["kind"], "KafkaCluster");
     let mistyped = json!({ "affinity": { "nodeAfinity": {} } });
     for (other, value) in [("paused", json!(true)), ("pod", mistyped)] {
         server.put_cluster(json!({ "replicas": 1, "deletionPolicy": "Retain", other: value }));
         look(&server).await.unwrap();
-        let expected = json!({ "whenDeleted": "Retain", "whenScaled": "Retain" });
-        assert_eq!(policy(), expected, "with {other}");
+        assert_eq!(owners(), json!([]), "with {other}");
         server.put_cluster(json!({ "replicas": 1, "deletionPolicy": "Delete" }));
         settle(&server).await;
     }

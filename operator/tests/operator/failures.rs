@@ -70,7 +70,7 @@ async fn changed_and_pending() -> World {
 async fn an_error_of_any_stage_is_reconciling_until_it_has_lasted() {
     let stages = [
         "GET statefulsets",
-        "PATCH statefulsets whenDeleted",
+        "PATCH persistentvolumeclaims ownerReferences",
         "GET secrets/demo-kafka-ca",
         "PATCH statefulsets odradek:2",
     ];

@@ -162,7 +162,8 @@ async fn a_new_class_replaces_each_volume_after_the_partitions_that_depend_on_it
     let pod = cluster.pod(0);
     set_class(&cluster, "fast");
     cluster.until(|_| server.get(&set).is_none()).await;
-    assert_eq!(cluster.claim(0)["metadata"]["ownerReferences"], json!([]));
+    let owners = cluster.claim(0)["metadata"]["ownerReferences"].take();
+    assert!(owners[0]["kind"] == "KafkaCluster" && owners[1].is_null());
     cluster.until(|it| it.released == [2]).await;
     let new = server.get(&set).unwrap();
     let policy = "persistentVolumeClaimRetentionPolicy";

@@ -5,14 +5,19 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::jiff::Timestamp;
+use k8s_openapi::{apimachinery::pkg::apis::meta::v1::OwnerReference, jiff::Timestamp};
 use kube::{
     Api, Client, ResourceExt,
     api::{ApiResource, DynamicObject, GroupVersionKind, ListParams, TypeMeta},
 };
 use serde_json::Value;
 
-use super::{claim_size::Capacity, namespace, pods::BrokerPod};
+use super::{
+    claim_size::Capacity,
+    members::{self, ForeignPod},
+    namespace,
+    pods::BrokerPod,
+};
 use crate::{
     brokers::Quorum,
     cluster::model::{
@@ -39,8 +44,18 @@ pub struct Observed {
     pub sets: BTreeMap<String, Value>,
     /// The brokers' volume claims by name, also those that an earlier cluster has left.
     pub claims: Vec<Claim>,
+    /// The terminating claims. Those of `endangered` brokers are also in `claims`.
+    pub deleted_claims: Vec<Claim>,
+    /// The pods whose PVCs are deleted and whose PVs are still needed.
+    pub endangered: Vec<String>,
+    /// The layout in the status, for a cluster that has lost its StatefulSets and PVCs.
+    pub last_layout: Option<Layout>,
+    /// Whether only PVs are left of the cluster, as after the deletion of its namespace.
+    pub has_only_volumes: bool,
     /// The brokers' pods.
     pub pods: Vec<BrokerPod>,
+    /// The other pods with the cluster's label.
+    pub foreign_pods: Vec<ForeignPod>,
     /// The ids that the namespace assigns. They are read only while the cluster has no pod.
     pub assigned_ids: Option<Ids>,
 }
@@ -70,7 +85,8 @@ impl Observed {
     pub fn layout(&self) -> Option<Layout> {
         let of_sets = self.sets.values().filter_map(|set| annotation(set, ZONES));
         let of_claims = self.volumes().filter_map(|claim| claim.zones.as_deref());
-        of_sets.chain(of_claims).find_map(Layout::parse)
+        let noted = of_sets.chain(of_claims).find_map(Layout::parse);
+        noted.or_else(|| self.last_layout.clone())
     }
 
     /// The volume claim of a pod.
@@ -96,7 +112,7 @@ impl Observed {
 }
 
 /// The claim of one broker's volume.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq)]
 pub struct Claim {
     /// Its name.
     pub name: String,
@@ -120,6 +136,8 @@ pub struct Claim {
     pub incident: Option<Incident>,
     /// Its uid. The next claim of the same name has another one.
     pub uid: String,
+    /// Its owner references.
+    pub owners: Vec<OwnerReference>,
     /// Its labels.
     pub labels: Texts,
     /// Its annotations.
@@ -138,6 +156,39 @@ pub struct Claim {
     pub version: Option<String>,
 }
 
+// An owner reference has only texts and flags.
+impl Eq for Claim {}
+
+impl Claim {
+    /// The uid of the KafkaCluster with which it is deleted.
+    pub fn owner(&self) -> Option<&str> {
+        let owner = self.owners.iter().find(|it| it.kind == "KafkaCluster")?;
+        Some(&owner.uid)
+    }
+}
+
+/// Reads only the claims of a cluster.
+pub async fn observe_claims(client: &Client, names: &Names) -> kube::Result<Observed> {
+    let ours = ListParams::default().labels(&names.selector_text());
+    Ok(with_claims(
+        names,
+        claims(client, names).list(&ours).await?.items,
+    ))
+}
+
+fn with_claims(names: &Names, mut listed: Vec<DynamicObject>) -> Observed {
+    listed.sort_by_key(ResourceExt::name_any);
+    let mut observed = Observed::default();
+    for object in &listed {
+        let claim = claim(object).filter(|it| names.is_pod(&it.pod));
+        match object.metadata.deletion_timestamp {
+            Some(_) => observed.deleted_claims.extend(claim),
+            None => observed.claims.extend(claim),
+        }
+    }
+    observed
+}
+
 /// Reads all objects of a cluster.
 pub async fn observe(client: &Client, names: &Names) -> kube::Result<Observed> {
     let mut observed = Observed::default();
@@ -154,12 +205,13 @@ pub async fn observe(client: &Client, names: &Names) -> kube::Result<Observed> {
             .sets
             .insert(set.name_any(), document(Kind::StatefulSet, set));
     }
-    let listed = claims(client, names).list(&ours).await?;
-    observed.claims = listed.iter().filter_map(claim).collect();
-    observed
-        .claims
-        .sort_by(|one, other| one.name.cmp(&other.name));
-    for pod in pods(client, names).list(&ours).await? {
+    let listed = observe_claims(client, names).await?;
+    (observed.claims, observed.deleted_claims) = (listed.claims, listed.deleted_claims);
+    observed.sets.retain(|name, _| names.is_set(name));
+    let sets = observed.sets.values().collect();
+    let (brokers, foreign) = members::read(&pods(client, names), names, sets).await?;
+    observed.foreign_pods = foreign;
+    for pod in brokers {
         let mut pod = BrokerPod::new(pod).map_err(kube::Error::SerdeError)?;
         if pod.startup.is_none() {
             pod.startup = observed.sets.values().find_map(Startup::of_first_operator);
@@ -169,6 +221,17 @@ pub async fn observe(client: &Client, names: &Names) -> kube::Result<Observed> {
     observed
         .pods
         .sort_by(|one, other| one.name.cmp(&other.name));
+    // Somebody may have removed the label from the PVC of a running broker.
+    let mut running = observed
+        .pods
+        .iter()
+        .filter(|pod| pod.running_since.is_some());
+    let known = || observed.claims.iter().chain(&observed.deleted_claims);
+    if running.any(|pod| known().all(|claim| claim.pod != pod.name)) {
+        let all = claims(client, names).list(&ListParams::default()).await?;
+        let listed = with_claims(names, all.items);
+        (observed.claims, observed.deleted_claims) = (listed.claims, listed.deleted_claims);
+    }
     if observed.pods.iter().all(|pod| pod.terminating) {
         observed.assigned_ids =
             namespace::assigned_ids(&namespaces(client), names.namespace()).await?;
@@ -238,11 +301,7 @@ pub(crate) fn document(kind: Kind, mut object: DynamicObject) -> Value {
     serde_json::to_value(object).expect("what was read from JSON can be written as JSON")
 }
 
-/// Reads a claim. A claim that is being deleted is ignored: its records are deleted with it.
 fn claim(claim: &DynamicObject) -> Option<Claim> {
-    if claim.metadata.deletion_timestamp.is_some() {
-        return None;
-    }
     let name = claim.name_any();
     Some(Claim {
         pod: name.strip_prefix("data-")?.to_owned(),
@@ -266,6 +325,7 @@ fn claim(claim: &DynamicObject) -> Option<Claim> {
             .get(INCIDENT)
             .and_then(|text| serde_json::from_str(text).ok()),
         uid: claim.uid().unwrap_or_default(),
+        owners: claim.owner_references().to_vec(),
         labels: claim.labels().clone(),
         annotations: claim.annotations().clone(),
         created: claim.creation_timestamp().map(|time| time.0),
@@ -296,7 +356,10 @@ mod tests {
                 "annotations": { QUORUM: r#"{"cluster_id":"c","voters":"0@a:1:d"}"# },
                 "deletionTimestamp": deleted,
             }});
-            claim(&serde_json::from_value(document).unwrap())
+            let listed = vec![serde_json::from_value(document).unwrap()];
+            with_claims(&Names::new("demo", "default"), listed)
+                .claims
+                .pop()
         };
         let quorum = read(None).and_then(|claim| claim.quorum);
         assert_eq!(quorum.unwrap().cluster_id, "c");

@@ -1,43 +1,105 @@
-//! Applies `spec.deletionPolicy`. This is done before everything else, so that it also works for a
-//! cluster that is paused or has mistakes in its specification.
+//! Applies `spec.deletionPolicy`, also to a cluster that is paused or invalid.
+//!
+//! With `Delete` the KafkaCluster owns the PVCs, so Kubernetes deletes them without an operator.
+//! Invariant: no StatefulSet or pod owns a PVC, because its deletion would delete the records.
 
-use kube::{Client, api::Patch};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
+use kube::{Client, Resource, ResourceExt, api::Patch};
 use serde_json::{Value, json};
 
-use super::apply::{WriteError, manager};
+use super::{
+    apply::{WriteError, manager, refused},
+    recreate::{failed, unless_changed},
+};
 use crate::{
     cluster::{
         model::names::Names,
-        observe::objects::{Observed, api, document},
+        observe::objects::{Claim, Observed, api, claims, document},
     },
-    crd::cluster::KafkaCluster,
+    crd::{
+        cluster::{DeletionPolicy, KafkaCluster},
+        warnings::Warning,
+    },
     kubernetes::manifest::Kind,
 };
 
-/// Sets on the StatefulSets whether Kubernetes keeps or deletes the volume claims of a deleted
-/// cluster.
+/// Sets the owners of the PVCs. Removes the PVCs that go with a deleted predecessor of this
+/// KafkaCluster from `observed`.
 pub async fn keep(
     client: &Client,
     names: &Names,
     cluster: &KafkaCluster,
     observed: &mut Observed,
-) -> Result<(), WriteError> {
-    let wanted = json!({ "whenDeleted": cluster.spec.deletion_policy });
-    let patch = json!({ "spec": { "persistentVolumeClaimRetentionPolicy": wanted } });
-    let uid = json!(cluster.metadata.uid);
-    let is_other = |set: &Value| {
-        let present = &set["spec"]["persistentVolumeClaimRetentionPolicy"];
-        set["metadata"]["ownerReferences"][0]["uid"] == uid
-            && present["whenDeleted"] != wanted["whenDeleted"]
+) -> Result<Option<Warning>, WriteError> {
+    retain_in_sets(client, names, cluster, observed).await?;
+    let is_ours = |it: &Claim| {
+        it.owner()
+            .is_none_or(|it| cluster.uid().as_deref() == Some(it))
     };
-    for (name, set) in observed.sets.iter_mut().filter(|(_, set)| is_other(set)) {
+    observed.claims.retain(is_ours);
+    observed.deleted_claims.retain(is_ours);
+    let deletes = cluster.spec.deletion_policy == DeletionPolicy::Delete;
+    let owner = cluster.owner_ref(&()).filter(|_| deletes);
+    for claim in &mut observed.claims {
+        let Err(error) = set_owner(client, names, claim, owner.as_ref()).await else {
+            continue;
+        };
+        // A missing owner only leaves PVCs behind, but a surplus one endangers them.
+        if refused(&error).is_none() || claim.owner().is_some() {
+            return Err(error);
+        }
+        let message = format!(
+            "the operator may not {}. Set the chart's values nodes.read and volumes.replace to \
+             true, or delete the PVCs yourself after the KafkaCluster",
+            error.action
+        );
+        return Ok(Some(Warning::new("DeletionPolicyNotApplied", message)));
+    }
+    Ok(None)
+}
+
+/// Keeps the StatefulSet controller from adding owners. This changes no pod.
+async fn retain_in_sets(
+    client: &Client,
+    names: &Names,
+    cluster: &KafkaCluster,
+    observed: &mut Observed,
+) -> Result<(), WriteError> {
+    const POLICY: &str = "persistentVolumeClaimRetentionPolicy";
+    let wanted = json!({ "whenDeleted": "Retain", "whenScaled": "Retain" });
+    let patch = Patch::Merge(json!({ "spec": { POLICY: wanted } }));
+    let uid = json!(cluster.metadata.uid);
+    let deletes = |set: &Value| {
+        set["metadata"]["ownerReferences"][0]["uid"] == uid && set["spec"][POLICY] != wanted
+    };
+    for (name, set) in observed.sets.iter_mut().filter(|(_, set)| deletes(set)) {
         let api = api(client, names, Kind::StatefulSet);
-        let written = api.patch(name, &manager(), &Patch::Merge(&patch)).await;
-        let written = written.map_err(|source| WriteError {
-            action: format!("write spec.deletionPolicy to StatefulSet {name}"),
-            source: Box::new(source),
-        })?;
+        let written = api.patch(name, &manager(), &patch).await;
+        let written = written.map_err(failed(format!("write StatefulSet {name}")))?;
         *set = document(Kind::StatefulSet, written);
     }
     Ok(())
+}
+
+/// Sets or removes the KafkaCluster as the owner, unless the PVC has changed since it was read.
+pub(crate) async fn set_owner(
+    client: &Client,
+    names: &Names,
+    claim: &mut Claim,
+    owner: Option<&OwnerReference>,
+) -> Result<(), WriteError> {
+    let mut owners = claim.owners.clone();
+    owners.retain(|it| !["KafkaCluster", "StatefulSet", "Pod"].contains(&it.kind.as_str()));
+    owners.extend(owner.cloned());
+    if owners == claim.owners {
+        return Ok(());
+    }
+    let metadata = json!({ "ownerReferences": owners, "resourceVersion": claim.version });
+    let patch = Patch::Merge(json!({ "metadata": metadata }));
+    let written = claims(client, names)
+        .patch(&claim.name, &manager(), &patch)
+        .await;
+    let written = written.map(|it| (claim.version, claim.owners) = (it.resource_version(), owners));
+    let action = format!("set the owner of PersistentVolumeClaim {}", claim.name);
+    unless_changed(written).map_err(failed(action))
 }

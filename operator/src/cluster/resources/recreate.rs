@@ -4,12 +4,10 @@
 //! The other stages read the state of a cluster from its StatefulSets, so they must never miss one.
 //! An annotation of the cluster's Secret keeps a copy, and [`resume`] runs before these stages. The
 //! copy is not in a ConfigMap, because the right to write it is the right to create any pod.
-//!
-//! Invariant: no claim has the StatefulSet as its owner when the StatefulSet is deleted.
 
 use kube::{
-    Client, ResourceExt,
-    api::{DeleteParams, ListParams, Patch, PatchParams, Preconditions},
+    Client,
+    api::{DeleteParams, Patch, PatchParams, Preconditions},
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -21,7 +19,7 @@ use super::{
 use crate::{
     cluster::{
         model::{names::Names, obstacle::Obstacle, validate::origin},
-        observe::objects::{Observed, annotation, api, claims, document},
+        observe::objects::{Observed, annotation, api, document},
     },
     crd::cluster::{KafkaCluster, Storage},
     kubernetes::manifest::Kind,
@@ -123,18 +121,6 @@ async fn retire(
     if set["metadata"].get("deletionTimestamp").is_some() || !is_settled(set) {
         return Ok(());
     }
-    // With `Delete`, Kubernetes could make the set the owner of a claim again, after the garbage
-    // collector has orphaned that claim.
-    if set["spec"]["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] == "Delete" {
-        let policy = json!({ "whenDeleted": "Retain" });
-        let patch = json!({ "spec": { "persistentVolumeClaimRetentionPolicy": policy } });
-        let written = sets.patch(&name, &manager(), &Patch::Merge(patch)).await;
-        written.map_err(failed(format!("write StatefulSet {name}")))?;
-        return Ok(());
-    }
-    if disown_claims(client, names, &recreation.uid).await? {
-        return Ok(());
-    }
     let successor = Some(successor(names, set, &recreation.storage));
     if recreation.successor != successor {
         recreation.successor = successor;
@@ -147,28 +133,6 @@ async fn retire(
     });
     let deleted = sets.delete(&name, &unchanged).await.map(drop);
     unless_changed(deleted).map_err(failed(format!("delete StatefulSet {name}")))
-}
-
-/// Removes this owner from all claims. Returns whether a claim had it.
-async fn disown_claims(client: &Client, names: &Names, uid: &Value) -> Result<bool, WriteError> {
-    let api = claims(client, names);
-    let ours = ListParams::default().labels(&names.selector_text());
-    let listed = api.list(&ours).await;
-    let mut has_found = false;
-    for claim in listed.map_err(failed("list the volume claims".to_owned()))? {
-        let owners = claim.owner_references().iter();
-        let others: Vec<_> = owners.filter(|owner| *uid != owner.uid).collect();
-        if others.len() == claim.owner_references().len() {
-            continue;
-        }
-        has_found = true;
-        let (name, version) = (claim.name_any(), claim.resource_version());
-        let metadata = json!({ "ownerReferences": others, "resourceVersion": version });
-        let patch = Patch::Merge(json!({ "metadata": metadata }));
-        let written = api.patch(&name, &manager(), &patch).await.map(drop);
-        unless_changed(written).map_err(failed(format!("write PersistentVolumeClaim {name}")))?;
-    }
-    Ok(has_found)
 }
 
 /// The same StatefulSet with this class. New claims also get the specified size at once, because

@@ -23,12 +23,13 @@ use super::{
 use crate::{
     cluster::model::{
         additions::BROKER_CONTAINER,
+        isolation::NAMESPACE,
         metadata::DEFAULT_CONTAINER,
+        names::SET,
         pod_revision::{STARTUP, Startup},
         validate::ValidCluster,
         zones::{BrokerSet, Layout, ZONES},
     },
-    crd::cluster::DeletionPolicy,
     kubernetes::manifest::{Kind, Manifest},
 };
 
@@ -40,10 +41,6 @@ pub(super) fn stateful_set(
     layout: &Layout,
     set: &BrokerSet,
 ) -> Manifest {
-    let when_deleted = match cluster.deletion_policy {
-        DeletionPolicy::Retain => "Retain",
-        DeletionPolicy::Delete => "Delete",
-    };
     let spec = StatefulSetSpec {
         replicas: i32::try_from(set.brokers.len()).ok(),
         service_name: Some(cluster.names.brokers()),
@@ -54,7 +51,7 @@ pub(super) fn stateful_set(
         }),
         persistent_volume_claim_retention_policy: Some(
             StatefulSetPersistentVolumeClaimRetentionPolicy {
-                when_deleted: Some(when_deleted.to_owned()),
+                when_deleted: Some("Retain".to_owned()),
                 when_scaled: Some("Retain".to_owned()),
             },
         ),
@@ -78,9 +75,6 @@ pub(super) fn stateful_set(
     manifest
 }
 
-/// The label that distinguishes the pods of one zone from those of other zones.
-const SET: &str = "kafka.odradek.io/set";
-
 fn of_set(mut labels: Texts, set: &BrokerSet) -> Texts {
     labels.extend(one(SET, &set.name));
     labels
@@ -89,6 +83,7 @@ fn of_set(mut labels: Texts, set: &BrokerSet) -> Texts {
 fn template(cluster: &ValidCluster, startup: &Startup, set: &BrokerSet) -> PodTemplateSpec {
     let additions = &cluster.additions;
     let mut annotations = one(STARTUP, json!(startup).to_string());
+    annotations.extend(one(NAMESPACE, cluster.names.namespace()));
     if !additions.containers.is_empty() || !additions.init_containers.is_empty() {
         annotations.extend(one(DEFAULT_CONTAINER, BROKER_CONTAINER));
     }
