@@ -17,7 +17,9 @@ use crate::{
     cluster::{
         Context,
         model::{
-            names::CONTROLLER_PORT,
+            discard,
+            names::{CONTROLLER_PORT, Names},
+            obstacle::Obstacle,
             task::{TASK, Task},
             validate::ValidCluster,
             voters::Voters,
@@ -34,6 +36,7 @@ use crate::{
             restore,
         },
     },
+    crd::cluster::KafkaCluster,
 };
 
 /// The progress of forming a cluster's quorum.
@@ -43,20 +46,24 @@ pub struct QuorumState {
     pub quorum: Option<Quorum>,
     /// An awaited change that causes no Kubernetes event.
     pub waiting: Option<Waiting>,
+    /// Why empty brokers do not form a new cluster.
+    pub refusal: Option<Obstacle>,
 }
 
 /// Decides on the quorum if there is none yet, and stores it in every volume claim.
 pub async fn establish<B: Brokers>(
     context: &Context<B>,
+    resource: &KafkaCluster,
     cluster: &ValidCluster,
     observed: &Observed,
 ) -> Result<QuorumState, WriteError> {
     let mut state = QuorumState {
         quorum: observed.quorum(),
         waiting: None,
+        refusal: None,
     };
     if state.quorum.is_none() {
-        state = decide(context, cluster, observed).await;
+        state = decide(context, resource, cluster, observed).await;
     }
     let Some(quorum) = &state.quorum else {
         return Ok(state);
@@ -67,6 +74,7 @@ pub async fn establish<B: Brokers>(
         return Ok(QuorumState {
             quorum: observed.quorum(),
             waiting: Some(Waiting { since, message }),
+            refusal: None,
         });
     }
     Ok(state)
@@ -76,6 +84,7 @@ pub async fn establish<B: Brokers>(
 /// used for all.
 async fn decide<B: Brokers>(
     context: &Context<B>,
+    resource: &KafkaCluster,
     cluster: &ValidCluster,
     observed: &Observed,
 ) -> QuorumState {
@@ -112,6 +121,7 @@ async fn decide<B: Brokers>(
                 return QuorumState {
                     quorum: None,
                     waiting: Some(Waiting::silent(pod, since, &error)),
+                    refusal: None,
                 };
             }
         };
@@ -119,6 +129,7 @@ async fn decide<B: Brokers>(
             return QuorumState {
                 quorum: membership.quorum,
                 waiting: None,
+                refusal: None,
             };
         }
         let directory = membership.directory_id;
@@ -127,6 +138,12 @@ async fn decide<B: Brokers>(
             names.host(&name)
         ));
     }
+    if let refusal @ Some(_) = refuse_reset(resource, names) {
+        return QuorumState {
+            refusal,
+            ..QuorumState::default()
+        };
+    }
     let quorum = Quorum {
         cluster_id: (context.new_cluster_id)(),
         voters: voters.join(","),
@@ -134,7 +151,20 @@ async fn decide<B: Brokers>(
     QuorumState {
         quorum: Some(quorum),
         waiting: None,
+        refusal: None,
     }
+}
+
+/// A cluster that has started before begins anew only if a person has given up its volumes.
+fn refuse_reset(resource: &KafkaCluster, names: &Names) -> Option<Obstacle> {
+    let id = resource.status.as_ref()?.cluster_id.as_ref()?;
+    let message = format!(
+        "the volumes of the cluster {id} are gone, and the brokers wait on empty ones. If the old \
+         PVs exist, clear the uid in each claimRef, then delete the new PVCs and the pods. \
+         Otherwise restore a backup, or start empty: {}",
+        discard::command(names, id)
+    );
+    (!discard::lists(resource, id)).then(|| Obstacle::permanent("AllVolumesLost", message))
 }
 
 /// Writes the quorum to the claims that have none. Returns whether all claims have one now. A claim

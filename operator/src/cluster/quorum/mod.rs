@@ -23,9 +23,10 @@ pub(crate) async fn step<B: Brokers>(
         observed,
         replicas,
     } = *input;
-    let mut state = initial_voters::establish(context, cluster, observed).await?;
+    let mut state = initial_voters::establish(context, resource, cluster, observed).await?;
     let (Some(quorum), None) = (&state.quorum, &state.waiting) else {
-        return Ok((state, Vec::new()));
+        let obstacles = Vec::from_iter(state.refusal.take());
+        return Ok((state, obstacles));
     };
     let bootstrap = Bootstrap {
         context,

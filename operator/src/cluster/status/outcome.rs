@@ -50,7 +50,7 @@ impl Outcome {
             obstacles: vec![mistake],
             quorum: QuorumState {
                 quorum: observed.quorum(),
-                waiting: None,
+                ..QuorumState::default()
             },
             ..Self::default()
         }
