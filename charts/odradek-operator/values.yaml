@@ -28,8 +28,8 @@ nodes:
   read: true
 
 volumes:
-  # Lets the operator replace a lost volume: it may set PersistentVolumes to Retain, and delete volume
-  # claims. Needs nodes.read.
+  # Lets the operator replace a lost volume, and save the PVs of deleted PVCs: it may list and patch
+  # PersistentVolumes, and delete PVCs. Needs nodes.read.
   replace: true
 
 listeners:

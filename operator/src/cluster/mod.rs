@@ -6,12 +6,13 @@
 //! 2. [`observe`]: what it is now
 //! 3. [`resources`]: its Kubernetes objects
 //! 4. [`tls`]: its certificates
-//! 5. [`quorum`]: the voters of its metadata
-//! 6. [`operate`]: repairs, restarts, scaling and upgrades
-//! 7. [`status`]: the status for people and tools
+//! 5. `protection`: its PVs, after somebody has deleted their PVCs
+//! 6. [`quorum`]: the voters of its metadata
+//! 7. [`operate`]: repairs, restarts, scaling and upgrades
+//! 8. [`status`]: the status for people and tools
 //!
-//! Invariant: `model`, `plan` and `build` are pure. Nothing is kept in memory between two
-//! reconciliations. If nothing has changed, a reconciliation writes nothing, except secrets of
+//! Invariant: `model`, `plan` and `build` are pure. Between two reconciliations, only credentials
+//! stay in memory. If nothing has changed, a reconciliation writes nothing, except secrets of
 //! listeners: brokers do not show them, and ignore an unchanged value.
 
 mod confine;
@@ -21,6 +22,7 @@ mod input;
 pub mod model;
 pub mod observe;
 pub mod operate;
+pub(crate) mod protection;
 pub mod quorum;
 mod reconcile;
 pub mod resources;

@@ -22,10 +22,11 @@ use super::{
         replace::{self, gate},
         scale,
     },
+    protection::{self, Protection},
     quorum::{self, membership},
     resources::{
         apply::apply,
-        checks, claim_metadata, deletion_policy, disruption_budget, placement,
+        checks, claim_metadata, copies, deletion_policy, disruption_budget, placement,
         plan::{self, Plan},
         recreate,
     },
@@ -68,25 +69,36 @@ async fn stages<B: Brokers>(
     let mut observed = objects::observe(client, names)
         .await
         .map_err(ReconcileError::read)?;
-    let recreating = recreate::resume(client, names, resource, &mut observed).await?;
-    if recreating.is_none() {
-        deletion_policy::keep(client, names, resource, &mut observed).await?;
+    if let Some(copy) = copies::hold(client, names, resource, &observed).await? {
+        return publish::held(context, resource, names, &observed.pods, &copy).await;
     }
+    let of_policy = deletion_policy::keep(client, names, resource, &mut observed).await?;
+    let recreating = recreate::resume(client, names, resource, &mut observed).await?;
+    let has_only_volumes = protection::has_only_volumes(client, names, &observed).await;
+    observed.has_only_volumes = has_only_volumes.map_err(ReconcileError::read)?;
     let security = prepare::prepare(context, resource, names, &mut observed).await?;
-    let (context, observed) = (&context.for_cluster(resource), &observed);
+    let context = &context.for_cluster(resource);
+    let protection = protection::step(context, resource, names, &mut observed).await?;
+    let observed = &observed;
     let status = StatusInput {
         cluster: resource,
         names,
         observed,
         now: (context.now)(),
     };
-    let publish = |outcome| publish::outcome(context, &status, &security, outcome);
+    let publish = |mut outcome: Outcome| {
+        outcome.obstacles.splice(..0, protection.obstacles.clone());
+        publish::outcome(context, &status, &security, outcome)
+    };
     if let Some(wait) = recreating {
         return publish(Outcome::invalid(observed, wait)).await;
     }
     if resource.spec.paused {
         gate::open(client, names, observed).await?;
-        return publish::paused(context, &status, &security).await;
+        return match protection.obstacles.first() {
+            Some(danger) => publish(Outcome::invalid(observed, danger.clone())).await,
+            None => publish::paused(context, &status, &security).await,
+        };
     }
 
     // Validate, and plan.
@@ -107,21 +119,39 @@ async fn stages<B: Brokers>(
         observed,
         replicas: plan.replicas,
     };
-    let (quorum, of_quorum) = quorum::step(&input).await?;
-    let (report, features) = operate::step(&input).await?;
-
+    let outcome = work_on_brokers(&input, &protection).await?;
     publish(Outcome {
         replicas: plan.replicas,
         has_written: !plan.writes.is_empty(),
-        obstacles: [plan.obstacles, of_quorum, report.obstacles].concat(),
-        warnings: Some([&cluster.warnings[..], &plan.warnings].concat()),
-        activity: report.activity,
+        obstacles: [plan.obstacles, outcome.obstacles].concat(),
+        warnings: Some([&cluster.warnings[..], &plan.warnings, of_policy.as_slice()].concat()),
         awaited,
-        quorum,
-        features,
         failed_write: written.err(),
+        ..outcome
     })
     .await
+}
+
+/// Runs the stages that change brokers, as far as deleted PVCs allow.
+async fn work_on_brokers<B: Brokers>(
+    input: &StageInput<'_, B>,
+    protection: &Protection,
+) -> Result<Outcome, ReconcileError> {
+    let mut outcome = Outcome::default();
+    if !protection.is_rebinding {
+        (outcome.quorum, outcome.obstacles) = quorum::step(input).await?;
+    }
+    if protection.is_rebinding || !input.observed.endangered.is_empty() {
+        gate::open(&input.context.client, &input.cluster.names, input.observed).await?;
+        return Ok(outcome);
+    }
+    let (report, features) = operate::step(input).await?;
+    outcome.obstacles.extend(report.obstacles);
+    Ok(Outcome {
+        activity: report.activity,
+        features,
+        ..outcome
+    })
 }
 
 /// The valid specification, its writes, and the address or certificate that other writes wait for.
@@ -138,10 +168,12 @@ async fn decide<B: Brokers>(
     };
     let of_secrets = read_bucket_secrets(context, &mut cluster).await?;
     let plan = plan_writes(context, resource, &cluster, observed).await?;
-    let (plan, awaited) = security.restrict(&cluster.names, plan);
+    let (plan, awaited) = security.restrict(&cluster.names, observed, plan);
     let checked = match of_secrets {
         Some(mistake) => Ok(Some(mistake)),
-        None => checks::configuration(&context.brokers, &plan).await,
+        None => {
+            checks::configuration(&context.brokers, &plan, &plan::startup(&cluster, observed)).await
+        }
     };
     if let Some(mistake) = checked.map_err(ReconcileError::Check)? {
         let budget = plan.into_budget(observed);
@@ -162,6 +194,7 @@ fn check<B>(
     checks::image(&cluster, observed, security.network.stage)?;
     checks::retained_volumes(&cluster, observed)?;
     checks::late_restore(&cluster, observed)?;
+    cluster.isolation = copies::isolation(&cluster.names, resource, observed)?;
     cluster.startup.set_network(security.network.clone());
     Ok(cluster)
 }

@@ -3,6 +3,7 @@
 //! - this file: reconciles each cluster separately
 //! - [`topics`]: reconciles all topics of a cluster together
 //! - [`users`]: reconciles all users of a cluster together
+//! - [`volumes`]: retains PVs as soon as a deletion endangers them
 //! - [`agenda`]: schedules the reconciliations of topics and users
 //! - [`mod@attempt`]: the time limit, log line and metrics of every reconciliation
 //! - [`store`]: a copy of all clusters
@@ -14,6 +15,7 @@ mod pulse;
 mod store;
 mod topics;
 mod users;
+mod volumes;
 
 use std::{future::ready, sync::Arc, time::Duration};
 
@@ -22,7 +24,9 @@ use k8s_openapi::{
     NamespaceResourceScope,
     api::{
         apps::v1::StatefulSet,
-        core::v1::{ConfigMap, Pod, Service},
+        core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret, Service, ServiceAccount},
+        networking::v1::NetworkPolicy,
+        policy::v1::PodDisruptionBudget,
     },
 };
 use kube::{
@@ -102,6 +106,7 @@ pub async fn reconcile_all<B: Brokers>(scope: &Scope, context: Arc<Context<B>>, 
     let (store, writer) = reflector::store();
     let controller =
         controller.reconcile_all_on(pulse::changes(Arc::clone(&context), store.clone()));
+    let controller = controller.reconcile_all_on(volumes::deletions(context.client.clone()));
     let topics = topics::look_after(scope, &context, &store, &metrics);
     let conditions = async {
         loop {
@@ -112,6 +117,7 @@ pub async fn reconcile_all<B: Brokers>(scope: &Scope, context: Arc<Context<B>>, 
     tokio::join!(
         Box::pin(store::fill(scope.api(&context.client), writer)),
         conditions,
+        Box::pin(volumes::guard_all(scope, &context)),
         clusters(scope, controller, &context, metrics.clone()),
         topics,
         users::reconcile_all(scope, &context, &store, &metrics)
@@ -127,6 +133,8 @@ async fn clusters<B: Brokers>(
     let client = &context.client;
     // Only the metadata of these objects is watched, because it shows that something has changed.
     let objects = || watcher::Config::default().labels(CLUSTER);
+    let secrets = objects().labels(&format!("{CLUSTER},app.kubernetes.io/component=broker"));
+    let claims = scope.api::<PartialObjectMeta<PersistentVolumeClaim>>(client);
     let config = controller::Config::default()
         .debounce(DEBOUNCE)
         .concurrency(CONCURRENCY);
@@ -152,6 +160,27 @@ async fn clusters<B: Brokers>(
             objects(),
             cluster_of,
         )
+        .watches(
+            scope.api::<PartialObjectMeta<ServiceAccount>>(client),
+            objects(),
+            cluster_of,
+        )
+        .watches(
+            scope.api::<PartialObjectMeta<PodDisruptionBudget>>(client),
+            objects(),
+            cluster_of,
+        )
+        .watches(
+            scope.api::<PartialObjectMeta<NetworkPolicy>>(client),
+            objects(),
+            cluster_of,
+        )
+        .watches(
+            scope.api::<PartialObjectMeta<Secret>>(client),
+            secrets,
+            cluster_of,
+        )
+        .watches(claims, objects(), cluster_of)
         .run(
             move |cluster, context| reconcile(cluster, context, metrics.clone()),
             |_, _, _| Action::requeue(RETRY),

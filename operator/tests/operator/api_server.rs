@@ -67,6 +67,20 @@ impl ApiServer {
         }))
     }
 
+    /// An independent server with the same objects, but without the operator's Events.
+    pub(crate) fn fork(&self) -> Self {
+        let old = self.state.lock();
+        let mut state = State {
+            objects: old.objects.clone(),
+            deletions: old.deletions.clone(),
+            version: old.version,
+            ..State::default()
+        };
+        state.objects.retain(|it, _| !it.contains("events.k8s.io"));
+        let state = Arc::new(Mutex::new(state));
+        Self { state }
+    }
+
     /// Creates or replaces an object, as `kubectl apply` would.
     pub(crate) fn put(&self, collection: &str, mut object: Value) {
         let mut state = self.state.lock();
@@ -206,7 +220,7 @@ impl ApiServer {
         state.version != before
     }
 
-    /// Deletes the KafkaCluster `demo` and everything that belongs to it, except its volumes.
+    /// Deletes the KafkaCluster `demo` and everything that it owns.
     pub(crate) fn delete_cluster(&self) {
         let mut state = self.state.lock();
         state.delete(&format!("{CLUSTERS}/demo"));
@@ -260,6 +274,12 @@ impl ApiServer {
         super::permissions::check(&parts.method, &path, is_watch);
         if is_watch {
             return Ok(Response::new(self.watch(&path, query, &state)));
+        }
+        if parts.method == Method::POST
+            && path.ends_with("/pods")
+            && let Some((status, answer)) = super::preflight::admit(&state.objects, query, &body)
+        {
+            return Ok(respond(status, &answer));
         }
         let answer = match parts.method {
             Method::GET => state.read(&path, query),
@@ -368,6 +388,9 @@ fn merge(object: &mut Value, patch: Value) {
         *object = patch;
         return;
     };
+    if !object.is_object() {
+        *object = json!({});
+    }
     for (name, value) in patch {
         match value {
             Value::Null => {
@@ -395,9 +418,15 @@ const LISTS: &[&str] = &[
     "kafkaclusters",
     "kafkatopics",
     "kafkausers",
+    "networkpolicies",
     "nodes",
     "persistentvolumeclaims",
+    "persistentvolumes",
+    "poddisruptionbudgets",
     "pods",
+    "resourcequotas",
+    "serviceaccounts",
+    "secrets",
     "services",
     "statefulsets",
     "storageclasses",
@@ -408,11 +437,13 @@ impl State {
     fn read(&self, path: &str, query: &str) -> Option<Value> {
         let is_list = path.rsplit('/').next().map(|last| LISTS.contains(&last));
         if is_list != Some(true) {
-            return self.objects.get(path).cloned();
+            let stored = self.objects.get(path).cloned();
+            return stored.or_else(|| crate::definitions::installed(path));
         }
         // Only one cluster is ever asked for, by its label. The operator checks the labels of nodes
-        // itself.
-        let selector = parameter(query, "labelSelector").filter(|_| !path.ends_with("/nodes"));
+        // and PVs itself.
+        let selector = parameter(query, "labelSelector")
+            .filter(|_| !path.ends_with("/nodes") && !path.ends_with("/persistentvolumes"));
         let prefix = format!("{path}/");
         let items = self.objects.iter().filter(|(path, object)| {
             let ours = &object["metadata"]["labels"]["kafka.odradek.io/cluster"];

@@ -11,12 +11,15 @@
 //! - `clusters`, `topics`: single reconciliations, and the resulting status
 //! - `failures`, `waits`: errors and dead ends reach the status; `reasons`: the manual has them all
 //! - `additions`: labels, sidecars, and the ids that a namespace assigns
+//! - `accidents`: each object against each accident; `labels`: applications with a cluster's labels
 //! - `rolls`: brokers that are restarted for changed settings
+//! - `preflight`, `canary`: a bad change reaches no broker, or only one
 //! - `revisions`: defaults that come from what runs, and `kubectl rollout restart`
 //! - `upgrades`: features, dynamic configuration, and rolls that meet other trouble
 //! - `placement`, `many_nodes`: the zones of a new cluster, and the memory for reading nodes
 //! - `repairs`: dead nodes, lost volumes, failed disks
 //! - `volumes`: volumes that grow, are in the wrong place, or only seem to be lost
+//! - `volume_accidents`: deleted PVCs, PVs and their owners; `storage`: PVs in memory, for these
 //! - `replacements`: new zones and new storage classes
 //! - `replication`: a cluster that knows which volumes have the records
 //! - `safety`: no step endangers a partition or the quorum, from random states
@@ -24,21 +27,29 @@
 //! - `scaling`: brokers that come and go
 //! - `listeners`, `certificates`, `users`: access to the cluster, and credentials
 //! - `own_authority`, `cert_manager`, `logins`, `routes`: listeners that depend on other systems
+//! - `identity`, `copies`: accidents with generated Secrets, and restores into another namespace
 //! - `handshakes`: TLS in memory, for these
 //! - `user_secrets`, `user_namespaces`: the Secrets of users, and users of other namespaces
+//! - `topic_accidents`, `user_accidents`, `definitions`: deleted CRDs, prunes and old backups
 //! - `buckets`, `restores`: the bucket and the backup of a cluster, and a cluster from a backup
 //! - `running`: the whole operator with its watches, in virtual time
 
+mod accidents;
 mod accounts;
 mod additions;
 mod api_server;
 mod brokers;
 mod buckets;
+mod canary;
 mod cert_manager;
 mod certificates;
 mod clusters;
+mod copies;
+mod definitions;
 mod failures;
 mod handshakes;
+mod identity;
+mod labels;
 mod listeners;
 mod logins;
 mod many_nodes;
@@ -47,6 +58,7 @@ mod memory_topics;
 mod own_authority;
 mod permissions;
 mod placement;
+mod preflight;
 mod real_brokers;
 mod reasons;
 mod repairs;
@@ -60,15 +72,19 @@ mod running;
 mod safety;
 mod scaling;
 mod stalls;
+mod storage;
+mod topic_accidents;
 mod topic_mistakes;
 mod topic_namespaces;
 mod topic_restores;
 mod topic_world;
 mod topics;
 mod upgrades;
+mod user_accidents;
 mod user_namespaces;
 mod user_secrets;
 mod users;
+mod volume_accidents;
 mod volumes;
 mod waits;
 mod world;

@@ -212,6 +212,13 @@ async fn a_broker_with_replicas_stays_whatever_its_claim_says() {
             .server
             .patch(&World::claim(3), json!({ "metadata": metadata }));
         world.change(json!({ "replicas": 3 }));
+        if metadata["deletionTimestamp"].is_string() {
+            // The scale-down waits until the PVC is gone.
+            settle(&world.server, &world.brokers).await;
+            assert_eq!(world.reason("Stalled"), "PvcTerminating");
+            assert_eq!(world.server.wanted_pods(), 4);
+            world.server.delete(&World::claim(3));
+        }
         for (moves_hang, pods) in [(true, 4), (false, 3)] {
             *world.brokers.moves_hang.lock() = moves_hang;
             settle(&world.server, &world.brokers).await;

@@ -161,7 +161,9 @@ async fn each_lost_volume_that_stays_names_its_remedy() {
     let gates: [(Gate, &str); 4] = [
         (
             |it| it.change(json!({ "repair": { "replaceVolumes": false } })),
-            "Set that field to true, or run: kubectl -n default delete pvc data-demo-broker-1",
+            "Set that field to true, or run: kubectl -n default annotate --overwrite kafkacluster \
+             demo kafka.odradek.io/discard-volumes=volume-demo-broker-1 && kubectl -n default \
+             delete pvc data-demo-broker-1",
         ),
         (|it| it.make_unready(2), "Bring back the other brokers"),
         (

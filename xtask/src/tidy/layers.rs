@@ -68,6 +68,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "status",
             "operate",
             "quorum",
+            "protection",
             "tls",
             "confine",
             "confine",

@@ -7,6 +7,7 @@
 
 use futures_util::future::join_all;
 
+use super::selection;
 use crate::{
     brokers::Brokers,
     cluster::{
@@ -23,6 +24,9 @@ pub(crate) async fn evictions<B: Brokers>(
     names: &Names,
     observed: &Observed,
 ) -> usize {
+    if !observed.endangered.is_empty() || selection::has_clone(names, observed) {
+        return 0;
+    }
     let layout = observed.layout().unwrap_or_default();
     let serving = observed.pods.iter().filter(|pod| pod.ready);
     let serving = serving.filter_map(|pod| {

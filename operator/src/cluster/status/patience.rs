@@ -70,6 +70,13 @@ const LIMITS: &[Limit] = &[
         remedy: "Repair the provisioner of the StorageClass, or change spec.storage",
     },
     Limit {
+        reason: "RebindingVolumes",
+        minutes: 15,
+        meanwhile: Meanwhile::Shown,
+        remedy: "Look at the Events of the PVC and the pod, and at the claimRef of the PV, which \
+                 must have no uid",
+    },
+    Limit {
         reason: "GrowingVolumes",
         minutes: 30,
         meanwhile: Meanwhile::Shown,
@@ -89,6 +96,13 @@ const LIMITS: &[Limit] = &[
         meanwhile: Meanwhile::Shown,
         remedy: "Look at the Events of the Service. If this Kubernetes has no load balancers, give \
                  the listener another type",
+    },
+    Limit {
+        reason: "WaitingForGateway",
+        minutes: 5,
+        meanwhile: Meanwhile::Shown,
+        remedy: "Correct the name and the namespace in the listener's gateways, or look at the \
+                 Gateway's controller",
     },
     Limit {
         reason: "WaitingForCertificate",

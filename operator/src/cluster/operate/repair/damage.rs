@@ -1,6 +1,9 @@
 //! The kinds of damage that keep a broker from serving.
 
-use crate::cluster::{model::obstacle::Obstacle, observe::objects::Claim};
+use crate::cluster::{
+    model::{discard, names::Names, obstacle::Obstacle},
+    observe::objects::Claim,
+};
 
 /// A proven damage.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -16,9 +19,11 @@ pub(super) enum Damage {
 }
 
 /// The commands with which a person gives a broker an empty volume.
-pub(super) fn renewal(namespace: &str, claim: &Claim) -> String {
+pub(super) fn renewal(names: &Names, claim: &Claim) -> String {
+    let (namespace, Claim { name, pod, .. }) = (names.namespace(), claim);
     format!(
-        "kubectl -n {namespace} delete pvc {} --wait=false && kubectl -n {namespace} delete pod {}",
-        claim.name, claim.pod
+        "{} && kubectl -n {namespace} delete pvc {name} --wait=false && kubectl -n {namespace} \
+         delete pod {pod}",
+        discard::command(names, claim.volume.as_deref().unwrap_or_default())
     )
 }

@@ -34,6 +34,7 @@ use crate::{
         input::StageInput,
         model::{
             activity::{Activity, Report},
+            discard::DISCARD,
             obstacle::Obstacle,
             task::INCIDENT,
             validate::ValidCluster,
@@ -43,6 +44,7 @@ use crate::{
             objects::{Claim, Observed, claims, persistent_volumes, pods},
             pods::BrokerPod,
         },
+        protection::VOLUME_OF,
         resources::apply::{WriteError, annotate, manager, only},
     },
     crd::cluster::KafkaCluster,
@@ -112,7 +114,7 @@ async fn before_start<B: Brokers>(input: &StageInput<'_, B>) -> Report {
         match diagnose(input, pod, Some(claim)).await? {
             Damage::NeedsPerson(obstacle) => Some(obstacle),
             Damage::MissingVolume => {
-                let renewal = renewal(input.cluster.names.namespace(), claim);
+                let renewal = renewal(&input.cluster.names, claim);
                 let why = format!(
                     "the cluster has not started. Restore the volume, or give it up: {renewal}"
                 );
@@ -155,9 +157,10 @@ impl Objection {
     /// The advice for a lost volume. `renewal` has the commands that give it up.
     fn remedy(&self, renewal: &str) -> String {
         match self {
-            Self::OnlyVoter => "Restore the volume. Without it the cluster must start empty: \
-                                delete all its volume claims and pods"
-                .to_owned(),
+            Self::OnlyVoter => format!(
+                "Restore the volume. Without it the cluster must start empty: annotate it with \
+                 {DISCARD}=CLUSTER_ID, and delete all its volume claims and pods"
+            ),
             Self::AnotherIsDown => {
                 "Bring back the other brokers, or restore this volume".to_owned()
             }
@@ -243,7 +246,7 @@ impl<B: Brokers> Repair<'_, B> {
 
     /// Gives up a claim, or says why not and what a person can do.
     async fn release(&self, claim: &Claim, replicas: usize) -> Result<Option<String>, WriteError> {
-        let renewal = renewal(self.cluster.names.namespace(), claim);
+        let renewal = renewal(&self.cluster.names, claim);
         if let Some(it) = self.objection(replicas).await {
             return Ok(Some(format!("{}. {}", it.cause(), it.remedy(&renewal))));
         }
@@ -273,7 +276,10 @@ impl<B: Brokers> Repair<'_, B> {
             source: Box::new(source),
         };
         if let (Some(volume), false) = (&claim.volume, claim.is_lost) {
-            let retain = json!({ "spec": { "persistentVolumeReclaimPolicy": "Retain" } });
+            let retain = json!({
+                "metadata": { "labels": { VOLUME_OF: null } },
+                "spec": { "persistentVolumeReclaimPolicy": "Retain" },
+            });
             let retained = persistent_volumes(client)
                 .patch(volume, &manager(), &Patch::Merge(retain))
                 .await;

@@ -41,7 +41,6 @@ pub(super) async fn diagnose<B>(
         .zone
         .as_deref()
         .filter(|it| !is_moving(input, claim, it));
-    let namespace = input.cluster.names.namespace();
     let misplaced = |present: &str| {
         let message = format!(
             "{} must run in the zone {}, but its volume {name} is in {present}. If the volume has \
@@ -51,7 +50,7 @@ pub(super) async fn diagnose<B>(
              volume: {}",
             claim.pod,
             zone?,
-            renewal(namespace, claim),
+            renewal(&input.cluster.names, claim),
         );
         Some(Obstacle::permanent("VolumeInOtherZone", message))
     };

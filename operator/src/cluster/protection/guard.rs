@@ -1,0 +1,187 @@
+//! Retains PVs in the seconds between a deletion and the end of the pods.
+//!
+//! A reconciliation would be too late: it may be waiting for a broker, and a deleted KafkaCluster
+//! has none. Invariant: the guard never lets a PV go, so it may run beside a reconciliation.
+
+use k8s_openapi::{api::core::v1::ObjectReference, jiff::Timestamp};
+use kube::{Client, Resource};
+
+use super::{
+    state::{self, State},
+    volume::{self, Volume},
+};
+use crate::{
+    cluster::{
+        Context, ReconcileError,
+        model::names::Names,
+        observe::{
+            objects::{self, Claim, Observed},
+            resource,
+        },
+        resources::{apply::WriteError, deletion_policy::set_owner},
+    },
+    crd::cluster::KafkaCluster,
+    kubernetes::{definition::Definition, events::warn_about},
+};
+
+/// What is deleted around the PVCs.
+#[derive(Debug)]
+pub(super) enum Deleted {
+    Nothing(Box<KafkaCluster>),
+    /// The KafkaCluster, so that its `deletionPolicy` applies.
+    Cluster,
+    Namespace,
+    Crd,
+}
+
+impl Deleted {
+    pub(super) async fn read(
+        client: &Client,
+        names: &Names,
+        observed: &Observed,
+        now: Timestamp,
+    ) -> kube::Result<Self> {
+        match objects::namespaces(client).get(names.namespace()).await {
+            Ok(it) if it.metadata.deletion_timestamp.is_some() => return Ok(Self::Namespace),
+            Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404) => {}
+            other => drop(other?),
+        }
+        match resource::read(client, names).await {
+            Ok(Some(parsed)) => return Ok(Self::Nothing(Box::new(parsed.resource))),
+            Err(kube::Error::Api(status)) if status.code == 404 => {}
+            other => drop(other?),
+        }
+        let is_removed = match Definition::read::<KafkaCluster>(client).await? {
+            Definition::Removed => true,
+            // `kubectl replace --force` creates the CRD again at once.
+            Definition::Installed(since) => since.is_some_and(|since| {
+                let mut claims = observed.claims.iter().chain(&observed.deleted_claims);
+                now.duration_since(since.0).as_mins() < 1
+                    && claims.any(|it| it.created.is_some_and(|it| it < since.0))
+            }),
+        };
+        Ok(if is_removed { Self::Crd } else { Self::Cluster })
+    }
+
+    /// The object for Events. A terminating namespace takes none.
+    fn reference(&self, names: &Names) -> ObjectReference {
+        match self {
+            Self::Nothing(resource) => resource.object_ref(&()),
+            Self::Namespace => reference("Namespace", names.namespace()),
+            Self::Cluster | Self::Crd => ObjectReference {
+                api_version: Some(KafkaCluster::api_version(&()).into_owned()),
+                namespace: Some(names.namespace().to_owned()),
+                ..reference("KafkaCluster", names.cluster())
+            },
+        }
+    }
+}
+
+pub(super) fn reference(kind: &str, name: &str) -> ObjectReference {
+    ObjectReference {
+        api_version: Some("v1".to_owned()),
+        kind: Some(kind.to_owned()),
+        name: Some(name.to_owned()),
+        ..ObjectReference::default()
+    }
+}
+
+/// Retains the PVs that nobody meant to lose, and publishes an Event for each of `deleted_claims`.
+pub(crate) async fn guard<B>(
+    context: &Context<B>,
+    names: &Names,
+    deleted_claims: &[ObjectReference],
+) -> Result<(), ReconcileError> {
+    let client = &context.client;
+    let read = async {
+        let observed = objects::observe_claims(client, names).await?;
+        let deleted = Deleted::read(client, names, &observed, (context.now)());
+        let both = tokio::try_join!(deleted, volume::read(client, names, &observed))?;
+        Ok((observed, both))
+    };
+    let (observed, (deleted, mut volumes)) = read.await.map_err(ReconcileError::read)?;
+    let regarding = deleted.reference(names);
+    // All PVs are retained first, because a reservation can fail with a conflict.
+    let mut to_reserve = Vec::new();
+    for volume in &mut volumes {
+        let (wanted, reserves) = decide(volume, &deleted, &observed);
+        update(context, names, &regarding, volume, wanted).await?;
+        to_reserve.extend((reserves && volume.is_retained).then_some(volume));
+    }
+    for volume in to_reserve {
+        let mut wanted = volume.clone();
+        wanted.reserve();
+        volume.update(client, names, wanted).await?;
+    }
+    if matches!(deleted, Deleted::Crd) {
+        // The garbage collector may have missed these, and would delete them when the CRD returns.
+        for mut claim in observed.claims {
+            set_owner(client, names, &mut claim, None).await?;
+        }
+    }
+    for claim in deleted_claims {
+        let name = claim.name.as_deref().unwrap_or_default();
+        let note = format!("the PVC {name} is deleted; its records go unless its PV is retained");
+        warn_about(
+            &context.recorder,
+            &regarding,
+            claim.clone(),
+            "PvcDeleted",
+            &note,
+        )
+        .await;
+    }
+    Ok(())
+}
+
+/// The PV as it must be now, and whether to reserve it for a KafkaCluster that is applied again.
+fn decide(volume: &Volume, deleted: &Deleted, observed: &Observed) -> (Volume, bool) {
+    let needs_it =
+        |it: &&Claim| volume.is_bound_to(it) && it.quorum.is_some() && !state::is_retired(it);
+    let terminating = observed.deleted_claims.iter().find(needs_it);
+    let claim = terminating.or_else(|| observed.claims.iter().find(needs_it));
+    let mut wanted = volume.clone();
+    // An owner shows `deletionPolicy: Delete`.
+    match (deleted, claim.map(Claim::owner)) {
+        (Deleted::Nothing(resource), _) => match state::of(volume, resource, observed) {
+            state @ State::Terminating(_) => (state::protected(volume, state, resource), false),
+            _ => (wanted, false),
+        },
+        (Deleted::Namespace, Some(None)) | (Deleted::Crd, Some(Some(_))) => {
+            wanted.retain(terminating.map_or("none", |it| &it.uid));
+            (
+                wanted,
+                terminating.is_some() || matches!(deleted, Deleted::Namespace),
+            )
+        }
+        _ => (wanted, false),
+    }
+}
+
+/// Writes a PV, with an Event if that saves it. Returns whether it has changed.
+pub(super) async fn update<B>(
+    context: &Context<B>,
+    names: &Names,
+    regarding: &ObjectReference,
+    volume: &mut Volume,
+    wanted: Volume,
+) -> Result<bool, WriteError> {
+    let saves = !volume.is_retained && wanted.is_retained && wanted.retained_for.is_some();
+    let has_changed = volume.update(&context.client, names, wanted).await?;
+    if has_changed && saves {
+        let Volume { name, pod, .. } = volume;
+        let note =
+            format!("set the PV {name} to Retain: a deletion endangers the records of {pod}");
+        tracing::warn!(namespace = names.namespace(), "{note}");
+        let object = reference("PersistentVolume", name);
+        warn_about(
+            &context.recorder,
+            regarding,
+            object,
+            "VolumeRetained",
+            &note,
+        )
+        .await;
+    }
+    Ok(has_changed)
+}

@@ -1,0 +1,24 @@
+//! Keeps the records when somebody deletes PVCs, PVs, the namespace or the CRD.
+//!
+//! - `volume`: reads and writes PVs
+//! - `state`: what has happened to a PV, and what it needs
+//! - `advice`: the messages for the status
+//! - `guard`: sets PVs to `Retain` at once, also after the KafkaCluster is gone
+//! - `stage`: the stage of a reconciliation, which binds PVs to their next PVCs
+//!
+//! The deletion of a PVC cannot be undone, but it waits for the pod. Meanwhile the PV is retained
+//! and reserved: its `claimRef` keeps the name and loses the UID, so the next PVC binds to it.
+//!
+//! Invariant: no serving broker is stopped here, and only a PVC that is proven empty is deleted.
+
+mod advice;
+mod guard;
+mod stage;
+mod state;
+mod volume;
+
+pub(crate) use self::{
+    guard::guard,
+    stage::{Protection, step},
+    volume::{VOLUME_OF, has_only_volumes},
+};

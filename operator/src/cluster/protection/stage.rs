@@ -1,0 +1,307 @@
+//! Labels the PVs of a cluster, and returns those of deleted PVCs to their brokers.
+//!
+//! One deleted PVC is a request for an empty volume, if the other brokers have its records.
+
+use futures_util::future::join_all;
+use kube::Resource;
+use serde_json::json;
+
+use super::{
+    advice,
+    guard::{self, Deleted},
+    state::{self, State},
+    volume::{self, Volume},
+};
+use crate::{
+    brokers::{Brokers, RestartSafety},
+    cluster::{
+        Context, ReconcileError,
+        model::{
+            names::Names,
+            obstacle::Obstacle,
+            zones::{Layout, ZONES},
+        },
+        observe::{
+            addresses::admin_address,
+            objects::{Claim, Observed, QUORUM, claims},
+            pods::BrokerPod,
+        },
+        resources::{
+            apply::{WriteError, annotate, apply, only},
+            recreate::{failed, unless_changed},
+            write::Write,
+        },
+    },
+    crd::cluster::KafkaCluster,
+    kubernetes::events::warn_about,
+};
+
+/// The result of the stage.
+#[derive(Debug, Default)]
+pub(crate) struct Protection {
+    pub(crate) obstacles: Vec<Obstacle>,
+    /// Whether a broker waits for its PV. No broker may join with an empty volume meanwhile.
+    pub(crate) is_rebinding: bool,
+}
+
+/// Takes the next step. Completes `observed` with what deleted PVCs knew of the cluster.
+pub(crate) async fn step<B: Brokers>(
+    context: &Context<B>,
+    resource: &KafkaCluster,
+    names: &Names,
+    observed: &mut Observed,
+) -> Result<Protection, ReconcileError> {
+    let started = resource
+        .status
+        .as_ref()
+        .filter(|it| it.cluster_id.is_some());
+    observed.last_layout = started.map(|it| Layout::new(it.zones.clone()));
+    let volumes = volume::read(&context.client, names, observed).await;
+    let volumes = volumes.map_err(ReconcileError::read)?.into_iter();
+    let mut volumes: Vec<_> = volumes
+        .map(|it| (state::of(&it, resource, observed), it))
+        .collect();
+    if volumes.iter().any(|(state, _)| state.is_endangered()) {
+        // The KafkaCluster was read before its PVCs, which may be following it.
+        let deleted = Deleted::read(&context.client, names, observed, (context.now)()).await;
+        if !matches!(deleted.map_err(ReconcileError::read)?, Deleted::Nothing(_)) {
+            return Ok(Protection::default());
+        }
+    }
+    let stage = Stage {
+        context,
+        resource,
+        names,
+        observed,
+    };
+    for (state, volume) in &mut volumes {
+        stage.protect(volume, *state).await?;
+    }
+    stage.reserve(&mut volumes).await?;
+    let protection = stage.recover(&volumes).await?;
+    volumes.retain(|(state, _)| state.is_endangered());
+    let pods: Vec<_> = volumes.into_iter().map(|(_, it)| it.pod).collect();
+    let terminating = observed.deleted_claims.iter();
+    let terminating = terminating.filter(|it| it.quorum.is_some() && pods.contains(&it.pod));
+    observed.claims.extend(terminating.cloned());
+    observed.endangered = pods;
+    Ok(protection)
+}
+
+struct Stage<'a, B> {
+    context: &'a Context<B>,
+    resource: &'a KafkaCluster,
+    names: &'a Names,
+    observed: &'a Observed,
+}
+
+impl<B: Brokers> Stage<'_, B> {
+    async fn protect(&self, volume: &mut Volume, state: State<'_>) -> Result<(), WriteError> {
+        let wanted = state::protected(volume, state, self.resource);
+        let regarding = self.resource.object_ref(&());
+        let has_changed =
+            guard::update(self.context, self.names, &regarding, volume, wanted).await?;
+        if has_changed && state == State::Abandoned {
+            let fate = if volume.is_retained {
+                "is given up; its disk stays until you delete it"
+            } else {
+                "is deleted with its records"
+            };
+            self.warn("VolumeReleased", volume, fate).await;
+        }
+        Ok(())
+    }
+
+    /// Reserves the endangered PVs, or lets a single one be replaced.
+    async fn reserve(&self, volumes: &mut [(State<'_>, Volume)]) -> Result<(), WriteError> {
+        let is_single = volumes.iter().filter(|(it, _)| it.is_endangered()).count() == 1;
+        for (state, volume) in volumes {
+            if !state::may_reserve(volume, *state, self.observed) {
+                continue;
+            }
+            if !is_single || !self.is_replicated(&volume.pod).await {
+                let mut wanted = volume.clone();
+                wanted.reserve();
+                volume
+                    .update(&self.context.client, self.names, wanted)
+                    .await?;
+            } else if *state == State::Unclaimed {
+                *state = State::Abandoned;
+                self.protect(volume, *state).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn recover(&self, volumes: &[(State<'_>, Volume)]) -> Result<Protection, WriteError> {
+        let (mut rebinding, mut terminating, mut deleted) = (Vec::new(), Vec::new(), Vec::new());
+        for (state, volume) in volumes {
+            match state {
+                State::Terminating(_) => terminating.push(volume),
+                State::Unclaimed => rebinding.push(self.rebind(volume).await?),
+                State::InUse(_) if volume.is_terminating => deleted.push(volume),
+                State::InUse(claim) => rebinding.extend(self.adopt(volume, claim).await?),
+                State::Abandoned | State::Foreign => {}
+            }
+        }
+        let (is_rebinding, mut obstacles) = (!rebinding.is_empty(), rebinding);
+        let running = terminating.iter().filter_map(|it| self.pod(&it.pod));
+        if let Some(next) = running.min_by_key(|it| it.ready) {
+            let may_stop = !next.ready || self.may_stop(&next.name).await;
+            obstacles.push(advice::terminating(
+                self.names,
+                &terminating,
+                may_stop.then_some(&next.name),
+            ));
+            // No event says that a broker has caught up, so a temporary obstacle makes us poll.
+            terminating.retain(|_| !may_stop);
+        }
+        obstacles.extend(terminating.first().map(|it| advice::rebinding(it)));
+        obstacles.extend(advice::deleted_volumes(self.names, &deleted));
+        if self.resource.spec.storage.retain_persistent_volumes {
+            let exposed = volumes.iter().find(|(state, it)| {
+                !it.is_retained && state::protected(it, *state, self.resource).is_retained
+            });
+            obstacles.extend(exposed.map(|(_, it)| advice::cannot_retain(it)));
+        }
+        Ok(Protection {
+            obstacles,
+            is_rebinding,
+        })
+    }
+
+    /// Removes a PVC that got a new volume before the old one was reserved, and then its pod.
+    async fn rebind(&self, volume: &Volume) -> Result<Obstacle, WriteError> {
+        let (client, names) = (&self.context.client, self.names);
+        let stalled = |remedy| Ok(advice::cannot_rebind(names, volume, remedy));
+        let pod = self.pod(&volume.pod);
+        if let Some(claim) = self.observed.claim(&volume.pod).filter(|it| it.has_volume) {
+            if !volume.fits(claim) {
+                return stalled(
+                    "Give the old PV the size and the VolumeAttributesClass of the PVC",
+                );
+            }
+            if self.resource.spec.paused || !self.resource.spec.repair.replace_volumes {
+                return stalled(
+                    "With spec.paused or without spec.repair.replaceVolumes, the \
+                                operator deletes nothing. Check that the new volume is empty",
+                );
+            }
+            if pod.is_some_and(|it| it.ready) {
+                return stalled("Check that the records on the new volume are not needed");
+            }
+            if volume.is_reserved() && self.is_empty(claim).await {
+                let deleted = claims(client, names)
+                    .delete(&claim.name, &only(&claim.uid))
+                    .await;
+                let action = format!("delete PersistentVolumeClaim {}", claim.name);
+                unless_changed(deleted.map(drop)).map_err(failed(action))?;
+            }
+        } else if let Some(pod) = pod.filter(|it| !it.ready && !self.resource.spec.paused)
+            && self
+                .observed
+                .deleted_claims
+                .iter()
+                .any(|it| it.pod == pod.name)
+        {
+            let (name, uid) = (pod.name.clone(), pod.uid.clone());
+            apply(client, names, &[Write::ReplacePod { name, uid }]).await?;
+        }
+        Ok(advice::rebinding(volume))
+    }
+
+    /// A broker stores nothing before its PVC has the quorum. A PV that is not named after the UID
+    /// of its PVC may be older, and then only the broker knows.
+    async fn is_empty(&self, claim: &Claim) -> bool {
+        if claim
+            .volume
+            .as_ref()
+            .is_some_and(|it| it.ends_with(&claim.uid))
+        {
+            return true;
+        }
+        let Some(address) = self.pod(&claim.pod).and_then(admin_address) else {
+            return false;
+        };
+        let membership = self.context.brokers.membership(&address).await;
+        membership.is_ok_and(|it| it.quorum.is_none())
+    }
+
+    /// Copies the quorum to the next PVC of a PV, so that its broker does not count as a new one.
+    async fn adopt(&self, volume: &Volume, claim: &Claim) -> Result<Option<Obstacle>, WriteError> {
+        let id = state::cluster_id(self.resource, self.observed);
+        let quorum = volume
+            .quorum
+            .as_ref()
+            .filter(|it| id.as_ref() == Some(&it.cluster_id));
+        let (Some(quorum), None) = (quorum, &claim.quorum) else {
+            return Ok(None);
+        };
+        let zones = self.observed.layout().unwrap_or_default().annotation();
+        let annotations = json!({ QUORUM: json!(quorum).to_string(), ZONES: zones });
+        if annotate(&self.context.client, self.names, claim, &annotations).await? {
+            self.warn(
+                "VolumeRebound",
+                volume,
+                "has a new PVC, and all its records",
+            )
+            .await;
+        }
+        Ok(Some(advice::rebinding(volume)))
+    }
+
+    /// Whether at least half of the brokers confirm that they have the records of this one.
+    async fn is_replicated(&self, pod: &str) -> bool {
+        let (replicas, answers) = (self.observed.replicas().max(1), self.ask_others(pod).await);
+        let is_only_voter = replicas < 3 && self.broker(pod) == Some(0);
+        !is_only_voter
+            && replicas <= 2 * answers.len()
+            && answers
+                .iter()
+                .all(|it| it.offline.is_empty() && it.single_replica.is_empty())
+    }
+
+    async fn may_stop(&self, pod: &str) -> bool {
+        let (replicas, answers) = (self.observed.replicas(), self.ask_others(pod).await);
+        replicas <= answers.len() + 1
+            && (replicas < 3 || answers.iter().all(|it| !it.too_few_voters))
+            && answers
+                .iter()
+                .all(|it| it.offline.is_empty() && it.under_min_isr.is_empty())
+    }
+
+    async fn ask_others(&self, pod: &str) -> Vec<RestartSafety> {
+        let others = self
+            .observed
+            .pods
+            .iter()
+            .filter(|it| it.ready && it.name != pod);
+        let answers = others.map(|other| async move {
+            let (address, broker) = (admin_address(other)?, self.broker(pod)?);
+            self.context
+                .brokers
+                .restart_safety(&address, broker)
+                .await
+                .ok()
+        });
+        join_all(answers).await.into_iter().flatten().collect()
+    }
+
+    fn broker(&self, pod: &str) -> Option<usize> {
+        self.observed.layout()?.broker_of(self.names, pod)
+    }
+
+    fn pod(&self, name: &str) -> Option<&BrokerPod> {
+        self.observed
+            .pods
+            .iter()
+            .find(|it| it.name == name && !it.terminating)
+    }
+
+    async fn warn(&self, reason: &str, volume: &Volume, fate: &str) {
+        let note = format!("the PV {} of {} {fate}", volume.name, volume.pod);
+        let object = guard::reference("PersistentVolume", &volume.name);
+        let regarding = self.resource.object_ref(&());
+        warn_about(&self.context.recorder, &regarding, object, reason, &note).await;
+    }
+}

@@ -1,0 +1,224 @@
+//! Reads and writes the PVs of a cluster. Their labels lead to them when their PVCs are gone.
+
+use kube::{
+    Client, ResourceExt,
+    api::{DynamicObject, ListParams, Patch},
+};
+use serde_json::{Value, json};
+
+use crate::{
+    brokers::Quorum,
+    cluster::{
+        model::names::Names,
+        observe::objects::{Claim, Observed, QUORUM, persistent_volumes},
+        resources::{
+            apply::{WriteError, manager, refused},
+            recreate::failed,
+        },
+    },
+    kubernetes::difference::thousandths,
+};
+
+/// The label with the cluster's name. The usual label would expose PVs to `kubectl delete -l`.
+pub(crate) const VOLUME_OF: &str = "kafka.odradek.io/volume-of";
+const NAMESPACE: &str = "kafka.odradek.io/volume-of-namespace";
+const RETAINED_FOR: &str = "kafka.odradek.io/retained-for";
+
+/// A broker's PV.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Volume {
+    pub(super) name: String,
+    /// The pod whose PVC its `claimRef` names.
+    pub(super) pod: String,
+    /// The UID in its `claimRef`. A reserved PV has none.
+    pub(super) claim_uid: Option<String>,
+    /// The quorum of its cluster, while it has the labels.
+    pub(super) quorum: Option<Quorum>,
+    pub(super) is_retained: bool,
+    /// The UID of the deleted PVC for which the operator has changed the reclaim policy.
+    pub(super) retained_for: Option<String>,
+    /// Whether Kubernetes confirms that the PVC of `claim_uid` is gone.
+    pub(super) is_released: bool,
+    pub(super) is_terminating: bool,
+    pub(super) spec: Value,
+    /// Its `resourceVersion`. `None` if only its PVC could be read.
+    pub(super) version: Option<String>,
+}
+
+impl Volume {
+    fn parse(names: &Names, object: &DynamicObject) -> Option<Self> {
+        let (spec, annotations) = (&object.data["spec"], object.annotations());
+        let claim = &spec["claimRef"];
+        let pod = claim["name"].as_str()?.strip_prefix("data-")?;
+        let has_label =
+            |key: &str, value: &str| object.labels().get(key).is_some_and(|it| it == value);
+        let has_labels =
+            has_label(VOLUME_OF, names.cluster()) && has_label(NAMESPACE, names.namespace());
+        let quorum = annotations.get(QUORUM).filter(|_| has_labels);
+        (claim["namespace"] == names.namespace()).then(|| Self {
+            name: object.name_any(),
+            pod: pod.to_owned(),
+            claim_uid: claim["uid"].as_str().map(str::to_owned),
+            quorum: quorum.and_then(|it| serde_json::from_str(it).ok()),
+            is_retained: spec["persistentVolumeReclaimPolicy"] == "Retain",
+            retained_for: annotations.get(RETAINED_FOR).cloned(),
+            is_released: object.data["status"]["phase"] == "Released",
+            is_terminating: object.metadata.deletion_timestamp.is_some(),
+            spec: spec.clone(),
+            version: object.resource_version(),
+        })
+    }
+
+    pub(super) fn is_of(&self, claim: &Claim) -> bool {
+        claim.volume.as_ref() == Some(&self.name)
+    }
+
+    pub(super) fn is_bound_to(&self, claim: &Claim) -> bool {
+        self.claim_uid.as_ref() == Some(&claim.uid)
+    }
+
+    pub(super) fn is_reserved(&self) -> bool {
+        self.claim_uid.is_none()
+    }
+
+    /// Whether Kubernetes would bind it to a PVC from the same template.
+    pub(super) fn fits(&self, claim: &Claim) -> bool {
+        thousandths(&claim.size) <= thousandths(&self.spec["capacity"]["storage"])
+            && self.spec["volumeAttributesClassName"].is_null()
+    }
+
+    pub(super) fn retain(&mut self, claim_uid: &str) {
+        if !self.is_retained {
+            (self.is_retained, self.retained_for) = (true, Some(claim_uid.to_owned()));
+        }
+    }
+
+    /// Leaves a terminating PV bound, because only that keeps it from vanishing.
+    pub(super) fn reserve(&mut self) {
+        if !self.is_terminating {
+            self.claim_uid = None;
+        }
+    }
+
+    /// Writes the differences. Returns `false` if there are none, or if the operator may not.
+    pub(super) async fn update(
+        &mut self,
+        client: &Client,
+        names: &Names,
+        wanted: Self,
+    ) -> Result<bool, WriteError> {
+        if *self == wanted || self.version.is_none() {
+            return Ok(false);
+        }
+        let patch = Patch::Merge(self.patch(names, &wanted));
+        let written = persistent_volumes(client)
+            .patch(&self.name, &manager(), &patch)
+            .await;
+        match written.map_err(failed(format!("write PersistentVolume {}", self.name))) {
+            Ok(object) => {
+                *self = Self::parse(names, &object).unwrap_or(wanted);
+                Ok(true)
+            }
+            Err(error) if refused(&error).is_some() => {
+                tracing::debug!("{error}");
+                Ok(false)
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Labels and `Retain` are always safe, so no concurrent write may make them fail.
+    fn patch(&self, names: &Names, wanted: &Self) -> Value {
+        let mut patch = json!({});
+        if self.quorum != wanted.quorum {
+            let quorum = wanted.quorum.as_ref();
+            patch["metadata"] = json!({
+                "labels": {
+                    VOLUME_OF: quorum.map(|_| names.cluster()),
+                    NAMESPACE: quorum.map(|_| names.namespace()),
+                },
+                "annotations": { QUORUM: quorum.map(|it| json!(it).to_string()) },
+            });
+        }
+        if (self.is_retained, &self.retained_for) != (wanted.is_retained, &wanted.retained_for) {
+            let policy = if wanted.is_retained {
+                "Retain"
+            } else {
+                "Delete"
+            };
+            patch["spec"]["persistentVolumeReclaimPolicy"] = policy.into();
+            patch["metadata"]["annotations"][RETAINED_FOR] = json!(wanted.retained_for);
+        }
+        let rebinds = self.claim_uid != wanted.claim_uid;
+        if rebinds {
+            patch["spec"]["claimRef"] = json!({ "uid": wanted.claim_uid, "resourceVersion": null });
+        }
+        if rebinds || self.is_retained && !wanted.is_retained {
+            patch["metadata"]["resourceVersion"] = json!(self.version);
+        }
+        patch
+    }
+}
+
+/// Whether the cluster has PVs, but neither PVCs nor StatefulSets.
+pub(crate) async fn has_only_volumes(
+    client: &Client,
+    names: &Names,
+    observed: &Observed,
+) -> kube::Result<bool> {
+    if !observed.sets.is_empty() || !observed.claims.is_empty() {
+        return Ok(false);
+    }
+    let volumes = read(client, names, observed).await?;
+    Ok(volumes
+        .iter()
+        .any(|it| it.is_retained && it.quorum.is_some()))
+}
+
+/// The labelled PVs and those of the PVCs, in the order of their pods.
+pub(super) async fn read(
+    client: &Client,
+    names: &Names,
+    observed: &Observed,
+) -> kube::Result<Vec<Volume>> {
+    let api = persistent_volumes(client);
+    let labels = format!(
+        "{VOLUME_OF}={},{NAMESPACE}={}",
+        names.cluster(),
+        names.namespace()
+    );
+    let (listed, mut may_read) = match api.list(&ListParams::default().labels(&labels)).await {
+        Ok(list) => (list.items, true),
+        Err(kube::Error::Api(status)) if status.code == 403 => (Vec::new(), false),
+        Err(error) => return Err(error),
+    };
+    let mut volumes: Vec<_> = listed
+        .iter()
+        .filter_map(|it| Volume::parse(names, it))
+        .collect();
+    for claim in observed.claims.iter().chain(&observed.deleted_claims) {
+        let is_listed = volumes.iter().any(|it| it.is_of(claim));
+        let Some(name) = claim.volume.as_ref().filter(|_| !is_listed) else {
+            continue;
+        };
+        let object = if may_read {
+            let read = api.get_opt(name).await;
+            may_read = !matches!(&read, Err(kube::Error::Api(status)) if status.code == 403);
+            if may_read { read? } else { None }
+        } else {
+            None
+        };
+        match object.and_then(|it| Volume::parse(names, &it)) {
+            Some(volume) => volumes.push(volume),
+            None if may_read && claim.is_lost => {}
+            None => volumes.push(Volume {
+                name: name.clone(),
+                pod: claim.pod.clone(),
+                claim_uid: Some(claim.uid.clone()),
+                ..Volume::default()
+            }),
+        }
+    }
+    volumes.sort_by(|one, other| one.pod.cmp(&other.pod));
+    Ok(volumes)
+}
