@@ -22,17 +22,30 @@ metadata:
 spec:
   clusterIP: None
   ports:
-  - name: plaintext
+  - appProtocol: tcp
+    name: plaintext
     port: 9092
-  - name: replication
+    targetPort: 9092
+  - appProtocol: tcp
+    name: replication
     port: 9091
-  - name: metrics
+    targetPort: 9091
+  - appProtocol: tcp
+    name: metrics
     port: 9644
-  - name: controller
+    targetPort: 9644
+  - appProtocol: tcp
+    name: controller
     port: 9093
+    targetPort: 9093
   publishNotReadyAddresses: true
   selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/managed-by: odradek-operator
+    app.kubernetes.io/name: odradek
     kafka.odradek.io/cluster: demo
+  type: ClusterIP
 ---
 apiVersion: v1
 kind: Service
@@ -57,12 +70,21 @@ metadata:
     uid: 11111111-2222-3333-4444-555555555555
 spec:
   ports:
-  - name: plaintext
+  - appProtocol: tcp
+    name: plaintext
     port: 9092
-  - name: replication
+    targetPort: plain-9092
+  - appProtocol: tcp
+    name: replication
     port: 9091
+    targetPort: mtls-9091
   selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/managed-by: odradek-operator
+    app.kubernetes.io/name: odradek
     kafka.odradek.io/cluster: demo
+  type: ClusterIP
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -97,6 +119,7 @@ spec:
   template:
     metadata:
       annotations:
+        kafka.odradek.io/namespace: streams
         kafka.odradek.io/startup: '{"chosen":{"image":"registry.example/odradek:0.1.0","replicationFactor":1},"specified":{"config":{},"image":null,"network":{"addresses":{},"authorization":{"enabled":false},"listeners":[{"authentication":"none","name":"plaintext","port":9092,"tls":false,"type":"internal"}],"stage":"Required"},"pod":{"annotations":{"prometheus.io/scrape":"true"},"containerSecurityContext":{"capabilities":{"add":["NET_BIND_SERVICE"]}},"containers":[{"image":"agent:1","name":"agent","resources":{"limits":{"cpu":0.1}}}],"env":[{"name":"SSL_CERT_DIR","value":"/mnt/roots"},{"name":"SHARD","value":1}],"initContainers":[{"image":"fetch:1","name":"fetch","securityContext":{"runAsUser":8}}],"labels":{"team":"data"},"omitIds":true,"priorityClassName":"high","securityContext":{"fsGroup":7},"serviceAccountName":"kafka","topologySpreadConstraints":[{"maxSkew":1,"topologyKey":"kubernetes.io/hostname","whenUnsatisfiable":"DoNotSchedule"}],"volumeMounts":[{"mountPath":"/mnt/roots","name":"roots"}],"volumes":[{"emptyDir":{"sizeLimit":1000000},"name":"roots"}]},"resources":{"requests":{"cpu":"0.5"}},"restartAt":null,"topicDefaults":{"minInSyncReplicas":null,"partitions":1,"replicationFactor":null}}}'
         kubectl.kubernetes.io/default-container: broker
         prometheus.io/scrape: 'true'
@@ -112,7 +135,8 @@ spec:
       automountServiceAccountToken: false
       containers:
       - args:
-        - /etc/odradek/$(POD_NAME).properties
+        - /etc/odradek-namespace/$(ODRADEK_NAMESPACE)/$(POD_NAME).properties
+        - --override=admin.listener=:9644
         - --log-format
         - json
         command:
@@ -127,6 +151,10 @@ spec:
             resourceFieldRef:
               divisor: '1'
               resource: requests.memory
+        - name: ODRADEK_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
         - name: SSL_CERT_DIR
           value: /mnt/roots
         - name: SHARD
@@ -187,6 +215,9 @@ spec:
         - mountPath: /etc/odradek-tls/replication
           name: tls-replication
           readOnly: true
+        - mountPath: /etc/odradek-namespace/streams
+          name: configuration
+          readOnly: true
         - mountPath: /mnt/roots
           name: roots
       - image: agent:1
@@ -216,6 +247,11 @@ spec:
       terminationGracePeriodSeconds: 120
       topologySpreadConstraints:
       - labelSelector:
+          matchExpressions:
+          - key: kafka.odradek.io/set
+            operator: Exists
+          - key: statefulset.kubernetes.io/pod-name
+            operator: Exists
           matchLabels:
             kafka.odradek.io/cluster: demo
         maxSkew: 1
@@ -265,6 +301,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   annotations:
+    kafka.odradek.io/specified: '{"port":"metrics"}'
     kafka.odradek.io/specified-keys: '{"annotations":[],"labels":["release"]}'
   labels:
     app.kubernetes.io/component: broker
@@ -287,5 +324,10 @@ spec:
   podTargetLabels:
   - kafka.odradek.io/cluster
   selector:
+    matchExpressions:
+    - key: kafka.odradek.io/set
+      operator: Exists
+    - key: statefulset.kubernetes.io/pod-name
+      operator: Exists
     matchLabels:
       kafka.odradek.io/cluster: demo

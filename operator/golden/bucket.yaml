@@ -88,6 +88,7 @@ spec:
   template:
     metadata:
       annotations:
+        kafka.odradek.io/namespace: streams
         kafka.odradek.io/startup: '{"chosen":{"image":"registry.example/odradek:0.1.0","replicationFactor":1,"restoreBrokers":1},"specified":{"bucket":{"authority":{"key":"roots.pem","secret":"company"},"credentials":{"secret":"keys"},"endpoint":"https://s3.example.com","region":"eu-west-1","url":"s3://backups/demo"},"config":{},"image":null,"network":{"addresses":{},"authorization":{"enabled":false},"listeners":[{"authentication":"none","name":"plaintext","port":9092,"tls":false,"type":"internal"}],"stage":"Required"},"pod":{},"resources":{},"restartAt":null,"restore":{"checkpoint":41,"clusterId":"MkU3OEVBNTcwNTJENDM2Qg","rehearsal":true},"topicDefaults":{"minInSyncReplicas":null,"partitions":1,"replicationFactor":null}}}'
       labels:
         app.kubernetes.io/component: broker
@@ -100,7 +101,8 @@ spec:
       automountServiceAccountToken: false
       containers:
       - args:
-        - /etc/odradek/$(POD_NAME).properties
+        - /etc/odradek-namespace/$(ODRADEK_NAMESPACE)/$(POD_NAME).properties
+        - --override=admin.listener=:9644
         - --log-format
         - json
         command:
@@ -115,6 +117,10 @@ spec:
             resourceFieldRef:
               divisor: '1'
               resource: requests.memory
+        - name: ODRADEK_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
         image: registry.example/odradek:0.1.0
         livenessProbe:
           failureThreshold: 6
@@ -176,6 +182,9 @@ spec:
         - mountPath: /etc/odradek-bucket-authority
           name: tls-bucket-authority
           readOnly: true
+        - mountPath: /etc/odradek-namespace/streams
+          name: configuration
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 10001
@@ -189,6 +198,11 @@ spec:
       terminationGracePeriodSeconds: 120
       topologySpreadConstraints:
       - labelSelector:
+          matchExpressions:
+          - key: kafka.odradek.io/set
+            operator: Exists
+          - key: statefulset.kubernetes.io/pod-name
+            operator: Exists
           matchLabels:
             kafka.odradek.io/cluster: demo
         maxSkew: 1

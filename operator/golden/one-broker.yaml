@@ -84,17 +84,30 @@ metadata:
 spec:
   clusterIP: None
   ports:
-  - name: plaintext
+  - appProtocol: tcp
+    name: plaintext
     port: 9092
-  - name: replication
+    targetPort: 9092
+  - appProtocol: tcp
+    name: replication
     port: 9091
-  - name: metrics
+    targetPort: 9091
+  - appProtocol: tcp
+    name: metrics
     port: 9644
-  - name: controller
+    targetPort: 9644
+  - appProtocol: tcp
+    name: controller
     port: 9093
+    targetPort: 9093
   publishNotReadyAddresses: true
   selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/managed-by: odradek-operator
+    app.kubernetes.io/name: odradek
     kafka.odradek.io/cluster: demo
+  type: ClusterIP
 ---
 apiVersion: v1
 kind: Service
@@ -115,12 +128,21 @@ metadata:
     uid: 11111111-2222-3333-4444-555555555555
 spec:
   ports:
-  - name: plaintext
+  - appProtocol: tcp
+    name: plaintext
     port: 9092
-  - name: replication
+    targetPort: plain-9092
+  - appProtocol: tcp
+    name: replication
     port: 9091
+    targetPort: mtls-9091
   selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/managed-by: odradek-operator
+    app.kubernetes.io/name: odradek
     kafka.odradek.io/cluster: demo
+  type: ClusterIP
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -142,6 +164,11 @@ metadata:
 spec:
   maxUnavailable: 1
   selector:
+    matchExpressions:
+    - key: kafka.odradek.io/set
+      operator: Exists
+    - key: statefulset.kubernetes.io/pod-name
+      operator: Exists
     matchLabels:
       kafka.odradek.io/cluster: demo
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -179,6 +206,7 @@ spec:
   template:
     metadata:
       annotations:
+        kafka.odradek.io/namespace: streams
         kafka.odradek.io/startup: '{"chosen":{"image":"registry.example/odradek:0.1.0","replicationFactor":1},"specified":{"config":{},"image":null,"network":{"addresses":{},"authorization":{"enabled":false},"listeners":[{"authentication":"none","name":"plaintext","port":9092,"tls":false,"type":"internal"}],"stage":"Required"},"pod":{},"resources":{},"restartAt":null,"topicDefaults":{"minInSyncReplicas":null,"partitions":1,"replicationFactor":null}}}'
       labels:
         app.kubernetes.io/component: broker
@@ -191,7 +219,8 @@ spec:
       automountServiceAccountToken: false
       containers:
       - args:
-        - /etc/odradek/$(POD_NAME).properties
+        - /etc/odradek-namespace/$(ODRADEK_NAMESPACE)/$(POD_NAME).properties
+        - --override=admin.listener=:9644
         - --log-format
         - json
         command:
@@ -206,6 +235,10 @@ spec:
             resourceFieldRef:
               divisor: '1'
               resource: requests.memory
+        - name: ODRADEK_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
         image: registry.example/odradek:0.1.0
         livenessProbe:
           failureThreshold: 6
@@ -261,6 +294,9 @@ spec:
         - mountPath: /etc/odradek-tls/replication
           name: tls-replication
           readOnly: true
+        - mountPath: /etc/odradek-namespace/streams
+          name: configuration
+          readOnly: true
       enableServiceLinks: false
       securityContext:
         fsGroup: 10001
@@ -274,6 +310,11 @@ spec:
       terminationGracePeriodSeconds: 120
       topologySpreadConstraints:
       - labelSelector:
+          matchExpressions:
+          - key: kafka.odradek.io/set
+            operator: Exists
+          - key: statefulset.kubernetes.io/pod-name
+            operator: Exists
           matchLabels:
             kafka.odradek.io/cluster: demo
         maxSkew: 1

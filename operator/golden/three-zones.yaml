@@ -212,19 +212,34 @@ metadata:
 spec:
   clusterIP: None
   ports:
-  - name: apps
+  - appProtocol: tcp
+    name: apps
     port: 9094
-  - name: outside
+    targetPort: 9094
+  - appProtocol: tcp
+    name: outside
     port: 9095
-  - name: replication
+    targetPort: 9095
+  - appProtocol: tcp
+    name: replication
     port: 9091
-  - name: metrics
+    targetPort: 9091
+  - appProtocol: tcp
+    name: metrics
     port: 9644
-  - name: controller
+    targetPort: 9644
+  - appProtocol: tcp
+    name: controller
     port: 9093
+    targetPort: 9093
   publishNotReadyAddresses: true
   selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: odradek-operator
+    app.kubernetes.io/name: odradek
     kafka.odradek.io/cluster: orders
+  type: ClusterIP
 ---
 apiVersion: v1
 kind: Service
@@ -245,14 +260,25 @@ metadata:
     uid: 11111111-2222-3333-4444-555555555555
 spec:
   ports:
-  - name: apps
+  - appProtocol: tcp
+    name: apps
     port: 9094
-  - name: outside
+    targetPort: mtls-9094
+  - appProtocol: tcp
+    name: outside
     port: 9095
-  - name: replication
+    targetPort: scram-tls-9095
+  - appProtocol: tcp
+    name: replication
     port: 9091
+    targetPort: mtls-9091
   selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: odradek-operator
+    app.kubernetes.io/name: odradek
     kafka.odradek.io/cluster: orders
+  type: ClusterIP
 ---
 apiVersion: v1
 kind: Service
@@ -275,10 +301,15 @@ metadata:
     uid: 11111111-2222-3333-4444-555555555555
 spec:
   ports:
-  - nodePort: 30100
+  - appProtocol: tcp
+    nodePort: 30100
     port: 9095
     targetPort: scram-tls-9095
   selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: odradek-operator
+    app.kubernetes.io/name: odradek
     kafka.odradek.io/cluster: orders
   type: NodePort
 ---
@@ -303,11 +334,16 @@ metadata:
     uid: 11111111-2222-3333-4444-555555555555
 spec:
   ports:
-  - nodePort: 30101
+  - appProtocol: tcp
+    nodePort: 30101
     port: 9095
     targetPort: scram-tls-9095
   publishNotReadyAddresses: true
   selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: odradek-operator
+    app.kubernetes.io/name: odradek
     kafka.odradek.io/cluster: orders
     statefulset.kubernetes.io/pod-name: orders-broker-a-0
   type: NodePort
@@ -333,11 +369,16 @@ metadata:
     uid: 11111111-2222-3333-4444-555555555555
 spec:
   ports:
-  - nodePort: 30102
+  - appProtocol: tcp
+    nodePort: 30102
     port: 9095
     targetPort: scram-tls-9095
   publishNotReadyAddresses: true
   selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: odradek-operator
+    app.kubernetes.io/name: odradek
     kafka.odradek.io/cluster: orders
     statefulset.kubernetes.io/pod-name: orders-broker-b-0
   type: NodePort
@@ -363,11 +404,16 @@ metadata:
     uid: 11111111-2222-3333-4444-555555555555
 spec:
   ports:
-  - nodePort: 30103
+  - appProtocol: tcp
+    nodePort: 30103
     port: 9095
     targetPort: scram-tls-9095
   publishNotReadyAddresses: true
   selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: odradek-operator
+    app.kubernetes.io/name: odradek
     kafka.odradek.io/cluster: orders
     statefulset.kubernetes.io/pod-name: orders-broker-c-0
   type: NodePort
@@ -393,11 +439,16 @@ metadata:
     uid: 11111111-2222-3333-4444-555555555555
 spec:
   ports:
-  - nodePort: 30104
+  - appProtocol: tcp
+    nodePort: 30104
     port: 9095
     targetPort: scram-tls-9095
   publishNotReadyAddresses: true
   selector:
+    app.kubernetes.io/component: broker
+    app.kubernetes.io/instance: orders
+    app.kubernetes.io/managed-by: odradek-operator
+    app.kubernetes.io/name: odradek
     kafka.odradek.io/cluster: orders
     statefulset.kubernetes.io/pod-name: orders-broker-a-1
   type: NodePort
@@ -422,6 +473,11 @@ metadata:
 spec:
   maxUnavailable: 1
   selector:
+    matchExpressions:
+    - key: kafka.odradek.io/set
+      operator: Exists
+    - key: statefulset.kubernetes.io/pod-name
+      operator: Exists
     matchLabels:
       kafka.odradek.io/cluster: orders
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -447,9 +503,16 @@ spec:
   ingress:
   - ports:
     - port: 9094
+      protocol: TCP
     - port: 9095
+      protocol: TCP
   - from:
     - podSelector:
+        matchExpressions:
+        - key: kafka.odradek.io/set
+          operator: Exists
+        - key: statefulset.kubernetes.io/pod-name
+          operator: Exists
         matchLabels:
           kafka.odradek.io/cluster: orders
     - namespaceSelector:
@@ -459,6 +522,11 @@ spec:
         matchLabels:
           app.kubernetes.io/name: odradek-operator
   podSelector:
+    matchExpressions:
+    - key: kafka.odradek.io/set
+      operator: Exists
+    - key: statefulset.kubernetes.io/pod-name
+      operator: Exists
     matchLabels:
       kafka.odradek.io/cluster: orders
   policyTypes:
@@ -485,7 +553,7 @@ metadata:
     uid: 11111111-2222-3333-4444-555555555555
 spec:
   persistentVolumeClaimRetentionPolicy:
-    whenDeleted: Delete
+    whenDeleted: Retain
     whenScaled: Retain
   podManagementPolicy: Parallel
   replicas: 2
@@ -497,6 +565,7 @@ spec:
   template:
     metadata:
       annotations:
+        kafka.odradek.io/namespace: streams
         kafka.odradek.io/startup: '{"chosen":{"image":"registry.example/odradek:0.1.0","replicationFactor":3},"specified":{"config":{"log.retention.hours":"72","num.io.threads":8},"image":"registry.example/odradek:0.2.0","network":{"addresses":{},"authorization":{"enabled":true,"superUsers":["User:admin"]},"listeners":[{"authentication":"tls","name":"apps","port":9094,"tls":true,"type":"internal"},{"advertisedHost":"kafka-{broker}.example.com","authentication":"scram","certificateSecret":"public","name":"outside","nodePort":30100,"port":9095,"tls":true,"type":"nodePort"}],"stage":"Required"},"pod":{"affinity":{"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":{"nodeSelectorTerms":[{"matchExpressions":[{"key":"disk","operator":"In","values":["nvme"]}]}]}}},"imagePullSecrets":["registry"],"nodeSelector":{"pool":"kafka"},"tolerations":[{"effect":"NoSchedule","key":"kafka","operator":"Exists"}]},"resources":{"limits":{"memory":"4Gi"},"requests":{"cpu":2,"memory":"4Gi"}},"restartAt":null,"topicDefaults":{"minInSyncReplicas":2,"partitions":6,"replicationFactor":3}}}'
       labels:
         app.kubernetes.io/component: broker
@@ -518,7 +587,8 @@ spec:
       automountServiceAccountToken: false
       containers:
       - args:
-        - /etc/odradek/$(POD_NAME).properties
+        - /etc/odradek-namespace/$(ODRADEK_NAMESPACE)/$(POD_NAME).properties
+        - --override=admin.listener=:9644
         - --log-format
         - json
         command:
@@ -533,6 +603,10 @@ spec:
             resourceFieldRef:
               divisor: '1'
               resource: requests.memory
+        - name: ODRADEK_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
         image: registry.example/odradek:0.2.0
         livenessProbe:
           failureThreshold: 6
@@ -595,6 +669,9 @@ spec:
         - mountPath: /etc/odradek-tls/outside
           name: tls-outside
           readOnly: true
+        - mountPath: /etc/odradek-namespace/streams
+          name: configuration
+          readOnly: true
       enableServiceLinks: false
       imagePullSecrets:
       - name: registry
@@ -617,6 +694,11 @@ spec:
         operator: Exists
       topologySpreadConstraints:
       - labelSelector:
+          matchExpressions:
+          - key: kafka.odradek.io/set
+            operator: Exists
+          - key: statefulset.kubernetes.io/pod-name
+            operator: Exists
           matchLabels:
             kafka.odradek.io/cluster: orders
         maxSkew: 1
@@ -683,7 +765,7 @@ metadata:
     uid: 11111111-2222-3333-4444-555555555555
 spec:
   persistentVolumeClaimRetentionPolicy:
-    whenDeleted: Delete
+    whenDeleted: Retain
     whenScaled: Retain
   podManagementPolicy: Parallel
   replicas: 1
@@ -695,6 +777,7 @@ spec:
   template:
     metadata:
       annotations:
+        kafka.odradek.io/namespace: streams
         kafka.odradek.io/startup: '{"chosen":{"image":"registry.example/odradek:0.1.0","replicationFactor":3},"specified":{"config":{"log.retention.hours":"72","num.io.threads":8},"image":"registry.example/odradek:0.2.0","network":{"addresses":{},"authorization":{"enabled":true,"superUsers":["User:admin"]},"listeners":[{"authentication":"tls","name":"apps","port":9094,"tls":true,"type":"internal"},{"advertisedHost":"kafka-{broker}.example.com","authentication":"scram","certificateSecret":"public","name":"outside","nodePort":30100,"port":9095,"tls":true,"type":"nodePort"}],"stage":"Required"},"pod":{"affinity":{"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":{"nodeSelectorTerms":[{"matchExpressions":[{"key":"disk","operator":"In","values":["nvme"]}]}]}}},"imagePullSecrets":["registry"],"nodeSelector":{"pool":"kafka"},"tolerations":[{"effect":"NoSchedule","key":"kafka","operator":"Exists"}]},"resources":{"limits":{"memory":"4Gi"},"requests":{"cpu":2,"memory":"4Gi"}},"restartAt":null,"topicDefaults":{"minInSyncReplicas":2,"partitions":6,"replicationFactor":3}}}'
       labels:
         app.kubernetes.io/component: broker
@@ -716,7 +799,8 @@ spec:
       automountServiceAccountToken: false
       containers:
       - args:
-        - /etc/odradek/$(POD_NAME).properties
+        - /etc/odradek-namespace/$(ODRADEK_NAMESPACE)/$(POD_NAME).properties
+        - --override=admin.listener=:9644
         - --log-format
         - json
         command:
@@ -731,6 +815,10 @@ spec:
             resourceFieldRef:
               divisor: '1'
               resource: requests.memory
+        - name: ODRADEK_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
         image: registry.example/odradek:0.2.0
         livenessProbe:
           failureThreshold: 6
@@ -793,6 +881,9 @@ spec:
         - mountPath: /etc/odradek-tls/outside
           name: tls-outside
           readOnly: true
+        - mountPath: /etc/odradek-namespace/streams
+          name: configuration
+          readOnly: true
       enableServiceLinks: false
       imagePullSecrets:
       - name: registry
@@ -815,6 +906,11 @@ spec:
         operator: Exists
       topologySpreadConstraints:
       - labelSelector:
+          matchExpressions:
+          - key: kafka.odradek.io/set
+            operator: Exists
+          - key: statefulset.kubernetes.io/pod-name
+            operator: Exists
           matchLabels:
             kafka.odradek.io/cluster: orders
         maxSkew: 1
@@ -881,7 +977,7 @@ metadata:
     uid: 11111111-2222-3333-4444-555555555555
 spec:
   persistentVolumeClaimRetentionPolicy:
-    whenDeleted: Delete
+    whenDeleted: Retain
     whenScaled: Retain
   podManagementPolicy: Parallel
   replicas: 1
@@ -893,6 +989,7 @@ spec:
   template:
     metadata:
       annotations:
+        kafka.odradek.io/namespace: streams
         kafka.odradek.io/startup: '{"chosen":{"image":"registry.example/odradek:0.1.0","replicationFactor":3},"specified":{"config":{"log.retention.hours":"72","num.io.threads":8},"image":"registry.example/odradek:0.2.0","network":{"addresses":{},"authorization":{"enabled":true,"superUsers":["User:admin"]},"listeners":[{"authentication":"tls","name":"apps","port":9094,"tls":true,"type":"internal"},{"advertisedHost":"kafka-{broker}.example.com","authentication":"scram","certificateSecret":"public","name":"outside","nodePort":30100,"port":9095,"tls":true,"type":"nodePort"}],"stage":"Required"},"pod":{"affinity":{"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":{"nodeSelectorTerms":[{"matchExpressions":[{"key":"disk","operator":"In","values":["nvme"]}]}]}}},"imagePullSecrets":["registry"],"nodeSelector":{"pool":"kafka"},"tolerations":[{"effect":"NoSchedule","key":"kafka","operator":"Exists"}]},"resources":{"limits":{"memory":"4Gi"},"requests":{"cpu":2,"memory":"4Gi"}},"restartAt":null,"topicDefaults":{"minInSyncReplicas":2,"partitions":6,"replicationFactor":3}}}'
       labels:
         app.kubernetes.io/component: broker
@@ -914,7 +1011,8 @@ spec:
       automountServiceAccountToken: false
       containers:
       - args:
-        - /etc/odradek/$(POD_NAME).properties
+        - /etc/odradek-namespace/$(ODRADEK_NAMESPACE)/$(POD_NAME).properties
+        - --override=admin.listener=:9644
         - --log-format
         - json
         command:
@@ -929,6 +1027,10 @@ spec:
             resourceFieldRef:
               divisor: '1'
               resource: requests.memory
+        - name: ODRADEK_NAMESPACE
+          valueFrom:
+            fieldRef:
+              fieldPath: metadata.namespace
         image: registry.example/odradek:0.2.0
         livenessProbe:
           failureThreshold: 6
@@ -991,6 +1093,9 @@ spec:
         - mountPath: /etc/odradek-tls/outside
           name: tls-outside
           readOnly: true
+        - mountPath: /etc/odradek-namespace/streams
+          name: configuration
+          readOnly: true
       enableServiceLinks: false
       imagePullSecrets:
       - name: registry
@@ -1013,6 +1118,11 @@ spec:
         operator: Exists
       topologySpreadConstraints:
       - labelSelector:
+          matchExpressions:
+          - key: kafka.odradek.io/set
+            operator: Exists
+          - key: statefulset.kubernetes.io/pod-name
+            operator: Exists
           matchLabels:
             kafka.odradek.io/cluster: orders
         maxSkew: 1
@@ -1061,6 +1171,8 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
+  annotations:
+    kafka.odradek.io/specified: '{"port":"metrics"}'
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders
@@ -1081,6 +1193,11 @@ spec:
   podTargetLabels:
   - kafka.odradek.io/cluster
   selector:
+    matchExpressions:
+    - key: kafka.odradek.io/set
+      operator: Exists
+    - key: statefulset.kubernetes.io/pod-name
+      operator: Exists
     matchLabels:
       kafka.odradek.io/cluster: orders
 ---
@@ -1089,6 +1206,10 @@ data:
   admin-token: YSB0b2tlbg==
 kind: Secret
 metadata:
+  annotations:
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kafka.odradek.io/generated-for: orders
   labels:
     app.kubernetes.io/component: broker
     app.kubernetes.io/instance: orders

@@ -86,10 +86,22 @@ pub(crate) fn read(kubectl: &Kubectl, cluster: &Cluster) -> anyhow::Result<Vec<B
     });
     // The file of a removed broker may outlive its pod.
     let is_wanted = |id| (id as usize) < cluster.spec.replicas;
-    let exists = |it: &Broker| it.pod.is_some() || it.id.is_some_and(is_wanted);
+    let exists = |it: &Broker| match it.id {
+        Some(id) => it.pod.is_some() || is_wanted(id),
+        None => is_broker_name(cluster.name(), &it.name),
+    };
     let mut brokers: Vec<_> = named.filter(exists).collect();
     brokers.sort_by_key(|it| it.id);
     Ok(brokers)
+}
+
+/// The pods of applications may have the cluster's label, too.
+fn is_broker_name(cluster: &str, pod: &str) -> bool {
+    let rest = pod.strip_prefix(&format!("{cluster}-broker"));
+    let parts = rest.and_then(|it| it.rsplit_once('-'));
+    parts.is_some_and(|(zone, ordinal)| {
+        matches!(zone.as_bytes(), [] | [b'-', b'a'..=b'z']) && ordinal.parse::<u8>().is_ok()
+    })
 }
 
 impl Pod {

@@ -9,6 +9,12 @@ use serde_json::Value;
 /// removed key would look like one that somebody else has added, and would stay.
 pub const SPECIFIED_KEYS: &str = "kafka.odradek.io/specified-keys";
 
+/// The annotation with the optional settings of an object, for the same purpose.
+pub const SPECIFIED: &str = "kafka.odradek.io/specified";
+
+/// Fields without defaults, whose meaning any addition changes. An apply replaces them as a whole.
+const ATOMIC: [&str; 3] = ["/spec/selector", "/spec/podSelector", "/spec/ingress"];
+
 /// How the API server stores the values below a field.
 #[derive(Clone, Copy, PartialEq)]
 enum Stored {
@@ -40,7 +46,10 @@ impl Stored {
 /// Whether a field of `wanted` is missing in `existing`, or has another value.
 pub fn differs(wanted: &Value, existing: &Value) -> bool {
     let keys = |object: &Value| object["metadata"]["annotations"][SPECIFIED_KEYS].clone();
-    keys(wanted) != keys(existing) || differs_as(Stored::Canonically, wanted, existing)
+    let is_edited = |field| wanted.pointer(field) != existing.pointer(field);
+    keys(wanted) != keys(existing)
+        || ATOMIC.into_iter().any(is_edited)
+        || differs_as(Stored::Canonically, wanted, existing)
 }
 
 fn differs_as(stored: Stored, wanted: &Value, existing: &Value) -> bool {

@@ -108,6 +108,8 @@ pub(crate) fn pods(change: impl Fn(usize, &mut Value)) -> Value {
         change(id, &mut pod);
         items.extend((!pod.is_null()).then_some(pod));
     }
+    // No command may take the pod of an application for a broker.
+    items.push(json!({ "kind": "Pod", "metadata": { "name": "demo-broker-ui-0" } }));
     files["demo-removed.properties"] = "node.id=3\n".into();
     items.push(json!({ "kind": "ConfigMap", "data": files }));
     json!({ "items": items })

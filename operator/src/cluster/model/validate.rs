@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::{
     additions::Additions,
+    isolation::Isolation,
     listener_checks,
     names::Names,
     obstacle::Obstacle,
@@ -18,6 +19,7 @@ use super::{
 use crate::{
     crd::{
         cluster::{DeletionPolicy, KafkaCluster, Storage},
+        metrics::Metrics,
         warnings::Warning,
     },
     kubernetes::{manifest::Origin, strict},
@@ -57,10 +59,14 @@ pub struct ValidCluster {
     pub operator_namespace: String,
     /// Whether to create a PodMonitor.
     pub pod_monitor: bool,
+    /// How Prometheus scrapes the brokers.
+    pub metrics: Metrics,
     /// The user's additions to pods, claims and Services.
     pub additions: Additions,
     /// The settings for brokers that start now.
     pub startup: Startup,
+    /// Keeps copies of the cluster apart.
+    pub isolation: Isolation,
     /// How far the restore from a backup has come.
     pub restore_stage: RestoreStage,
     /// How many brokers Kubernetes may evict at once.
@@ -105,9 +111,11 @@ pub fn validate(
         network_policy: spec.network_policy,
         operator_namespace: environment.operator_namespace.clone(),
         pod_monitor: spec.pod_monitor,
+        metrics: spec.metrics.clone().unwrap_or_default(),
         additions,
         startup,
         restore_stage: RestoreStage::of(cluster),
+        isolation: Isolation::default(),
         evictions: 1,
         second_may_vote: false,
         warnings: [warnings, listener_checks::check(spec).map_err(invalid)?].concat(),

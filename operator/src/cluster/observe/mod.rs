@@ -2,16 +2,20 @@
 //!
 //! - [`resource`]: the KafkaCluster itself
 //! - [`objects`], [`pods`], [`claim_size`]: read the existing objects
+//! - [`members`]: which pods are brokers
 //! - [`nodes`], [`storage_class`]: where pods and volumes can be
 //! - `namespace`: the user and group ids that it assigns
 //! - `bucket_secrets`: the keys and the authorities of the bucket
 //! - [`addresses`]: how brokers are reached
 //! - `broker_admin`: requests about single brokers
+//! - `location`: the namespace that the volumes come from
 
 pub mod addresses;
 pub(crate) mod broker_admin;
 pub(crate) mod bucket_secrets;
 pub mod claim_size;
+pub(crate) mod location;
+pub mod members;
 mod namespace;
 pub mod nodes;
 pub mod objects;

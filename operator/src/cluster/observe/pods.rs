@@ -22,6 +22,12 @@ pub struct BrokerPod {
     pub name: String,
     /// Its uid. No other pod ever has it.
     pub uid: String,
+    /// Its labels.
+    pub labels: BTreeMap<String, String>,
+    /// Its annotations.
+    pub annotations: BTreeMap<String, String>,
+    /// The names of its containers' ports.
+    pub port_names: Vec<String>,
     /// When it was created.
     pub created: Option<Timestamp>,
     /// The zone that it is pinned to, if any.
@@ -201,6 +207,7 @@ impl BrokerPod {
         let finalizers = pod.finalizers().to_vec();
         let gates = pod.data["spec"]["schedulingGates"].as_array();
         let is_held = gates.into_iter().flatten().any(|gate| gate["name"] == GATE);
+        let port_names = port_names(&pod);
         let Fields { mut spec, status } = serde_json::from_value(pod.data)?;
         let is_ready = |it: &&Condition| it.type_ == "Ready" && it.status == "True";
         let ready = status
@@ -226,6 +233,9 @@ impl BrokerPod {
         Ok(Self {
             name,
             uid,
+            labels: pod.metadata.labels.unwrap_or_default(),
+            annotations: pod.metadata.annotations.unwrap_or_default(),
+            port_names,
             created,
             zone: spec.node_selector.remove(ZONE),
             node: spec.node_name,
@@ -244,6 +254,16 @@ impl BrokerPod {
             failover,
         })
     }
+}
+
+fn port_names(pod: &DynamicObject) -> Vec<String> {
+    let containers = pod.data["spec"]["containers"]
+        .as_array()
+        .into_iter()
+        .flatten();
+    let ports = containers.filter_map(|it| it["ports"].as_array()).flatten();
+    let names = ports.filter_map(|port| port["name"].as_str());
+    names.map(str::to_owned).collect()
 }
 
 fn failover(pod: &str, status: &Status) -> Option<Failover> {

@@ -1,8 +1,8 @@
 //! Carries out a plan: sends its requests in order, and stops at the first one that fails.
 
 use kube::{
-    Client,
-    api::{DeleteParams, Patch, PatchParams, Preconditions},
+    Api, Client,
+    api::{DeleteParams, DynamicObject, Patch, PatchParams, Preconditions},
 };
 use serde_json::{Value, json};
 
@@ -58,7 +58,11 @@ pub async fn apply(client: &Client, names: &Names, writes: &[Write]) -> Result<(
 fn may_be_gone(write: &Write) -> bool {
     matches!(
         write,
-        Write::Delete { .. } | Write::ReplacePod { .. } | Write::LabelClaim { .. }
+        Write::Delete { .. }
+            | Write::ReplacePod { .. }
+            | Write::LabelClaim { .. }
+            | Write::LabelPod { .. }
+            | Write::Revert { .. }
     )
 }
 
@@ -71,19 +75,6 @@ async fn carry_out(client: &Client, names: &Names, write: &Write) -> (String, ku
             let api = api(client, names, manifest.kind);
             let result = api.patch(&manifest.name, &parameters, &patch).await;
             (action, result.map(|_| ()))
-        }
-        Write::Adopt {
-            kind,
-            name,
-            uid,
-            owner,
-        } => {
-            // With another uid, the API server answers with a conflict.
-            let metadata = json!({ "uid": uid, "ownerReferences": [owner] });
-            let patch = Patch::Merge(json!({ "metadata": metadata }));
-            let api = api(client, names, *kind);
-            let result = api.patch(name, &manager(), &patch).await;
-            (format!("adopt {} {name}", kind.text()), result.map(|_| ()))
         }
         Write::CopyClusterId { uid, cluster_id } => {
             let data = json!({ CLUSTER_ID: encode(cluster_id) });
@@ -99,15 +90,18 @@ async fn carry_out(client: &Client, names: &Names, write: &Write) -> (String, ku
             let action = format!("request {size} for PersistentVolumeClaim {claim}");
             (action, result.map(|_| ()))
         }
-        Write::LabelClaim { claim, patch } => {
-            let result = claims(client, names)
-                .patch(claim, &manager(), &Patch::Merge(patch))
-                .await;
-            (
-                format!("label PersistentVolumeClaim {claim}"),
-                result.map(|_| ()),
-            )
-        }
+        Write::LabelClaim { claim, patch } => (
+            format!("label PersistentVolumeClaim {claim}"),
+            merge(claims(client, names), claim, patch).await,
+        ),
+        Write::LabelPod { name, patch } => (
+            format!("label Pod {name}"),
+            merge(pods(client, names), name, patch).await,
+        ),
+        Write::Revert { kind, name, patch } => (
+            format!("write {} {name}", kind.text()),
+            merge(api(client, names, *kind), name, patch).await,
+        ),
         Write::Delete { kind, name, uid } => {
             let api = api(client, names, *kind);
             let result = api.delete(name, &only(uid)).await;
@@ -118,6 +112,11 @@ async fn carry_out(client: &Client, names: &Names, write: &Write) -> (String, ku
             (format!("replace Pod {name}"), result.map(|_| ()))
         }
     }
+}
+
+async fn merge(api: Api<DynamicObject>, name: &str, patch: &Value) -> kube::Result<()> {
+    api.patch(name, &manager(), &Patch::Merge(patch)).await?;
+    Ok(())
 }
 
 /// Stores the task of a broker in its claim, or removes it. Returns `false` if the claim has

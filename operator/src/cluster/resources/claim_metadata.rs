@@ -7,7 +7,8 @@ use crate::cluster::{model::validate::ValidCluster, observe::objects::Observed};
 /// The writes for all claims of a cluster, also for those of brokers that have left.
 pub(crate) fn writes(cluster: &ValidCluster, observed: &Observed) -> Vec<Write> {
     let writes = observed.claims.iter().filter_map(|claim| {
-        let wanted = cluster.additions.claims.for_claim(&claim.annotations);
+        let mut wanted = cluster.additions.claims.for_claim(&claim.annotations);
+        wanted.labels.extend(cluster.names.pod_labels(&claim.pod));
         Some(Write::LabelClaim {
             patch: wanted.patch(&claim.labels, &claim.annotations)?,
             claim: claim.name.clone(),

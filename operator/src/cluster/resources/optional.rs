@@ -9,7 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use kube::{Client, ResourceExt, api::ListParams};
 use serde_json::Value;
 
-use super::{plan::belongs_elsewhere, write::Write};
+use super::{
+    plan::{belongs_elsewhere, has_only_labels},
+    write::Write,
+};
 use crate::{
     cluster::{
         model::{names::Names, obstacle::Obstacle},
@@ -193,7 +196,9 @@ impl OptionalObjects {
         is_wanted: impl Fn(Kind, &str) -> bool,
     ) -> Vec<Write> {
         let unwanted = self.objects.iter().filter(|((kind, name), object)| {
-            !is_wanted(*kind, name) && belongs_elsewhere(origin, object).is_none()
+            !is_wanted(*kind, name)
+                && !has_only_labels(object)
+                && belongs_elsewhere(origin, object).is_none()
         });
         let deletions = unwanted.filter_map(|((kind, name), object)| {
             Some(Write::Delete {

@@ -9,17 +9,6 @@ use crate::kubernetes::manifest::{Kind, Manifest};
 pub enum Write {
     /// Creates an object, or updates it to match the manifest.
     Apply(Manifest),
-    /// Makes the cluster the owner of an object that lost its owner, and changes nothing else.
-    Adopt {
-        /// Its kind.
-        kind: Kind,
-        /// Its name.
-        name: String,
-        /// Its uid: no other object of that name is adopted.
-        uid: String,
-        /// The reference to the cluster.
-        owner: Value,
-    },
     /// Writes the cluster id to the cluster's Secret, and keeps the other entries.
     CopyClusterId {
         /// The uid of the Secret: no other Secret of that name is written.
@@ -41,6 +30,22 @@ pub enum Write {
         /// The merge patch.
         patch: Value,
     },
+    /// Changes labels and annotations of a broker's pod.
+    LabelPod {
+        /// Its name.
+        name: String,
+        /// The merge patch.
+        patch: Value,
+    },
+    /// Reverts an edit that an apply would keep.
+    Revert {
+        /// The kind of the object.
+        kind: Kind,
+        /// Its name.
+        name: String,
+        /// The merge patch.
+        patch: Value,
+    },
     /// Deletes an object of ours that is not wanted any more.
     Delete {
         /// Its kind.
@@ -57,4 +62,16 @@ pub enum Write {
         /// Its uid.
         uid: String,
     },
+}
+
+impl Write {
+    /// The object that this write makes agree with its manifest, if it does that.
+    pub(crate) fn updated(&self) -> Option<(Kind, &String)> {
+        match self {
+            Self::Apply(Manifest { kind, name, .. }) | Self::Revert { kind, name, .. } => {
+                Some((*kind, name))
+            }
+            _ => None,
+        }
+    }
 }

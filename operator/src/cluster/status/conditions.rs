@@ -165,7 +165,7 @@ fn with_findings(input: &StatusInput<'_>, mut findings: Vec<Finding>) -> KafkaCl
         replicas: count(input.observed.pods.len()),
         ready_replicas: count(input.observed.ready()),
         storage_size: sizes::reached(input.observed),
-        selector: Some(input.names.selector_text()),
+        selector: Some(input.names.pod_selector_text()),
         zones: input
             .observed
             .layout()

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use kube::{
-    Resource,
+    Resource, ResourceExt,
     api::{ListParams, Patch, PatchParams},
     runtime::controller::Action,
 };
@@ -22,7 +22,7 @@ use crate::{
     brokers::Brokers,
     cluster::{
         Context, ReconcileError,
-        model::names::Names,
+        model::{names::Names, obstacle::Obstacle},
         observe::{objects, pods::BrokerPod, resource::clusters},
         resources::apply::FIELD_MANAGER,
         tls::security::Security,
@@ -94,6 +94,23 @@ pub(crate) async fn outcome<B: Brokers>(
     }
 }
 
+/// Writes the status of a cluster for which no stage may run.
+pub(crate) async fn held<B>(
+    context: &Context<B>,
+    cluster: &KafkaCluster,
+    names: &Names,
+    pods: &[BrokerPod],
+    obstacle: &Obstacle,
+) -> Result<Action, ReconcileError> {
+    let status = conditions::failed(cluster, Some(pods), obstacle, (context.now)());
+    write_status(context, cluster, names, status).await?;
+    Ok(Action::requeue(if obstacle.passes {
+        SOON
+    } else {
+        UNDERWAY
+    }))
+}
+
 /// Writes the status after an error of any stage. It depends on no stage: it counts the pods anew.
 pub(crate) async fn failure<B>(
     context: &Context<B>,
@@ -126,6 +143,7 @@ async fn pods<B>(context: &Context<B>, names: &Names) -> Option<Vec<BrokerPod>> 
         .await
         .ok()?;
     pods.into_iter()
+        .filter(|pod| names.is_pod(&pod.name_any()))
         .map(|pod| BrokerPod::new(pod).ok())
         .collect()
 }

@@ -5,7 +5,7 @@ use k8s_openapi::{
     apimachinery::pkg::util::intstr::IntOrString,
 };
 
-use super::meta::{matching, selector};
+use super::meta::brokers;
 use crate::{
     cluster::model::validate::ValidCluster,
     kubernetes::manifest::{Kind, Manifest},
@@ -19,7 +19,7 @@ pub(super) fn disruption_budget(cluster: &ValidCluster) -> Manifest {
         spec: Some(PodDisruptionBudgetSpec {
             max_unavailable: Some(IntOrString::Int(evictions)),
             unhealthy_pod_eviction_policy: Some("AlwaysAllow".to_owned()),
-            selector: Some(matching(selector(&cluster.names))),
+            selector: Some(brokers(&cluster.names)),
             ..PodDisruptionBudgetSpec::default()
         }),
         ..PodDisruptionBudget::default()

@@ -8,11 +8,12 @@ use k8s_openapi::{
 
 use super::{
     listeners::port_name,
-    meta::{Texts, one, selector},
-    service::service,
+    meta::{Texts, labels, one},
+    service::{APP_PROTOCOL, service},
 };
 use crate::{
     cluster::model::{
+        names::POD_NAME,
         network::{Endpoint, Network},
         validate::ValidCluster,
         zones::Layout,
@@ -35,12 +36,14 @@ pub(super) fn services(
     let pods = layout.pods(names, cluster.replicas);
     let service = |endpoint: Endpoint<'_>| {
         let (name, listener) = (endpoint.service(names)?, endpoint.listener);
-        let mut selector = selector(names);
+        let mut selector = labels(names);
         let mut spec = ServiceSpec {
             ports: Some(vec![ServicePort {
                 port: listener.port,
                 target_port: Some(IntOrString::String(port_name(listener))),
                 node_port: endpoint.node_port(),
+                // A Gateway may refuse a backend whose protocol it does not know.
+                app_protocol: (!listener.type_.is_routed()).then(|| APP_PROTOCOL.to_owned()),
                 ..ServicePort::default()
             }]),
             ..ServiceSpec::default()
@@ -55,7 +58,7 @@ pub(super) fn services(
         };
         spec.type_ = Some(type_.to_owned());
         if let Some(broker) = endpoint.broker {
-            selector.extend(one("statefulset.kubernetes.io/pod-name", &pods[broker]));
+            selector.extend(one(POD_NAME, &pods[broker]));
             // A broker can lead partitions before the kubelet has noticed that it is ready.
             spec.publish_not_ready_addresses = Some(true);
         }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::api::core::v1::{ContainerPort, ServicePort, Volume, VolumeMount};
+use k8s_openapi::api::core::v1::{ContainerPort, Volume, VolumeMount};
 
 use super::{logins, secret};
 use crate::{
@@ -164,21 +164,9 @@ fn all(network: &Network) -> Vec<Listener> {
     listeners
 }
 
-/// The ports of a Service inside Kubernetes.
-pub(super) fn service_ports(network: &Network) -> Vec<ServicePort> {
-    let listeners = all(network).into_iter().filter(|it| it.name != CONTROLLER);
-    listeners
-        .map(|it| service_port(&it.name, it.port))
-        .collect()
-}
-
-/// A port of a Service that leads to the same port of the pods.
-pub(super) fn service_port(name: &str, port: i32) -> ServicePort {
-    ServicePort {
-        name: Some(name.to_owned()),
-        port,
-        ..ServicePort::default()
-    }
+/// The listeners that have a port in the Services inside Kubernetes.
+pub(super) fn in_services(network: &Network) -> impl Iterator<Item = Listener> {
+    all(network).into_iter().filter(|it| it.name != CONTROLLER)
 }
 
 /// The ports of a broker's container.

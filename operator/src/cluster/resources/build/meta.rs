@@ -1,10 +1,15 @@
 //! Labels and selectors, which objects of all kinds have.
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{
+    LabelSelector, LabelSelectorRequirement, ObjectMeta,
+};
 use serde_json::Value;
 
 pub(super) use crate::cluster::model::metadata::Texts;
-use crate::cluster::model::{metadata::UserMetadata, names::Names};
+use crate::cluster::model::{
+    metadata::UserMetadata,
+    names::{Names, POD_NAME, SET},
+};
 
 /// A user's metadata with the operator's, which takes precedence.
 pub(super) fn merged(mut user: UserMetadata, labels: Texts, annotations: Texts) -> ObjectMeta {
@@ -19,10 +24,23 @@ pub(super) fn merged(mut user: UserMetadata, labels: Texts, annotations: Texts) 
 
 /// The labels of every object of a cluster.
 pub(super) fn labels(names: &Names) -> Texts {
-    texts(&names.labels())
+    names.label_texts()
 }
 
-/// The labels that select all brokers of a cluster.
+/// Selects the brokers' pods, and no pod that only has the labels of their cluster.
+pub(super) fn brokers(names: &Names) -> LabelSelector {
+    let exists = |key: &str| LabelSelectorRequirement {
+        key: key.to_owned(),
+        operator: "Exists".to_owned(),
+        values: None,
+    };
+    LabelSelector {
+        match_labels: Some(selector(names)),
+        match_expressions: Some(vec![exists(SET), exists(POD_NAME)]),
+    }
+}
+
+/// The cluster's label. Applications may have it, too.
 pub(super) fn selector(names: &Names) -> Texts {
     texts(&names.selector())
 }

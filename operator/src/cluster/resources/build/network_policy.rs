@@ -8,38 +8,48 @@ use k8s_openapi::{
     apimachinery::pkg::util::intstr::IntOrString,
 };
 
-use super::meta::{matching, one, selector};
+use super::meta::{brokers, matching, one};
 use crate::{
-    cluster::model::{network::Network, validate::ValidCluster},
+    cluster::model::{names::ADMIN_PORT, network::Network, validate::ValidCluster},
     kubernetes::manifest::{Kind, Manifest},
 };
 
 /// Everybody reaches the ports for clients; only brokers and operators reach the others. The
 /// kubelet's probes are never stopped by a policy.
 pub(super) fn network_policy(cluster: &ValidCluster, network: &Network) -> Manifest {
-    let ports = network.listeners.iter().map(|listener| NetworkPolicyPort {
-        port: Some(IntOrString::Int(listener.port)),
-        ..NetworkPolicyPort::default()
-    });
-    let brokers = NetworkPolicyPeer {
-        pod_selector: Some(matching(selector(&cluster.names))),
+    let port = |number| NetworkPolicyPort {
+        port: Some(IntOrString::Int(number)),
+        protocol: Some("TCP".to_owned()),
+        end_port: None,
+    };
+    let namespace = |name: &String| NetworkPolicyPeer {
+        namespace_selector: Some(matching(one("kubernetes.io/metadata.name", name))),
         ..NetworkPolicyPeer::default()
     };
-    let its_namespace = one("kubernetes.io/metadata.name", &cluster.operator_namespace);
-    let operator = NetworkPolicyPeer {
-        namespace_selector: Some(matching(its_namespace)),
-        pod_selector: Some(matching(one("app.kubernetes.io/name", "odradek-operator"))),
+    let peers = NetworkPolicyPeer {
+        pod_selector: Some(brokers(&cluster.names)),
         ..NetworkPolicyPeer::default()
+    };
+    let operator = NetworkPolicyPeer {
+        pod_selector: Some(matching(one("app.kubernetes.io/name", "odradek-operator"))),
+        ..namespace(&cluster.operator_namespace)
     };
     let rule = |from, ports| NetworkPolicyIngressRule { from, ports };
+    let ports = network.listeners.iter().map(|it| port(it.port));
+    let mut rules = vec![
+        rule(None, Some(ports.collect())),
+        rule(Some(vec![peers, operator]), None),
+    ];
+    let scrapers: Vec<_> = cluster.metrics.namespaces.iter().map(namespace).collect();
+    // A rule without sources would admit everybody.
+    if !scrapers.is_empty() {
+        rules.push(rule(Some(scrapers), Some(vec![port(ADMIN_PORT.into())])));
+    }
     let policy = NetworkPolicy {
         spec: Some(NetworkPolicySpec {
-            pod_selector: Some(matching(selector(&cluster.names))),
+            pod_selector: Some(brokers(&cluster.names)),
             policy_types: Some(vec!["Ingress".to_owned()]),
-            ingress: Some(vec![
-                rule(None, Some(ports.collect())),
-                rule(Some(vec![brokers, operator]), None),
-            ]),
+            ingress: Some(rules),
             egress: None,
         }),
         ..NetworkPolicy::default()

@@ -10,12 +10,11 @@ use serde_json::json;
 use super::meta::{Texts, one};
 use crate::{
     cluster::model::{names::Names, network::Endpoint},
-    kubernetes::manifest::{Kind, Manifest, Origin},
+    kubernetes::{
+        difference::SPECIFIED,
+        manifest::{Kind, Manifest, Origin},
+    },
 };
-
-/// The annotation with the optional settings of a route. Without it a removed setting would look
-/// like one that somebody else has added, and would stay.
-const SPECIFIED: &str = "kafka.odradek.io/specified";
 
 /// The Ingress API has no field for TLS passthrough, so controllers read annotations.
 const PASSTHROUGH: [(&str, &str); 3] = [

@@ -1,10 +1,13 @@
 //! The Services inside Kubernetes.
 
-use k8s_openapi::api::core::v1::{Service, ServiceSpec};
+use k8s_openapi::{
+    api::core::v1::{Service, ServicePort, ServiceSpec},
+    apimachinery::pkg::util::intstr::IntOrString,
+};
 
 use super::{
-    listeners::{service_port, service_ports},
-    meta::{Texts, merged, selector},
+    listeners::{in_services, port_name},
+    meta::{Texts, labels, merged},
 };
 use crate::{
     cluster::model::{
@@ -15,17 +18,22 @@ use crate::{
     kubernetes::manifest::{Kind, Manifest},
 };
 
+/// Tells a service mesh not to guess the protocol. The admin port serves both HTTP and TLS.
+pub(super) const APP_PROTOCOL: &str = "tcp";
+
 /// Gives every pod a host name, also before it is ready: brokers find each other in order to become
 /// ready.
 pub(super) fn broker_addresses(cluster: &ValidCluster, network: &Network) -> Manifest {
-    let mut ports = service_ports(network);
+    let ports = in_services(network).map(|it| service_port(&it.name, it.port));
+    let mut ports: Vec<_> = ports.collect();
     ports.push(service_port("metrics", ADMIN_PORT.into()));
     ports.push(service_port("controller", CONTROLLER_PORT.into()));
     let spec = ServiceSpec {
         cluster_ip: Some("None".to_owned()),
         publish_not_ready_addresses: Some(true),
-        selector: Some(selector(&cluster.names)),
+        selector: Some(labels(&cluster.names)),
         ports: Some(ports),
+        type_: Some("ClusterIP".to_owned()),
         ..ServiceSpec::default()
     };
     service(cluster, &cluster.names.brokers(), spec, Texts::new())
@@ -33,17 +41,33 @@ pub(super) fn broker_addresses(cluster: &ValidCluster, network: &Network) -> Man
 
 /// The Service for a client's first connection. It leads to any ready broker.
 pub(super) fn bootstrap_service(cluster: &ValidCluster, network: &Network) -> Manifest {
-    let mut ports = service_ports(network);
+    let ports = in_services(network).map(|it| ServicePort {
+        target_port: Some(IntOrString::String(port_name(&it))),
+        ..service_port(&it.name, it.port)
+    });
+    let mut ports: Vec<_> = ports.collect();
     if network.console.is_some() {
         // `kubectl port-forward` needs this entry. No listener has a hyphen in its name.
         ports.push(service_port("web-console", CONSOLE_PORT.into()));
     }
     let spec = ServiceSpec {
-        selector: Some(selector(&cluster.names)),
+        selector: Some(labels(&cluster.names)),
         ports: Some(ports),
+        type_: Some("ClusterIP".to_owned()),
         ..ServiceSpec::default()
     };
     service(cluster, &cluster.names.bootstrap(), spec, Texts::new())
+}
+
+/// A port of a Service that leads to the same port of the pods.
+fn service_port(name: &str, port: i32) -> ServicePort {
+    ServicePort {
+        name: Some(name.to_owned()),
+        port,
+        target_port: Some(IntOrString::Int(port)),
+        app_protocol: Some(APP_PROTOCOL.to_owned()),
+        ..ServicePort::default()
+    }
 }
 
 /// Any Service of a cluster.

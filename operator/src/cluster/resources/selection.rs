@@ -1,0 +1,76 @@
+//! Keeps the brokers inside the selectors of their cluster, and other pods outside. Pure.
+
+use serde_json::{Value, json};
+
+use super::write::Write;
+use crate::{
+    cluster::{
+        model::{
+            metadata::{Texts, UserMetadata},
+            names::{CLUSTER, Names, POD_NAME, SET},
+            pod_revision::AUTOSCALER_ANNOTATIONS,
+            validate::ValidCluster,
+        },
+        observe::{members::ForeignPod, objects::Observed, pods::BrokerPod},
+    },
+    crd::warnings::Warning,
+};
+
+/// Gives running pods the labels that select them, and the annotations that need no restart.
+pub(super) fn pod_writes(cluster: &ValidCluster, observed: &Observed) -> Vec<Write> {
+    let mut annotations = cluster.additions.pods.annotations.clone();
+    annotations.retain(|key, _| AUTOSCALER_ANNOTATIONS.contains(&key.as_str()));
+    let specified = UserMetadata {
+        labels: Texts::new(),
+        annotations,
+    };
+    let write = |pod: &BrokerPod| {
+        let mut wanted = specified.listed();
+        wanted.labels = cluster.names.pod_labels(&pod.name);
+        let mut patch = wanted.patch(&pod.labels, &pod.annotations)?;
+        patch["metadata"]["uid"] = json!(pod.uid);
+        let name = pod.name.clone();
+        Some(Write::LabelPod { name, patch })
+    };
+    let staying = observed.pods.iter().filter(|pod| !pod.terminating);
+    staying.filter_map(write).collect()
+}
+
+/// A target port by name leaves out each pod without that port, whatever its labels. The name
+/// changes with a listener's protection, so the number stands in until all brokers have the name.
+pub(super) fn reach_all_brokers(bootstrap: &mut Value, observed: &Observed) {
+    let ports = bootstrap["spec"]["ports"].as_array_mut();
+    for port in ports.into_iter().flatten() {
+        let has_it = |pod: &BrokerPod| pod.port_names.iter().any(|it| port["targetPort"] == *it);
+        if !observed.pods.iter().all(has_it) {
+            port["targetPort"] = port["port"].clone();
+        }
+    }
+}
+
+/// Whether a foreign pod has every label of a broker's pod. No selector can leave it out.
+pub(super) fn has_clone(names: &Names, observed: &Observed) -> bool {
+    let has = |pod: &ForeignPod, label| pod.labels.contains_key(label);
+    lookalikes(names, observed).any(|pod| has(pod, SET) && has(pod, POD_NAME))
+}
+
+/// Names a foreign pod that is in the DNS records of the headless Service.
+pub(super) fn warning(names: &Names, observed: &Observed) -> Option<Warning> {
+    let pod = &lookalikes(names, observed).next()?.name;
+    let effect = if has_clone(names, observed) {
+        "the NetworkPolicy takes it for one, and the PodDisruptionBudget is closed"
+    } else {
+        "the headless Service lists it"
+    };
+    let message = format!(
+        "the pod {pod} has the labels of a broker, so {effect}: remove the label {CLUSTER} from \
+         the pod and its template"
+    );
+    Some(Warning::new("ForeignPod", message))
+}
+
+fn lookalikes<'a>(names: &Names, observed: &'a Observed) -> impl Iterator<Item = &'a ForeignPod> {
+    let ours = names.label_texts();
+    let pods = observed.foreign_pods.iter();
+    pods.filter(move |pod| ours.iter().all(|(key, it)| pod.labels.get(key) == Some(it)))
+}
