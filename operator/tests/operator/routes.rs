@@ -12,7 +12,7 @@ use super::{
 const INGRESSES: &str = "/apis/networking.k8s.io/v1/namespaces/default/ingresses";
 const ROUTES: &str = "/apis/gateway.networking.k8s.io/v1/namespaces/default/tlsroutes";
 
-fn listener(type_: &str) -> Value {
+pub(crate) fn listener(type_: &str) -> Value {
     let mut listener = json!({
         "name": "out", "port": 9094, "type": type_, "tls": true,
         "bootstrapHost": "kafka.example.com", "advertisedHost": "k{broker}.example.com",
@@ -25,6 +25,29 @@ fn listener(type_: &str) -> Value {
             json!([{ "name": "edge", "namespace": "net", "sectionName": "tls" }]);
     }
     listener
+}
+
+impl World {
+    /// Plays the controller of the Gateways named `edge`, which accept each changed route.
+    pub(crate) fn run_gateway(&self) {
+        let names = ["", "-0", "-1", "-2", "-3"].map(|it| format!("{ROUTES}/demo-kafka-out{it}"));
+        let older = names.clone().map(|it| it.replace("/v1/", "/v1alpha2/"));
+        for path in names.iter().chain(&older) {
+            let route = self.server.get(path).unwrap_or_default();
+            let (gateway, now) = (
+                &route["spec"]["parentRefs"][0],
+                &route["metadata"]["generation"],
+            );
+            let seen = &route["status"]["parents"][0]["conditions"][0]["observedGeneration"];
+            if gateway["name"] == "edge" && seen != now {
+                let yes =
+                    json!({ "type": "Accepted", "status": "True", "observedGeneration": now });
+                let parents = json!([{ "parentRef": gateway, "conditions": [yes] }]);
+                self.server
+                    .patch(path, json!({ "status": { "parents": parents } }));
+            }
+        }
+    }
 }
 
 /// The paths of all Ingresses and TLSRoutes.
@@ -197,7 +220,8 @@ async fn a_route_that_the_gateway_refuses_is_stalled() {
         "type": "Accepted", "status": "False", "reason": "NotAllowedByListeners",
         "message": "this namespace is not allowed", "observedGeneration": 1,
     });
-    let parent = json!({ "parentRef": { "name": "edge" }, "conditions": [refusal] });
+    let gateway = &listener("tlsRoute")["gateways"][0];
+    let parent = json!({ "parentRef": gateway, "conditions": [refusal] });
     let (path, status) = (
         format!("{ROUTES}/demo-kafka-out-2"),
         json!({ "parents": [parent] }),
@@ -205,4 +229,31 @@ async fn a_route_that_the_gateway_refuses_is_stalled() {
     world.server.patch(&path, json!({ "status": status }));
     world.settle().await;
     world.assert_says("Stalled", "RouteNotAccepted", "namespace is not allowed");
+}
+
+#[tokio::test]
+async fn no_broker_advertises_the_hosts_of_a_mistyped_gateway() {
+    let world = World::new(json!({})).await;
+    let mut mistyped = listener("tlsRoute");
+    mistyped["gateways"][0]["name"] = json!("hedge");
+    world.change(json!({ "listeners": [mistyped] }));
+    assert!(world.settle().await.is_empty());
+    world.assert_says("Reconciling", "WaitingForGateway", "net/hedge");
+    let headless = format!("{CORE}/services/demo-brokers");
+    world.server.delete(&headless);
+    world.age_waits(300);
+    assert!(world.settle().await.is_empty());
+    world.assert_says("Stalled", "WaitingForGateway", "Correct the name");
+    assert!(world.server.get(&headless).is_some());
+    let advertised = world.broker_property("advertised.listeners").unwrap();
+    assert!(!advertised.contains("example.com"), "{advertised}");
+
+    world.change(json!({ "listeners": [listener("tlsRoute")] }));
+    assert_eq!(world.settle().await.len(), 3);
+    assert_eq!(world.reason("Ready"), "AllBrokersReady");
+
+    // Hosts that are advertised already hold up no other change.
+    world.change(json!({ "listeners": [mistyped], "restartAt": BEGIN }));
+    assert_eq!(world.settle().await.len(), 3);
+    assert_eq!(world.reason("Ready"), "WaitingForGateway");
 }

@@ -94,6 +94,7 @@ impl World {
             let before = state();
             removed.extend(self.reconcile().await);
             self.server.run_pods();
+            self.run_gateway();
             if state() == before {
                 return removed;
             }

@@ -9,6 +9,7 @@ use super::{findings::Findings, routes::routed};
 use crate::{
     cluster::{
         model::{activity::Activity, names::Names, network::Network, obstacle::Obstacle},
+        observe::objects::Observed,
         resources::{build, optional::OptionalObjects, plan::Plan, write::Write},
     },
     crd::{cluster::KafkaClusterStatus, conditions::TIME, security::ListenerStatus},
@@ -47,7 +48,12 @@ impl Security {
     /// Adds the routes and the Certificates to a plan, and removes the changes of brokers if
     /// brokers could not start with them. Returns the address or certificate that the cluster waits
     /// for. Other problems become obstacles.
-    pub fn restrict(&self, names: &Names, mut plan: Plan) -> (Plan, Option<Activity>) {
+    pub fn restrict(
+        &self,
+        names: &Names,
+        observed: &Observed,
+        mut plan: Plan,
+    ) -> (Plan, Option<Activity>) {
         let awaited = self.missing_address(names, plan.replicas);
         let awaited = awaited.or_else(|| self.findings.awaited.clone());
         // A plan that stops at the object of another owner writes nothing at all.
@@ -70,15 +76,18 @@ impl Security {
                 plan.obstacles.push(obstacle);
             }
         }
-        if holds_brokers {
+        if holds_brokers || self.findings.lacks_route {
             // Drop the writes that would affect the listeners that are still in use.
-            plan.writes.retain(|write| match write {
-                Write::Apply(manifest) if manifest.kind == Kind::Service => {
-                    ![names.bootstrap(), names.brokers()].contains(&manifest.name)
+            let is_lost = |kind, name: &String| {
+                !observed.sets.is_empty() && !observed.objects.contains_key(&(kind, name.clone()))
+            };
+            plan.writes.retain(|write| match write.updated() {
+                Some((kind @ (Kind::Service | Kind::ServiceAccount), name)) => {
+                    is_lost(kind, name) || ![names.bootstrap(), names.brokers()].contains(name)
                 }
-                Write::Apply(manifest) => manifest.kind == Kind::PodDisruptionBudget,
-                Write::Delete { .. } => false,
-                _ => true,
+                Some((Kind::TlsRoute | Kind::TlsRouteAlpha, _)) => !holds_brokers,
+                Some((kind, _)) => kind == Kind::PodDisruptionBudget,
+                None => !matches!(write, Write::Delete { .. }),
             });
         }
         if may_add {
@@ -86,7 +95,10 @@ impl Security {
         }
         plan.obstacles.extend_from_slice(&self.findings.obstacles);
         plan.warnings.extend_from_slice(&self.findings.warnings);
-        (plan, awaited)
+        (
+            plan,
+            awaited.or_else(|| self.findings.unanswered_route.clone()),
+        )
     }
 
     /// Adds the listeners and the certificate to a status.
