@@ -399,11 +399,26 @@ spec:
                         The issuer of cert-manager for the certificate that the brokers present. The operator writes
                         a Certificate with the listener's hosts.
                       properties:
+                        durationHours:
+                          description: The validity to ask for. cert-manager's default is 90 days.
+                          format: int32
+                          maximum: 876000.0
+                          minimum: 1.0
+                          type: integer
                         group:
                           default: cert-manager.io
                           description: The API group of the issuer.
                           maxLength: 253
                           minLength: 1
+                          type: string
+                        keyAlgorithm:
+                          description: The algorithm and size of the private key. cert-manager's default is `RSA-2048`.
+                          enum:
+                          - RSA-2048
+                          - RSA-3072
+                          - RSA-4096
+                          - ECDSA-256
+                          - ECDSA-384
                           type: string
                         kind:
                           default: Issuer
@@ -416,6 +431,10 @@ spec:
                           maxLength: 253
                           minLength: 1
                           type: string
+                        subject:
+                          description: 'The `subject` of the Certificate, such as `{organizations: [Acme]}`.'
+                          type: object
+                          x-kubernetes-preserve-unknown-fields: true
                       required:
                       - name
                       type: object
@@ -634,12 +653,43 @@ spec:
                 x-kubernetes-validations:
                 - message: each listener needs a port of its own
                   rule: self.all(one, self.exists_one(other, other.port == one.port))
+              metrics:
+                description: How Prometheus scrapes the brokers. A change restarts no broker.
+                properties:
+                  interval:
+                    description: The PodMonitor's scrape interval, such as `30s`.
+                    maxLength: 16
+                    minLength: 2
+                    pattern: ^([0-9]+h)?([0-9]+m)?([0-9]+s)?$
+                    type: string
+                  metricRelabelings:
+                    description: The PodMonitor's `metricRelabelings`.
+                    items:
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    maxItems: 32
+                    type: array
+                  namespaces:
+                    description: The namespaces whose pods the NetworkPolicy admits to the admin port.
+                    items:
+                      maxLength: 63
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    maxItems: 8
+                    type: array
+                  relabelings:
+                    description: The PodMonitor's `relabelings`.
+                    items:
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    maxItems: 32
+                    type: array
+                type: object
               networkPolicy:
                 default: false
                 description: |-
                   Creates a NetworkPolicy: only the brokers and the operator can reach the ports that are not
-                  for clients. Other sources, such as Prometheus in another namespace, then need their own
-                  NetworkPolicy.
+                  for clients. `metrics.namespaces` admits Prometheus.
                 type: boolean
               paused:
                 default: false
@@ -968,14 +1018,28 @@ spec:
                   rule: self.rehearsal || !has(self.checkpoint)
               rollout:
                 default:
+                  canarySeconds: 30
                   paused: false
+                  skipPreflight: false
                 description: How brokers are restarted after a change.
                 properties:
+                  canarySeconds:
+                    default: 30
+                    description: |-
+                      For how many seconds the first restarted broker must lead its partitions without a failure,
+                      before other brokers get the change.
+                    format: int32
+                    minimum: 0.0
+                    type: integer
                   paused:
                     default: false
                     description: |-
                       Pauses a rolling restart before the next broker, until you set it to `false`. A restart that
                       has already begun is completed.
+                    type: boolean
+                  skipPreflight:
+                    default: false
+                    description: Stops a broker without checking that its next pod can be created and run.
                     type: boolean
                 type: object
               services:
@@ -1010,6 +1074,13 @@ spec:
                     maxLength: 253
                     minLength: 1
                     type: string
+                  retainPersistentVolumes:
+                    default: false
+                    description: |-
+                      Sets the reclaim policy of the PVs to `Retain` in advance, so that they also survive a
+                      deletion while no operator runs. You then delete PVs and disks yourself, with any
+                      `deletionPolicy`. Needs the chart's `volumes.replace`.
+                    type: boolean
                   size:
                     description: |-
                       Size of each broker's volume, such as `10Gi`. Volumes grow to a larger size if their
@@ -1050,6 +1121,29 @@ spec:
                 x-kubernetes-validations:
                 - message: 'topicDefaults.minInSyncReplicas must be below topicDefaults.replicationFactor, or 1: otherwise one missing broker stops all producers'
                   rule: '!has(self.minInSyncReplicas) || !has(self.replicationFactor) || self.minInSyncReplicas == 1 || self.minInSyncReplicas < self.replicationFactor'
+              topicDeletion:
+                description: |-
+                  A grace period and a limit for the deletion of topics. If unset, a topic is deleted a few
+                  seconds after its KafkaTopic.
+                properties:
+                  confirmAbove:
+                    description: |-
+                      If more deletions than this are pending, all of them wait for a confirmation. The condition
+                      `TopicDeletionPending` has the command. If unset, there is no limit.
+                    format: int32
+                    maximum: 1000000.0
+                    minimum: 0.0
+                    type: integer
+                  gracePeriodSeconds:
+                    default: 60
+                    description: |-
+                      How long the topic stays and serves clients. Applying its KafkaTopic again cancels the
+                      deletion. A lower value applies only to later deletions.
+                    format: int32
+                    maximum: 31536000.0
+                    minimum: 0.0
+                    type: integer
+                type: object
               upgrade:
                 default:
                   finalize: true
@@ -1184,7 +1278,7 @@ spec:
                   - status
                   - type
                   type: object
-                maxItems: 16
+                maxItems: 32
                 type: array
                 x-kubernetes-list-map-keys:
                 - type

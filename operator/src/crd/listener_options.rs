@@ -4,6 +4,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::pod::Open;
+
 /// The pattern for the name of a Secret. The name becomes part of the path of a request.
 pub(super) const NAME: &str = "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$";
 
@@ -67,6 +69,17 @@ pub struct IssuerReference {
     #[serde(default = "default_group")]
     #[schemars(length(min = 1, max = 253))]
     pub group: String,
+    /// The validity to ask for. cert-manager's default is 90 days.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 876_000))]
+    pub duration_hours: Option<i32>,
+    /// The algorithm and size of the private key. cert-manager's default is `RSA-2048`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(extend("enum" = ["RSA-2048", "RSA-3072", "RSA-4096", "ECDSA-256", "ECDSA-384"]))]
+    pub key_algorithm: Option<String>,
+    /// The `subject` of the Certificate, such as `{organizations: [Acme]}`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subject: Option<Open>,
 }
 
 fn default_kind() -> String {

@@ -23,7 +23,7 @@ fn listeners(issuer: &str) -> Value {
 }
 
 /// Writes the Secret that the Certificate asks for.
-fn issue(world: &World, company: &Company) {
+pub(crate) fn issue(world: &World, company: &Company) {
     let spec = &world.server.get(CERTIFICATE).unwrap()["spec"];
     let hosts = ["dnsNames", "ipAddresses"].map(|it| spec[it].as_array().unwrap());
     let hosts: Vec<_> = hosts
@@ -174,4 +174,33 @@ async fn a_user_trusts_a_private_issuer_and_leaves_a_public_one_to_the_system() 
     world.server.patch(&path, json!({ "data": public }));
     world.run_operator().await;
     assert!(!has_truststore());
+}
+
+#[tokio::test]
+async fn settings_of_the_certificate_come_and_go_and_a_success_is_no_warning() {
+    let world = World::new(json!({ "replicas": 1 })).await;
+    let mut spec = listeners("company");
+    spec["listeners"][0]["certificateIssuer"] = json!({
+        "name": "company", "kind": "ClusterIssuer", "durationHours": 48,
+        "keyAlgorithm": "ECDSA-384", "subject": { "organizations": ["Acme"] },
+    });
+    world.change(spec);
+    world.settle().await;
+    let spec = || world.server.get(CERTIFICATE).unwrap()["spec"].take();
+    assert_eq!(spec()["duration"], "48h0m0s");
+    assert_eq!(spec()["privateKey"]["algorithm"], "ECDSA");
+    assert_eq!(spec()["privateKey"]["size"], 384);
+    assert_eq!(spec()["subject"]["organizations"][0], "Acme");
+
+    issue(&world, &Company::new());
+    let done = json!({ "type": "Issuing", "status": "False", "reason": "Issued", "message": "ok" });
+    world
+        .server
+        .patch(CERTIFICATE, json!({ "status": { "conditions": [done] } }));
+    world.settle().await;
+    assert_eq!(world.reason("Warning"), "NoWarnings");
+
+    world.change(listeners("company"));
+    assert!(world.settle().await.is_empty());
+    assert!(spec()["duration"].is_null() && spec()["subject"].is_null());
 }

@@ -91,7 +91,7 @@ fn judge(
     certificate: Option<&Value>,
     findings: &mut Findings,
 ) {
-    let failure = certificate.and_then(|it| denial(it, "Issuing"));
+    let failure = certificate.and_then(failure);
     let failed = |cause| {
         format!(
             "cert-manager cannot issue the Certificate {name}: {cause}. Correct the issuer, or the \
@@ -131,11 +131,13 @@ fn shortcoming(input: &TlsInput<'_>, name: &str, hosts: &[String]) -> Option<Str
     Some(format!("has no certificate for {host} yet"))
 }
 
-/// The message of a condition that is false.
-fn denial<'a>(certificate: &'a Value, type_: &str) -> Option<&'a str> {
+/// Why the last issuance failed. With cert-manager's gate `ServerSideApply`, a success also leaves
+/// `Issuing` false.
+fn failure(certificate: &Value) -> Option<&str> {
     let mut conditions = certificate["status"]["conditions"].as_array()?.iter();
-    let found = conditions.find(|it| it["type"] == type_ && it["status"] == "False")?;
-    found["message"].as_str()
+    let issuing = conditions.find(|it| it["type"] == "Issuing")?;
+    let has_failed = issuing["status"] == "False" && issuing["reason"] != "Issued";
+    issuing["message"].as_str().filter(|_| has_failed)
 }
 
 /// The authorities of the issued certificates, by the name of their listener. Public issuers give
