@@ -83,9 +83,11 @@ impl Election {
 
     async fn try_to_win(&self, last: &mut Sighting) -> kube::Result<bool> {
         let Some(lease) = self.api.get_opt(&self.name).await? else {
-            let first = self.taken(ObjectMeta::default(), 0);
-            let created = self.api.create(&PostParams::default(), &first).await;
-            return won(created);
+            // The holder of a deleted lease still works. It may have renewed since the last look.
+            if last.version.is_some() && last.since.elapsed() < DURATION + RENEW_INTERVAL {
+                return Ok(false);
+            }
+            return self.create().await;
         };
         if last.version != lease.metadata.resource_version {
             *last = Sighting {
@@ -129,8 +131,15 @@ impl Election {
         }
     }
 
+    async fn create(&self) -> kube::Result<bool> {
+        let first = self.taken(ObjectMeta::default(), 0);
+        won(self.api.create(&PostParams::default(), &first).await)
+    }
+
     async fn renew(&self) -> kube::Result<bool> {
-        let mut lease = self.api.get(&self.name).await?;
+        let Some(mut lease) = self.api.get_opt(&self.name).await? else {
+            return self.create().await;
+        };
         let spec = lease.spec.get_or_insert_default();
         if spec.holder_identity.as_ref() != Some(&self.identity) {
             return Ok(false);
