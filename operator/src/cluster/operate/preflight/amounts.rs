@@ -57,7 +57,7 @@ pub(super) fn check_memory(old: &Value, new: &Value) -> Result<(), Failure> {
         .min((MEMORY_MIB_MIN << 20) * 1000);
     if limit(new).is_some_and(|it| it < least) {
         return Err(Failure::Refused(format!(
-            "a broker needs at least {MEMORY_MIB_MIN}Mi. Raise spec.resources.limits.memory"
+            "its buffers need at least {MEMORY_MIB_MIN}Mi. Raise spec.resources.limits.memory"
         )));
     }
     Ok(())
