@@ -1,7 +1,7 @@
 //! Publishes events, which `kubectl describe` shows. There is one event whenever the reason of a
 //! condition changes, and for facts that no condition shows.
 
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, RandomState};
 
 use k8s_openapi::api::core::v1::ObjectReference;
 use kube::runtime::events::{Event, EventType, Recorder};
@@ -57,11 +57,15 @@ pub async fn warn_distinctly(
     let (cluster, namespace) = (resource.name.as_deref(), resource.namespace.as_deref());
     tracing::info!(cluster, namespace, reason, "{note}");
     let digest = BuildHasherDefault::<DefaultHasher>::default().hash_one(note);
-    let event = Event {
+    let mut event = Event {
         action: format!("{ACTION}-{digest:016x}"),
         ..said(EventType::Warning, reason, note)
     };
-    publish(recorder, resource, &event).await;
+    if recorder.publish(&event, resource).await.is_err() {
+        // The recorder cannot merge into an event that somebody has deleted.
+        event.action = format!("{ACTION}-{:016x}", RandomState::new().hash_one(note));
+        publish(recorder, resource, &event).await;
+    }
 }
 
 /// Publishes a fact about many names, in as few warnings as hold all of them.

@@ -1,6 +1,6 @@
 //! Keeps a copy of all KafkaClusters, for their topics, users and metrics.
 
-use std::future::ready;
+use std::{future::ready, time::Duration};
 
 use futures_util::{Stream, StreamExt, stream};
 use kube::{
@@ -8,6 +8,7 @@ use kube::{
     runtime::{
         WatchStreamExt,
         reflector::store::Writer,
+        utils::Backoff,
         watcher::{self, Event, watcher},
     },
 };
@@ -27,6 +28,22 @@ pub(super) async fn fill(api: Api<Stored<KafkaCluster>>, mut writer: Writer<Kafk
         ready(())
     };
     events.for_each(store).await;
+}
+
+/// Restarts a watch every few seconds. With the default backoff, the resources of a CRD that was
+/// installed again would wait for up to two minutes.
+pub(super) struct ConstantBackoff;
+
+impl Iterator for ConstantBackoff {
+    type Item = Duration;
+
+    fn next(&mut self) -> Option<Duration> {
+        Some(Duration::from_secs(3))
+    }
+}
+
+impl Backoff for ConstantBackoff {
+    fn reset(&mut self) {}
 }
 
 /// Adds an empty list after the error of a watch whose CRD is missing. The error is logged as

@@ -21,7 +21,7 @@ use super::{
     DEBOUNCE, Scope,
     agenda::Agenda,
     attempt::{attempt, waiting_for_brokers, waiting_for_cluster},
-    store::empty_without_crd,
+    store::{ConstantBackoff, empty_without_crd},
 };
 use crate::{
     brokers::Brokers,
@@ -61,7 +61,7 @@ pub(super) async fn look_after<B: Brokers>(
         return;
     }
     let api = scope.api::<Stored<KafkaTopic>>(&context.client);
-    let events = watcher(api, watcher::Config::default()).default_backoff();
+    let events = watcher(api, watcher::Config::default()).backoff(ConstantBackoff);
     let mut events = pin!(events.flat_map(empty_without_crd));
     let (mut resources, mut agenda) = (Resources::default(), Agenda::default());
     let (mut ticks, mut at_work) = (interval(INTERVAL), FuturesUnordered::new());
@@ -102,7 +102,7 @@ pub(super) async fn look_after<B: Brokers>(
     }
 }
 
-/// The clusters with a new specification or confirmation.
+/// The clusters with a change that concerns their topics.
 fn changed(clusters: &Store<KafkaCluster>, resources: &Resources) -> Vec<Key> {
     let changed = clusters.state().into_iter().filter_map(|cluster| {
         let key = (cluster.namespace().unwrap_or_default(), cluster.name_any());

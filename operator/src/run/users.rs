@@ -30,7 +30,7 @@ use super::{
     RETRY, Scope,
     agenda::Agenda,
     attempt::attempt,
-    store::{empty_without_crd, parsed},
+    store::{ConstantBackoff, empty_without_crd, parsed},
 };
 use crate::{
     access::Access,
@@ -67,7 +67,7 @@ pub(super) async fn reconcile_all<B: Brokers>(
     }
     let (users, writer) = reflector::store();
     let api = scope.api::<Stored<KafkaUser>>(&context.client);
-    let events = watcher(api, watcher::Config::default()).default_backoff();
+    let events = watcher(api, watcher::Config::default()).backoff(ConstantBackoff);
     let events = events.flat_map(empty_without_crd);
     let events = events.map(|event| event.map(|it| parsed(it, read)));
     let mut events = pin!(events.reflect(writer));

@@ -172,10 +172,11 @@ impl<B: Brokers> Sync<'_, B> {
     /// Creates and changes topics as their resources say, deletes topics whose resources were
     /// deleted, and updates the status of each resource.
     pub async fn run(&self) -> Result<Synced, SyncError> {
-        let record = Record::read(self.publisher.client, self.cluster).await;
+        checkpoint::load(self).await?;
+        let is_unused = self.resources.is_empty() && self.state.lock().queue.is_empty();
+        let record = Record::read(self.publisher.client, self.cluster, is_unused).await;
         let mut record = record.map_err(|error| SyncError::ReadOwners(Box::new(error)))?;
         record.recover(&self.state.lock().owners);
-        checkpoint::load(self).await?;
         let (mut existing, mut plan) = self.survey(&mut record).await?;
         let deleted = self.delete(&record, &existing).await;
         let reported = self.report_deletions().await;

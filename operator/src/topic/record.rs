@@ -43,11 +43,20 @@ fn is_shared(cluster: &KafkaCluster) -> bool {
 }
 
 impl Record {
-    pub(super) async fn read(client: &Client, cluster: &KafkaCluster) -> kube::Result<Self> {
+    /// Asks nothing for a cluster that is not shared, and has no KafkaTopic or deletion.
+    pub(super) async fn read(
+        client: &Client,
+        cluster: &KafkaCluster,
+        is_unused: bool,
+    ) -> kube::Result<Self> {
         let namespace = cluster.namespace().unwrap_or_default();
         let names = Names::new(&cluster.name_any(), &namespace);
         let (name, api) = (names.topic_owners(), api(client, &names, Kind::ConfigMap));
-        let mut stored = api.get_opt(&name).await?.map(|object| json!(object));
+        let mut stored = if is_unused && !is_shared(cluster) {
+            None
+        } else {
+            api.get_opt(&name).await?.map(|object| json!(object))
+        };
         // Argo CD would take an object without an owner for its own, and prune it.
         let document = json!({ "metadata": { "annotations": {
             "argocd.argoproj.io/compare-options": "IgnoreExtraneous",

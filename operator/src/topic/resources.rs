@@ -13,7 +13,12 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 pub use super::declared::Key;
-use super::{declared::Declared, queue::Deletion, state::State};
+use super::{
+    declared::Declared,
+    queue::Deletion,
+    state::State,
+    status::{DELETION_PENDING, TOPICS_DESCRIBED},
+};
 use crate::{
     crd::{
         admission::{Kind, admit},
@@ -108,12 +113,17 @@ impl Resources {
         state
     }
 
-    /// Whether a cluster has a new specification or confirmation since its topics were last
-    /// reconciled. Never before the list of resources is complete.
+    /// Whether a cluster has a new specification, confirmation or condition since its topics were
+    /// last reconciled. Never before the list of resources is complete.
     pub fn is_outdated(&self, key: &Key, cluster: &KafkaCluster) -> bool {
         let version = |it: &KafkaCluster| {
             let confirmation = it.annotations().get(CONFIRMATION).cloned();
-            (it.uid(), it.metadata.generation, confirmation)
+            // The reconciliation of the cluster may put earlier values of these conditions back.
+            let shown = [DELETION_PENDING, TOPICS_DESCRIBED].map(|type_| {
+                let mut conditions = it.status.iter().flat_map(|status| &status.conditions);
+                conditions.find(|it| it.type_ == type_).cloned()
+            });
+            (it.uid(), it.metadata.generation, confirmation, shown)
         };
         self.complete && self.present.get(key).map(|(it, _)| version(it)) != Some(version(cluster))
     }

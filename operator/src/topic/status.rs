@@ -146,7 +146,7 @@ fn no_spare_replica(declared: &Declared, topic: &Topic, existing: &Existing) -> 
 }
 
 /// `TopicsDescribed`: every topic of a cluster has a KafkaTopic.
-const TOPICS_DESCRIBED: &str = "TopicsDescribed";
+pub(super) const TOPICS_DESCRIBED: &str = "TopicsDescribed";
 
 /// The maximum number of topics that the message names.
 const NAMED_MAX: usize = 9;
@@ -175,7 +175,7 @@ pub(crate) fn named(names: &[&str]) -> String {
 }
 
 /// `TopicDeletionPending`: topics of deleted KafkaTopics still exist.
-const DELETION_PENDING: &str = "TopicDeletionPending";
+pub(super) const DELETION_PENDING: &str = "TopicDeletionPending";
 pub(super) const CONFIRMATION_REQUIRED: &str = "ConfirmationRequired";
 
 /// The cluster's condition about pending deletions.
