@@ -123,13 +123,15 @@ fn has_quorum(server: &ApiServer, id: usize) -> bool {
 /// Deletes the cluster. The operator has no write here after which it could be killed.
 async fn delete_without_writes(server: &ApiServer) {
     assert!(server.cluster()["metadata"]["finalizers"].is_null());
+    let retains = server.cluster()["spec"]["deletionPolicy"] != "Delete";
     server.take_writes();
     server.delete_cluster();
     look(server).await.expect("nothing fails now");
     assert_eq!(server.take_writes(), Vec::<String>::new());
     for path in server.contents().keys() {
         let stays = path.contains("/persistentvolumeclaims/") || path.contains("/nodes/");
-        assert!(stays, "{path} is left behind");
+        let is_identity = path.contains("/secrets/") || path.ends_with("/demo-kafka-ca");
+        assert!(stays || retains && is_identity, "{path} is left behind");
     }
 }
 
@@ -170,7 +172,7 @@ async fn an_operator_killed_after_any_write_leaves_what_its_successor_completes(
 }
 
 #[tokio::test]
-async fn a_cluster_deleted_after_any_write_leaves_only_volumes_that_serve_again() {
+async fn a_cluster_deleted_after_any_write_leaves_volumes_that_serve_again() {
     for writes in 0..100 {
         let (server, brokers) = (ApiServer::default(), MemoryBrokers::new(3));
         server.put_cluster(json!({ "networkPolicy": true }));
