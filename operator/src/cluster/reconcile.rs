@@ -119,27 +119,28 @@ async fn stages<B: Brokers>(
         observed,
         replicas: plan.replicas,
     };
-    let outcome = work_on_brokers(&input, &protection).await?;
-    publish(Outcome {
-        replicas: plan.replicas,
-        has_written: !plan.writes.is_empty(),
-        obstacles: [plan.obstacles, outcome.obstacles].concat(),
-        warnings: Some([&cluster.warnings[..], &plan.warnings, of_policy.as_slice()].concat()),
-        awaited,
-        failed_write: written.err(),
-        ..outcome
-    })
-    .await
+    let mut outcome = work_on_brokers(&input, &plan, &protection).await?;
+    outcome.warnings = Some([&cluster.warnings[..], &plan.warnings, of_policy.as_slice()].concat());
+    (outcome.awaited, outcome.failed_write) = (awaited, written.err());
+    publish(outcome).await
 }
 
 /// Runs the stages that change brokers, as far as deleted PVCs allow.
 async fn work_on_brokers<B: Brokers>(
     input: &StageInput<'_, B>,
+    plan: &Plan,
     protection: &Protection,
 ) -> Result<Outcome, ReconcileError> {
-    let mut outcome = Outcome::default();
+    let mut outcome = Outcome {
+        replicas: plan.replicas,
+        has_written: !plan.writes.is_empty(),
+        obstacles: plan.obstacles.clone(),
+        ..Outcome::default()
+    };
     if !protection.is_rebinding {
-        (outcome.quorum, outcome.obstacles) = quorum::step(input).await?;
+        let (quorum, obstacles) = quorum::step(input).await?;
+        outcome.quorum = quorum;
+        outcome.obstacles.extend(obstacles);
     }
     if protection.is_rebinding || !input.observed.endangered.is_empty() {
         gate::open(&input.context.client, &input.cluster.names, input.observed).await?;

@@ -134,17 +134,14 @@ async fn clusters<B: Brokers>(
     // Only the metadata of these objects is watched, because it shows that something has changed.
     let objects = || watcher::Config::default().labels(CLUSTER);
     let secrets = objects().labels(&format!("{CLUSTER},app.kubernetes.io/component=broker"));
+    let pods = scope.api::<PartialObjectMeta<Pod>>(client);
     let claims = scope.api::<PartialObjectMeta<PersistentVolumeClaim>>(client);
     let config = controller::Config::default()
         .debounce(DEBOUNCE)
         .concurrency(CONCURRENCY);
     controller
         .with_config(config)
-        .watches(
-            scope.api::<PartialObjectMeta<Pod>>(client),
-            objects(),
-            cluster_of,
-        )
+        .watches(pods, objects(), cluster_of)
         .watches(
             scope.api::<PartialObjectMeta<StatefulSet>>(client),
             objects(),

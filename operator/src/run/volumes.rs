@@ -125,7 +125,16 @@ pub(super) fn deletions(client: Client) -> impl Stream<Item = ()> + Send + 'stat
         .default_backoff()
         .applied_objects()
         .take_while(|it| {
-            ready(!matches!(it, Err(Error::InitialListFailed(kube::Error::Api(it))) if it.code == 403))
+            ready(match it {
+                Err(Error::InitialListFailed(kube::Error::Api(status))) => status.code != 403,
+                _ => true,
+            })
         })
-        .filter_map(|it| ready(it.ok().and_then(|it| it.metadata.deletion_timestamp).map(drop)))
+        .filter_map(|it| {
+            ready(
+                it.ok()
+                    .and_then(|it| it.metadata.deletion_timestamp)
+                    .map(drop),
+            )
+        })
 }

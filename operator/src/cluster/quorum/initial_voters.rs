@@ -93,11 +93,8 @@ async fn decide<B: Brokers>(
     };
     // With its cluster id, such a broker would restore the wrong backup, or serve without any.
     let wanted = startup(cluster, observed);
-    if observed
-        .pods
-        .iter()
-        .any(|pod| restore::differs(pod, &wanted))
-    {
+    let mut pods = observed.pods.iter();
+    if pods.any(|pod| restore::differs(pod, &wanted)) {
         return QuorumState::default();
     }
     let names = &cluster.names;
