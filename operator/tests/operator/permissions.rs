@@ -2,7 +2,8 @@
 
 use http::Method;
 
-const ROLES: &str = include_str!("../../../charts/odradek-operator/templates/access.yaml");
+pub(crate) const ROLES: &str =
+    include_str!("../../../charts/odradek-operator/templates/access.yaml");
 
 /// Panics if Kubernetes would refuse this request of the operator.
 pub(crate) fn check(method: &Method, path: &str, is_watch: bool) {
