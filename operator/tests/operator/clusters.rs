@@ -309,10 +309,12 @@ async fn pods_that_a_quota_forbids_are_told() {
     let cluster = server.cluster();
     assert_eq!(ready(&cluster), (&json!("False"), &json!("PodsRefused")));
     let message = cluster["status"]["conditions"][0]["message"].to_string();
-    assert!(
-        message.contains("demo-broker: exceeded quota: compute"),
-        "{message}"
-    );
+    let expected = "demo-broker: exceeded quota: compute";
+    assert!(message.contains(expected), "{message}");
+    let passing = "pvc data-demo-broker-0 is being deleted";
+    server.put(events, event("2025-12-31T23:59:30Z", passing));
+    look(&server).await.unwrap();
+    assert_eq!(ready(&server.cluster()).1, "WaitingForBrokers");
 }
 
 #[tokio::test]

@@ -226,6 +226,10 @@ async fn missing<B>(context: &Context<B>, input: &StatusInput<'_>) -> Option<Obs
     })?;
     let failures = format!("involvedObject.name={set},reason=FailedCreate");
     let said = last_warning(context, input, &failures).await?;
+    // Each replacement of a volume passes through this state.
+    if said.ends_with(" is being deleted") {
+        return Some(passing(said));
+    }
     let message = format!(
         "Kubernetes cannot create a pod of {set}: {said}. {}",
         remedy(&said)
