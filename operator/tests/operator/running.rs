@@ -34,7 +34,7 @@ impl World {
         let context = Arc::new(operator(&self.server, &self.brokers));
         let scope = Scope::Namespace("default".to_owned());
         tokio::select! {
-            () = reconcile_all(&scope, context, Metrics::default()) => panic!("the watches ended"),
+            () = Box::pin(reconcile_all(&scope, context, Metrics::default())) => panic!("it ended"),
             () = story => {}
         }
     }

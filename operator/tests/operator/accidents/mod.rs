@@ -121,7 +121,7 @@ fn content(object: Option<&Value>) -> Option<[&Value; 3]> {
     let object = object?;
     let spec = object["spec"]
         .get("holderIdentity")
-        .unwrap_or(&object["spec"]);
+        .unwrap_or_else(|| &object["spec"]);
     Some([spec, &object["data"], &object["metadata"]["labels"]])
 }
 
@@ -247,7 +247,7 @@ async fn walk(accident: Accident) {
                 let Some(path) = before.keys().find(|it| it.contains(&format!("/{object}"))) else {
                     return wrong.push(format!("there is no {object}"));
                 };
-                let old = backup.get(path).unwrap_or(&before[path]);
+                let old = backup.get(path).unwrap_or_else(|| &before[path]);
                 world.server.take_requests();
                 world.take_changes();
                 strike(world, accident, path, edit, old.clone());

@@ -74,7 +74,7 @@ pub(super) fn rows() -> BTreeMap<String, (String, Value)> {
 pub(super) fn provoke(world: &World, object: &str) -> bool {
     match object {
         "secrets/demo-kafka-ca-previous" => {
-            world.server.delete(&format!("{SECRETS}/demo-kafka-ca"))
+            world.server.delete(&format!("{SECRETS}/demo-kafka-ca"));
         }
         "configmaps/demo-kafka-topic-deletions" => world.server.delete(&topic_world::path("later")),
         "pods/demo-brokers-preflight" => {
