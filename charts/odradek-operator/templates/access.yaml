@@ -33,7 +33,7 @@ rules:
     verbs: [get, list, watch]
   - apiGroups: [kafka.odradek.io]
     resources: [kafkatopics, kafkausers]
-    verbs: [list, watch]
+    verbs: [get, list, watch]
   - apiGroups: [kafka.odradek.io]
     resources: [kafkaclusters/status, kafkatopics/status, kafkausers/status]
     verbs: [patch]

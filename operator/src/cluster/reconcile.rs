@@ -70,7 +70,7 @@ async fn stages<B: Brokers>(
         .await
         .map_err(ReconcileError::read)?;
     if let Some(copy) = copies::hold(client, names, resource, &observed).await? {
-        return publish::held(context, resource, names, &observed.pods, &copy).await;
+        return publish::held(context, resource, &observed.pods, &copy).await;
     }
     let of_policy = deletion_policy::keep(client, names, resource, &mut observed).await?;
     let recreating = recreate::resume(client, names, resource, &mut observed).await?;

@@ -8,6 +8,7 @@
 //! - [`pages`]: reads long lists page by page
 //! - [`refusals`]: the errors of the API server that only a person can end
 //! - [`secret`]: the entries of Secrets
+//! - [`status`]: writes the status of a resource
 //! - [`stored`]: resources that may not be readable
 //! - [`strict`]: reads parts of a specification that the API server has not checked
 
@@ -19,5 +20,6 @@ pub mod manifest;
 pub mod pages;
 pub mod refusals;
 pub mod secret;
+pub mod status;
 pub mod stored;
 pub mod strict;

@@ -6,11 +6,7 @@ use std::collections::BTreeSet;
 
 use futures_util::{StreamExt, stream};
 use k8s_openapi::jiff::Timestamp;
-use kube::{
-    Api, Client, Resource, ResourceExt,
-    api::{Patch, PatchParams},
-    runtime::events::Recorder,
-};
+use kube::{Client, Resource, ResourceExt, runtime::events::Recorder};
 use serde_json::json;
 
 use super::{SyncError, declared::Declared, status};
@@ -23,7 +19,7 @@ use crate::{
     },
     kubernetes::{
         events::{announce, warn_distinctly},
-        stored::Stored,
+        status::apply_status,
     },
     step::Existing,
 };
@@ -95,19 +91,8 @@ impl Publisher<'_> {
     ) -> Result<(), SyncError> {
         let name = resource.name_any();
         let namespace = resource.namespace().unwrap_or_default();
-        // The answer has the whole resource, whose specification may be unreadable.
-        let api: Api<Stored<KafkaTopic>> = Api::namespaced(self.client.clone(), &namespace);
-        let document = json!({
-            "apiVersion": "kafka.odradek.io/v1alpha1",
-            "kind": "KafkaTopic",
-            "status": status,
-        });
-        let parameters = PatchParams::apply(FIELD_MANAGER).force();
-        match api
-            .patch_status(&name, &parameters, &Patch::Apply(&document))
-            .await
-        {
-            Ok(_) => {
+        match apply_status(self.client, resource, FIELD_MANAGER, json!(status)).await {
+            Ok(true) => {
                 let earlier = resource.status.as_ref();
                 let earlier = earlier
                     .map(|status| &status.conditions[..])
@@ -116,8 +101,7 @@ impl Publisher<'_> {
                 announce(self.recorder, &reference, earlier, &status.conditions).await;
                 Ok(())
             }
-            // The resource was deleted meanwhile.
-            Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
+            Ok(false) => Ok(()),
             Err(source) => {
                 let source = Box::new(source);
                 let name = format!("{namespace}/{name}");
@@ -171,24 +155,10 @@ impl Publisher<'_> {
         let Some(present) = all.first().filter(|present| !earlier.contains(present)) else {
             return Ok(());
         };
-        let document = json!({
-            "apiVersion": "kafka.odradek.io/v1alpha1",
-            "kind": "KafkaCluster",
-            "status": { "conditions": [present] },
-        });
-        let namespace = cluster.namespace().unwrap_or_default();
-        let api: Api<Stored<KafkaCluster>> = Api::namespaced(self.client.clone(), &namespace);
         // A shared field manager would remove the conditions that it does not repeat.
-        let parameters = PatchParams::apply(&format!("{FIELD_MANAGER}-{}", present.type_)).force();
-        let patch = Patch::Apply(&document);
-        let written = api
-            .patch_status(&cluster.name_any(), &parameters, &patch)
-            .await;
-        match written {
-            Ok(_) => Ok(()),
-            // It was deleted meanwhile.
-            Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
-            Err(error) => Err(error),
-        }
+        let manager = format!("{FIELD_MANAGER}-{}", present.type_);
+        let status = json!({ "conditions": [present] });
+        apply_status(self.client, cluster, &manager, status).await?;
+        Ok(())
     }
 }

@@ -1,10 +1,7 @@
 //! Makes and writes the status of a KafkaUser.
 
 use k8s_openapi::jiff::{SignedDuration, Timestamp};
-use kube::{
-    Api, Resource, ResourceExt,
-    api::{Patch, PatchParams},
-};
+use kube::{Resource, ResourceExt};
 use serde_json::json;
 
 use super::{
@@ -22,7 +19,7 @@ use crate::{
         user::{Credential, KafkaUser, KafkaUserStatus, Quotas},
         warnings::Warning,
     },
-    kubernetes::{events::announce, stored::Stored},
+    kubernetes::{events::announce, status::apply_status},
 };
 
 /// `Protected`: the brokers enforce ACLs, and every listener authenticates its clients.
@@ -200,19 +197,8 @@ pub(super) async fn write<B>(
     if status == earlier {
         return Ok(());
     }
-    let patch = Patch::Apply(json!({
-        "apiVersion": KafkaUser::api_version(&()),
-        "kind": KafkaUser::kind(&()),
-        "status": status,
-    }));
-    let api: Api<Stored<KafkaUser>> = Api::namespaced(context.client.clone(), namespace(user));
-    let parameters = PatchParams::apply(FIELD_MANAGER).force();
-    match api
-        .patch_status(&user.name_any(), &parameters, &patch)
-        .await
-    {
-        // The resource was deleted meanwhile.
-        Err(kube::Error::Api(status)) if status.code == 404 => return Ok(()),
+    match apply_status(&context.client, user, FIELD_MANAGER, json!(status)).await {
+        Ok(false) => return Ok(()),
         Err(error) => {
             let object = format!(
                 "status of the KafkaUser {}/{}",
@@ -221,7 +207,7 @@ pub(super) async fn write<B>(
             );
             return Err(UserError::of_request(object, error));
         }
-        Ok(_) => {}
+        Ok(true) => {}
     }
     let reference = user.object_ref(&());
     announce(

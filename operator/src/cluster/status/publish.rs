@@ -2,11 +2,7 @@
 
 use std::time::Duration;
 
-use kube::{
-    Resource, ResourceExt,
-    api::{ListParams, Patch, PatchParams},
-    runtime::controller::Action,
-};
+use kube::{Resource, ResourceExt, api::ListParams, runtime::controller::Action};
 use serde_json::json;
 use tokio::time::timeout;
 
@@ -23,12 +19,15 @@ use crate::{
     cluster::{
         Context, ReconcileError,
         model::{names::Names, obstacle::Obstacle},
-        observe::{objects, pods::BrokerPod, resource::clusters},
+        observe::{objects, pods::BrokerPod},
         resources::apply::FIELD_MANAGER,
         tls::security::Security,
     },
     crd::cluster::{KafkaCluster, KafkaClusterStatus},
-    kubernetes::events::{announce, warn},
+    kubernetes::{
+        events::{announce, warn},
+        status::apply_status,
+    },
 };
 
 /// The time until the next reconciliation, if the cluster waits for a change that causes no event.
@@ -50,7 +49,7 @@ pub(crate) async fn paused<B: Brokers>(
     let stalls = stalls::enquire(context, input.observed).await;
     let status = tiering.describe(input, conditions::paused(input, stalls));
     let status = security.describe(input.names, status);
-    write_status(context, input.cluster, input.names, status).await?;
+    write_status(context, input.cluster, status).await?;
     Ok(Action::requeue(
         SETTLED.min(security.due_in).min(tiering.due_in()),
     ))
@@ -84,7 +83,7 @@ pub(crate) async fn outcome<B: Brokers>(
     );
     let deadline = patience::next_deadline(&status.waits, input.now);
     let status = security.describe(input.names, status);
-    write_status(context, input.cluster, input.names, status).await?;
+    write_status(context, input.cluster, status).await?;
     let pause = pause(input, &outcome, partitions.is_empty());
     let pause = pause.min(security.due_in).min(tiering.due_in());
     match (outcome.failed_write, waiting) {
@@ -98,12 +97,11 @@ pub(crate) async fn outcome<B: Brokers>(
 pub(crate) async fn held<B>(
     context: &Context<B>,
     cluster: &KafkaCluster,
-    names: &Names,
     pods: &[BrokerPod],
     obstacle: &Obstacle,
 ) -> Result<Action, ReconcileError> {
     let status = conditions::failed(cluster, Some(pods), obstacle, (context.now)());
-    write_status(context, cluster, names, status).await?;
+    write_status(context, cluster, status).await?;
     Ok(Action::requeue(if obstacle.passes {
         SOON
     } else {
@@ -127,7 +125,7 @@ pub(crate) async fn failure<B>(
         .flatten();
     let obstacle = failures::obstacle(error);
     let status = conditions::failed(cluster, pods.as_deref(), &obstacle, (context.now)());
-    if let Err(error) = write_status(context, cluster, names, status).await {
+    if let Err(error) = write_status(context, cluster, status).await {
         tracing::warn!(
             cluster = names.cluster(),
             namespace = names.namespace(),
@@ -178,7 +176,6 @@ fn pause(input: &StatusInput<'_>, outcome: &Outcome, has_leaders: bool) -> Durat
 async fn write_status<B>(
     context: &Context<B>,
     cluster: &KafkaCluster,
-    names: &Names,
     mut status: KafkaClusterStatus,
 ) -> Result<(), ReconcileError> {
     let earlier = cluster.status.as_ref().map_or(&[][..], |it| &it.conditions);
@@ -186,16 +183,8 @@ async fn write_status<B>(
     if cluster.status.as_ref() == Some(&status) {
         return Ok(());
     }
-    let document = json!({
-        "apiVersion": "kafka.odradek.io/v1alpha1",
-        "kind": "KafkaCluster",
-        "status": status,
-    });
-    let api = clusters(&context.client, names);
-    let parameters = PatchParams::apply(FIELD_MANAGER).force();
-    let (name, patch) = (names.cluster(), Patch::Apply(&document));
-    match api.patch_status(name, &parameters, &patch).await {
-        Ok(_) => {
+    match apply_status(&context.client, cluster, FIELD_MANAGER, json!(status)).await {
+        Ok(true) => {
             let reference = cluster.object_ref(&());
             announce(&context.recorder, &reference, earlier, &status.conditions).await;
             for (reason, note) in conditions::warnings(cluster.status.as_ref(), &status) {
@@ -203,8 +192,7 @@ async fn write_status<B>(
             }
             Ok(())
         }
-        // The resource was deleted meanwhile.
-        Err(kube::Error::Api(status)) if status.code == 404 => Ok(()),
+        Ok(false) => Ok(()),
         Err(error) => Err(ReconcileError::Status(Box::new(error))),
     }
 }

@@ -1,0 +1,84 @@
+//! Writes the status of a resource, and never that of a successor with the same name.
+//!
+//! The API server ignores a UID in a patch of the status, so the precondition is the version.
+
+use kube::{
+    Api, Client, Resource, ResourceExt,
+    api::{ApiResource, DynamicObject, Patch, PatchParams},
+};
+use serde_json::{Value, json};
+
+/// How often a write is repeated because somebody else has changed the resource.
+const RETRIES: usize = 5;
+
+/// Applies `status` as this field manager. Returns `false` if the resource was deleted meanwhile.
+pub async fn apply_status<K: Resource<DynamicType = ()> + Sync>(
+    client: &Client,
+    resource: &K,
+    manager: &str,
+    status: Value,
+) -> kube::Result<bool> {
+    let (name, kind) = (resource.name_any(), ApiResource::erase::<K>(&()));
+    let namespace = resource.namespace().unwrap_or_default();
+    // An answer has the whole resource, whose specification may be unreadable.
+    let api: Api<DynamicObject> = Api::namespaced_with(client.clone(), &namespace, &kind);
+    let parameters = PatchParams::apply(manager).force();
+    let (mut version, mut retries) = (resource.resource_version(), 0);
+    loop {
+        let patch = Patch::Apply(json!({
+            "apiVersion": kind.api_version,
+            "kind": kind.kind,
+            "metadata": { "resourceVersion": version },
+            "status": status,
+        }));
+        match api.patch_status(&name, &parameters, &patch).await {
+            Err(kube::Error::Api(it)) if it.code == 404 => return Ok(false),
+            Err(kube::Error::Api(it)) if it.code == 409 && retries < RETRIES => retries += 1,
+            written => return written.map(|_| true),
+        }
+        match api.get_opt(&name).await? {
+            Some(now) if now.uid() == resource.uid() => version = now.resource_version(),
+            _ => return Ok(false),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use http::{Method, Request, Response};
+    use k8s_openapi::api::core::v1::Pod;
+    use kube::client::Body;
+    use tower::{BoxError, service_fn};
+
+    use super::*;
+
+    /// An API server whose only object has the UID `new` and the version 2.
+    async fn answer(request: Request<Body>) -> Result<Response<Body>, BoxError> {
+        let (mut code, mut answer) = (200, object("new", "2"));
+        if request.method() == Method::PATCH {
+            let patch: Value = serde_json::from_slice(&request.into_body().collect_bytes().await?)?;
+            if patch["metadata"]["resourceVersion"] == "1" {
+                (code, answer) = (409, json!({ "status": "Failure", "code": 409 }));
+            }
+        }
+        let body = Body::from(answer.to_string().into_bytes());
+        Ok(Response::builder().status(code).body(body)?)
+    }
+
+    fn object(uid: &str, version: &str) -> Value {
+        json!({
+            "metadata": { "namespace": "a", "name": "b", "uid": uid, "resourceVersion": version },
+        })
+    }
+
+    #[tokio::test]
+    async fn a_changed_resource_gets_its_status_and_a_successor_does_not() -> Result<(), BoxError> {
+        let client = Client::new(service_fn(answer), "a");
+        for (uid, version) in [("new", "2"), ("new", "1"), ("old", "1")] {
+            let read: Pod = serde_json::from_value(object(uid, version))?;
+            let is_written = apply_status(&client, &read, "test", json!({})).await?;
+            assert_eq!(is_written, uid == "new");
+        }
+        Ok(())
+    }
+}
