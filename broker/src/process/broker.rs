@@ -425,7 +425,7 @@ async fn join(
             () = asking => {}
         }
     }
-    readiness.starting("opening the logs");
+    readiness.starting("opening the logs and registering with the controller");
     let joining = node.join(addresses, replication.handle());
     if node.services.config.quorum == QuorumRole::Alone {
         joining.await?;

@@ -133,6 +133,10 @@ impl MetadataHandle {
                 Err(error) if error.is_about_leadership() => no_controller(),
                 Err(error) => return Err(error.into()),
             }
+        } else if self.quorum().status().leader == Some(self.quorum().me()) {
+            // This node is elected, and active in a moment. After a restart on another host, DNS
+            // may still have its old address, where a connection would only time out.
+            no_controller()
         } else {
             match self.remote.register(registration).await {
                 Ok(ErrorCode::None) => return Ok(None),
