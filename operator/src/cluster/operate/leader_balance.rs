@@ -1,4 +1,4 @@
-//! Evens out the leaders after a scaling or a new volume. Only the order of replicas changes.
+//! Evens out the leaders after a scaling. Only the order of replicas changes.
 //!
 //! The write that ends such a task also marks the broker's claim, so a killed operator forgets
 //! nothing. At all other times the operator leaves preferred leaders as a person has set them.

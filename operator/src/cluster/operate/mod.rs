@@ -6,7 +6,7 @@
 //! - `preflight`, `canary`: find a bad change before the first restart, or after it
 //! - [`scale`], `reassignments`: add brokers and give them their share, and remove others
 //! - `replace`: gives brokers new volumes, in another zone or of another class
-//! - `leader_balance`: evens out the leaders after these two
+//! - `leader_balance`: evens out the leaders after a scaling
 //! - [`features`]: finalizes an upgrade
 
 mod canary;

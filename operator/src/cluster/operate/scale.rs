@@ -304,7 +304,7 @@ impl<B: Brokers> Scaling<'_, B> {
             Ok(_) => {
                 // The broker may have lost its volume while it was drained for a restart.
                 if self.orders.give(member.id, Order::Undrain).await.is_ok()
-                    && self.finish(member, None).await?
+                    && self.assign(member, None).await?
                 {
                     let note = format!("all replicas on {name} are in sync");
                     self.tell("VolumeReplaced", &note).await;
