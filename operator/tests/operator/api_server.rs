@@ -271,7 +271,7 @@ impl ApiServer {
         }
         let query = parts.uri.query().unwrap_or_default();
         let is_watch = parameter(query, "watch") == Some("true");
-        super::permissions::check(&parts.method, &path, is_watch);
+        super::permissions::check(&parts, is_watch);
         if is_watch {
             return Ok(Response::new(self.watch(&path, query, &state)));
         }
@@ -309,20 +309,10 @@ impl ApiServer {
                 }
                 Some(state.write(&path, &parts.method, document))
             }
-            Method::DELETE if String::from_utf8_lossy(&body).contains("dryRun") => {
-                state.objects.get(&path).cloned()
-            }
-            Method::DELETE => {
-                let options: Value = serde_json::from_slice(&body).unwrap_or_default();
-                let unchanged = json!({ "metadata": options["preconditions"] });
-                if options["preconditions"].is_object()
-                    && let Err(status) = state.patched(&path, unchanged)
-                {
-                    return Ok(failure(status));
-                }
-                state.writes.push(format!("DELETE {path}"));
-                state.delete(&path)
-            }
+            Method::DELETE => match state.answer_delete(&path, &body) {
+                Ok(object) => object,
+                Err(status) => return Ok(failure(status)),
+            },
             _ => None,
         };
         Ok(answer.map_or_else(
@@ -434,6 +424,19 @@ const LISTS: &[&str] = &[
 ];
 
 impl State {
+    /// Deletes an object, unless the options ask for a dry run or a precondition fails.
+    fn answer_delete(&mut self, path: &str, options: &[u8]) -> Result<Option<Value>, StatusCode> {
+        let options: Value = serde_json::from_slice(options).unwrap_or_default();
+        if !options["dryRun"].is_null() {
+            return Ok(self.objects.get(path).cloned());
+        }
+        if options["preconditions"].is_object() {
+            self.patched(path, json!({ "metadata": options["preconditions"] }))?;
+        }
+        self.writes.push(format!("DELETE {path}"));
+        Ok(self.delete(path))
+    }
+
     fn read(&self, path: &str, query: &str) -> Option<Value> {
         let is_list = path.rsplit('/').next().map(|last| LISTS.contains(&last));
         if is_list != Some(true) {

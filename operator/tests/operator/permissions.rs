@@ -1,16 +1,27 @@
 //! The chart's roles, with all options on. The API server of the tests checks each request by them.
 
-use http::Method;
+use http::{Method, Request, header::ACCEPT, request::Parts};
 
 pub(crate) const ROLES: &str =
     include_str!("../../../charts/odradek-operator/templates/access.yaml");
 
-/// Panics if Kubernetes would refuse this request of the operator.
-pub(crate) fn check(method: &Method, path: &str, is_watch: bool) {
+/// Panics if Kubernetes would refuse this request of the operator, or if it reads too much.
+pub(crate) fn check(request: &Parts, is_watch: bool) {
+    let (method, path) = (&request.method, request.uri.path());
+    assert!(!exposes_other_secrets(request), "{request:?}");
     assert!(
         allow(method, path, is_watch),
         "the chart forbids {method} {path}"
     );
+}
+
+/// RBAC cannot limit a list to labels or to metadata, so the operator must limit itself.
+fn exposes_other_secrets(request: &Parts) -> bool {
+    let query = request.uri.query().unwrap_or_default();
+    let accept = request.headers.get(ACCEPT).and_then(|it| it.to_str().ok());
+    let is_limited = query.contains("labelSelector=kafka.odradek.io%2Fcluster")
+        && accept.is_some_and(|it| it.contains("as=PartialObjectMetadata"));
+    request.method == Method::GET && request.uri.path().ends_with("/secrets") && !is_limited
 }
 
 /// Whether a rule of the chart names the resource and the verb of this request.
@@ -44,9 +55,16 @@ fn allow(method: &Method, path: &str, is_watch: bool) -> bool {
 }
 
 #[test]
-fn the_operator_may_read_a_secret_but_not_list_all() {
-    let secrets = "/api/v1/namespaces/default/secrets";
-    assert!(allow(&Method::GET, &format!("{secrets}/one"), false));
-    assert!(!allow(&Method::GET, secrets, false));
-    assert!(!allow(&Method::GET, secrets, true));
+fn the_operator_may_list_only_the_metadata_of_its_own_secrets() {
+    let exposes = |rest: &str, accept: &str| {
+        let request = Request::get(format!("/api/v1/namespaces/default/secrets{rest}"));
+        let request = request.header(ACCEPT, accept).body(()).expect("a request");
+        exposes_other_secrets(&request.into_parts().0)
+    };
+    let own = "?labelSelector=kafka.odradek.io%2Fcluster";
+    let metadata = "application/json;as=PartialObjectMetadataList";
+    assert!(!exposes("/one", "application/json"));
+    assert!(!exposes(own, metadata));
+    assert!(exposes(own, "application/json"));
+    assert!(exposes("", metadata));
 }
