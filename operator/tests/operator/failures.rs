@@ -142,7 +142,13 @@ async fn a_failed_step_with_the_brokers_reaches_the_status() {
     world.reconcile().await;
     world.server.run_pods();
     for words in ["PATCH persistentvolumeclaims", "POST /eviction"] {
-        fail(&world, words, Some((500, "etcd"))).await;
+        // The preflight and the canary's template take reconciliations of their own.
+        let context = disturbed(&world, words, Some((500, "etcd")));
+        let mut steps = 0..5;
+        while reconcile("demo", "default", &context).await.is_ok() {
+            steps.next().expect(words);
+            world.server.run_pods();
+        }
         world.assert_progress("Reconciling ReconcileFailed", "demo-broker-0: ");
     }
 }
