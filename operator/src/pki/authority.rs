@@ -45,11 +45,17 @@ pub struct Identity {
 impl Identity {
     /// Whether all parts can be read, and the key is that of the certificate.
     pub(super) fn is_intact(&self) -> bool {
-        let both = KeyPair::from_pem(self.key.reveal()).ok().zip(first(&self.chain));
-        first(&self.bundle).is_some() && both.is_some_and(|(key, certificate)| {
-            let public = &certificate.fields().subject_public_key_info().subject_public_key;
-            public.raw_bytes() == key.public_key_raw()
-        })
+        let both = KeyPair::from_pem(self.key.reveal())
+            .ok()
+            .zip(first(&self.chain));
+        first(&self.bundle).is_some()
+            && both.is_some_and(|(key, certificate)| {
+                let public = &certificate
+                    .fields()
+                    .subject_public_key_info()
+                    .subject_public_key;
+                public.raw_bytes() == key.public_key_raw()
+            })
     }
 }
 
@@ -135,7 +141,10 @@ impl Authority {
 
     /// Its name in messages.
     pub(crate) fn id(&self) -> String {
-        authority_ids(&self.0.chain).into_iter().next().unwrap_or_default()
+        authority_ids(&self.0.chain)
+            .into_iter()
+            .next()
+            .unwrap_or_default()
     }
 
     pub(super) fn has_issued(&self, identity: &Identity) -> bool {
@@ -157,10 +166,16 @@ impl Authority {
 pub(crate) fn authority_ids(pem: &str) -> Vec<String> {
     let id = |certificate: Certificate| {
         let subject = certificate.subject();
-        let id = subject.strip_prefix("CN=authority ")?.strip_suffix(",O=odradek")?;
+        let id = subject
+            .strip_prefix("CN=authority ")?
+            .strip_suffix(",O=odradek")?;
         Some(id.replace(|it: char| !it.is_ascii_hexdigit(), ""))
     };
-    Certificate::read_all(pem).into_iter().flatten().filter_map(id).collect()
+    Certificate::read_all(pem)
+        .into_iter()
+        .flatten()
+        .filter_map(id)
+        .collect()
 }
 
 fn first(pem: &str) -> Option<Certificate> {

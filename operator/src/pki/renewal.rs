@@ -10,7 +10,10 @@ use rcgen::Error;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 
-use super::{authority::{AUTHORITY_VALIDITY, Authority, Identity, Subject}, x509::{only_certificates, without_mark}};
+use super::{
+    authority::{AUTHORITY_VALIDITY, Authority, Identity, Subject},
+    x509::{only_certificates, without_mark},
+};
 use crate::{crd::security::Certificates, kubernetes::secret};
 
 /// The entry of Secrets and ConfigMaps with the trusted authorities.

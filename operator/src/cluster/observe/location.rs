@@ -68,7 +68,7 @@ impl Location {
 
 /// The headless Service in the brokers' configs.
 pub(crate) fn configured_service<'a>(names: &Names, observed: &'a Observed) -> Option<&'a str> {
-    // The listeners for brokers come last. Those for clients may have any host.
+    // The listeners for brokers come last. Client listeners may have any host.
     advertised(names, observed).filter_map(service_of).last()
 }
 

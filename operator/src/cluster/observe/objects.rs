@@ -44,7 +44,7 @@ pub struct Observed {
     pub sets: BTreeMap<String, Value>,
     /// The brokers' volume claims by name, also those that an earlier cluster has left.
     pub claims: Vec<Claim>,
-    /// The terminating claims. Those of `endangered` brokers are also in `claims`.
+    /// The terminating PVCs. The PVCs of `endangered` brokers are also in `claims`.
     pub deleted_claims: Vec<Claim>,
     /// The pods whose PVCs are deleted and whose PVs are still needed.
     pub endangered: Vec<String>,

@@ -24,7 +24,7 @@ use crate::{
     kubernetes::{definition::Definition, events::warn_about},
 };
 
-/// What is deleted around the PVCs.
+/// The object whose deletion endangers the PVCs.
 #[derive(Debug)]
 pub(super) enum Deleted {
     Nothing(Box<KafkaCluster>),

@@ -59,21 +59,14 @@ pub async fn prepare<B>(
     names: &Names,
     observed: &mut Observed,
 ) -> Result<Security, ReconcileError> {
-    let (spec, origin) = (&cluster.spec, origin(cluster, names));
+    let (client, spec, origin) = (&context.client, &cluster.spec, origin(cluster, names));
     // Brokers that are being removed still need their addresses.
     let brokers = observed.replicas().max(observed.claims.len());
     let brokers = brokers.max(usize::try_from(spec.replicas).unwrap_or(0));
     let running = migration::networks(observed);
-    let network = observe_network(&context.client, names, spec, &running, brokers, observed).await;
+    let network = observe_network(client, names, spec, &running, brokers, observed).await;
     let mut network = network.map_err(ReconcileError::read)?;
-    let retained = retention::keep(
-        &context.client,
-        names,
-        &origin,
-        spec.deletion_policy,
-        observed,
-    )
-    .await;
+    let retained = retention::keep(client, names, &origin, spec.deletion_policy, observed).await;
     let remembered = context.keyring.get(cluster);
     let input = TlsInput {
         spec,
@@ -88,10 +81,10 @@ pub async fn prepare<B>(
     };
 
     let mut findings = Findings::default();
-    let optional = observe_optional(&context.client, &input, &mut findings).await;
+    let optional = observe_optional(client, &input, &mut findings).await;
     let optional = optional.map_err(ReconcileError::read)?;
     let (token, repair) = token::plan(&input, context.new_token, &mut findings);
-    let repaired = apply(&context.client, names, repair.as_slice()).await;
+    let repaired = apply(client, names, repair.as_slice()).await;
     if let Err(error) = repaired.and(retained) {
         findings.events.clear();
         findings.report(refused(&error).ok_or(error)?);
@@ -99,15 +92,8 @@ pub async fn prepare<B>(
     let stored = if spec.paused && running.is_empty() {
         None
     } else {
-        store_certificates(
-            context,
-            cluster,
-            &input,
-            token,
-            &optional.note(),
-            &mut findings,
-        )
-        .await?
+        let kinds = optional.note();
+        store_certificates(context, cluster, &input, token, &kinds, &mut findings).await?
     };
     announce(context, cluster, &input, &findings).await;
     let requests = issuer::plan(&input, &optional, &mut findings);
