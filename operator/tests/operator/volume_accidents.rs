@@ -213,14 +213,12 @@ async fn a_deleted_pv_is_retained_and_stays_bound() {
     let path = format!("{VOLUMES}/{}", world.bound_volumes()[0]);
     world.mark_deleted(&path);
     world.reconcile().await;
-    world.assert_progress(
-        "Ready Stalled PvTerminating",
-        "delete pvc data-demo-broker-0",
-    );
+    world.assert_progress("Ready Stalled PvTerminating", "kubectl create -f pv.yaml");
     assert_eq!(world.reclaim_policies(), ["Retain", "Delete", "Delete"]);
     delete_claims(&world, 0..3);
     world.reconcile().await;
     assert!(world.server.get(&path).unwrap()["spec"]["claimRef"]["uid"].is_string());
+    world.assert_progress("Ready Stalled PvTerminating", "Delete no PVC and no pod");
 }
 
 #[tokio::test(start_paused = true)]
@@ -251,6 +249,11 @@ async fn a_cluster_gets_its_volumes_back_unless_somebody_meant_them_to_go() {
             delete_claims(&world, 0..3);
         })
         .await;
+        if deleted != "namespace" {
+            let events = json!(server.events()).to_string();
+            assert_eq!(events.contains("records stay on the PV"), survives);
+            assert_eq!(events.contains("records are deleted with"), !survives);
+        }
         delete_claims(&world, 0..3);
         server.delete_cluster();
         world.run_storage();

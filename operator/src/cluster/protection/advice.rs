@@ -8,6 +8,9 @@ const KEEP: &str = concat!(
     r#""claimRef":{"uid":null,"resourceVersion":null}}}"#
 );
 
+const RETAIN: &str = r#"{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}"#;
+const RELEASE: &str = r#"{"metadata":{"finalizers":null}}"#;
+
 fn list(volumes: &[&Volume], part: fn(&Volume) -> &str, separator: &str) -> String {
     let parts: Vec<_> = volumes.iter().map(|it| part(it)).collect();
     parts.join(separator)
@@ -20,15 +23,20 @@ fn keep(volumes: &[&Volume]) -> String {
     )
 }
 
-/// For the PVs of terminating PVCs. `next` is a pod that can be deleted safely now.
+/// A deletion cannot be cancelled, but a PVC binds to a new PV with the old name and `claimRef`.
+/// The disk stays mounted meanwhile.
+fn recreate(volumes: &[&Volume]) -> String {
+    let names = list(volumes, |it| &it.name, " ");
+    format!(
+        "kubectl patch pv {names} -p '{RETAIN}' && kubectl get pv {names} -o yaml >pv.yaml && \
+         kubectl patch -f pv.yaml --type merge -p '{RELEASE}' && kubectl create -f pv.yaml"
+    )
+}
+
+/// For the PVs of terminating PVCs, which are not deleted themselves. `next` is a pod that can be
+/// deleted safely now.
 pub(super) fn terminating(names: &Names, volumes: &[&Volume], next: Option<&str>) -> Obstacle {
-    let outlook = if volumes.iter().any(|it| it.is_terminating) {
-        format!(
-            "The PVs are deleted too, so each broker gets an empty volume and replicates its \
-             partitions. First save the way to the old disks: kubectl get pv {} -o yaml",
-            list(volumes, |it| &it.name, " ")
-        )
-    } else if volumes.iter().any(|it| !it.is_retained) {
+    let outlook = if volumes.iter().any(|it| !it.is_retained) {
         format!(
             "The operator may not retain PVs, so the records go too, unless you first run: {}",
             keep(volumes)
@@ -56,16 +64,14 @@ pub(super) fn terminating(names: &Names, volumes: &[&Volume], next: Option<&str>
     Obstacle::permanent("PvcTerminating", message)
 }
 
-/// For terminating PVs whose PVCs are intact.
-pub(super) fn deleted_volumes(names: &Names, volumes: &[&Volume]) -> Option<Obstacle> {
-    let (pod, namespace) = (&volumes.first()?.pod, names.namespace());
+/// For terminating PVs. The command names a few, so that it fits into a condition.
+pub(super) fn deleted_volumes(volumes: &[&Volume]) -> Option<Obstacle> {
+    let first = volumes.chunks(3).next()?;
     let message = format!(
-        "the PVs of {} are deleted, and last only as long as their PVCs. Save the way to the \
-         disks: kubectl get pv {} -o yaml\nThen replace one volume at a time, each when its \
-         partitions are in sync on other brokers: kubectl -n {namespace} delete pvc data-{pod} \
-         --wait=false && kubectl -n {namespace} delete pod {pod}",
-        list(volumes, |it| &it.pod, ", "),
-        list(volumes, |it| &it.name, " "),
+        "the PVs of {} are deleted, and last only as long as their PVCs. Delete no PVC and no pod. \
+         Create the PVs again while the brokers run: {}",
+        list(first, |it| &it.pod, ", "),
+        recreate(first),
     );
     Some(Obstacle::permanent("PvTerminating", message))
 }

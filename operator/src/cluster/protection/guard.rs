@@ -121,7 +121,7 @@ pub(crate) async fn guard<B>(
     }
     for claim in deleted_claims {
         let name = claim.name.as_deref().unwrap_or_default();
-        let note = format!("the PVC {name} is deleted; its records go unless its PV is retained");
+        let note = format!("the PVC {name} is deleted; {}", fate(name, &volumes));
         warn_about(
             &context.recorder,
             &regarding,
@@ -132,6 +132,18 @@ pub(crate) async fn guard<B>(
         .await;
     }
     Ok(())
+}
+
+/// Says what becomes of the records of a deleted PVC.
+fn fate(claim: &str, volumes: &[Volume]) -> String {
+    let pod = claim.strip_prefix("data-");
+    let known = volumes.iter().filter(|it| it.version.is_some());
+    let known: Vec<_> = known.filter(|it| Some(&*it.pod) == pod).collect();
+    match known[..] {
+        [only] if only.is_retained => format!("its records stay on the PV {}", only.name),
+        [only] => format!("its records are deleted with the PV {}", only.name),
+        _ => "its records go unless its PV is retained".to_owned(),
+    }
 }
 
 /// The PV as it must be now, and whether to reserve it for a KafkaCluster that is applied again.

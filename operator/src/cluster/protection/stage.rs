@@ -137,14 +137,17 @@ impl<B: Brokers> Stage<'_, B> {
         let (mut rebinding, mut terminating, mut deleted) = (Vec::new(), Vec::new(), Vec::new());
         for (state, volume) in volumes {
             match state {
+                State::InUse(_) | State::Terminating(_) if volume.is_terminating => {
+                    deleted.push(volume);
+                }
                 State::Terminating(_) => terminating.push(volume),
                 State::Unclaimed => rebinding.push(self.rebind(volume).await?),
-                State::InUse(_) if volume.is_terminating => deleted.push(volume),
                 State::InUse(claim) => rebinding.extend(self.adopt(volume, claim).await?),
                 State::Abandoned | State::Foreign => {}
             }
         }
         let (is_rebinding, mut obstacles) = (!rebinding.is_empty(), rebinding);
+        obstacles.extend(advice::deleted_volumes(&deleted));
         let running = terminating.iter().filter_map(|it| self.pod(&it.pod));
         if let Some(next) = running.min_by_key(|it| it.ready) {
             let may_stop = !next.ready || self.may_stop(&next.name).await;
@@ -157,7 +160,6 @@ impl<B: Brokers> Stage<'_, B> {
             terminating.retain(|_| !may_stop);
         }
         obstacles.extend(terminating.first().map(|it| advice::rebinding(it)));
-        obstacles.extend(advice::deleted_volumes(self.names, &deleted));
         if self.resource.spec.storage.retain_persistent_volumes {
             let exposed = volumes.iter().find(|(state, it)| {
                 !it.is_retained && state::protected(it, *state, self.resource).is_retained
