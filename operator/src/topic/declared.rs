@@ -78,6 +78,11 @@ impl Declared {
         cluster_key(self.namespace(), home, &spec.cluster)
     }
 
+    /// Whether it is deleted with `--cascade=orphan`, which asks to keep what it manages.
+    pub fn is_orphaning(&self) -> bool {
+        self.resource.finalizers().iter().any(|it| it == "orphan")
+    }
+
     /// The name of the topic.
     pub fn topic(&self) -> &str {
         let name = self.resource.spec.topic_name.as_deref();

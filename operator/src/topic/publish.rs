@@ -126,7 +126,8 @@ impl Publisher<'_> {
         } else {
             Notice::Condition
         };
-        let finding = status::described(&cluster.name_any(), &others);
+        let namespace = cluster.namespace().unwrap_or_default();
+        let finding = status::described(&namespace, &cluster.name_any(), &others);
         let told = self.tell_cluster(cluster, finding, notice).await;
         told.map_err(|error| SyncError::Cluster(Box::new(error)))
     }

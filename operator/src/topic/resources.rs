@@ -74,8 +74,10 @@ impl Resources {
             }
             Event::Delete(stored) => {
                 let topic = Declared::new(&stored);
-                self.topics.remove(&topic.key());
+                let earlier = self.topics.remove(&topic.key());
                 if topic.resource.spec.deletion_policy == DeletionPolicy::Delete
+                    && !topic.is_orphaning()
+                    && !earlier.is_some_and(|it| it.is_orphaning())
                     && let Some(deletion) = Deletion::of(&topic)
                     && let Some((_, state)) = self.present.get(&topic.cluster())
                 {

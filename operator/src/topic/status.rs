@@ -152,15 +152,16 @@ pub(super) const TOPICS_DESCRIBED: &str = "TopicsDescribed";
 const NAMED_MAX: usize = 9;
 
 /// The cluster's condition about topics without a resource.
-pub fn described(cluster: &str, others: &[&str]) -> Finding {
+pub fn described(namespace: &str, cluster: &str, others: &[&str]) -> Finding {
     if others.is_empty() {
         let message = "every topic has a KafkaTopic";
         return Finding::new(TOPICS_DESCRIBED, true, "EveryTopicHasResource", message);
     }
     let message = format!(
         "{}: these topics have no KafkaTopic. Apply one to adopt its topic, after installing the \
-         CRD if that was deleted. Or delete the topic: kubectl exec service/{cluster}-kafka -- \
-         kafka-topics.sh --bootstrap-server localhost:9092 --delete --topic NAME",
+         CRD if that was deleted. Or delete the topic: kubectl -n {namespace} exec \
+         service/{cluster}-kafka -- kafka-topics.sh --bootstrap-server localhost:9092 --delete \
+         --topic NAME",
         named(others),
     );
     Finding::new(TOPICS_DESCRIBED, false, "TopicsWithoutResource", message)

@@ -70,6 +70,19 @@ fn confirmation(world: &World) -> Value {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_deletion_with_cascade_orphan_keeps_the_topic() {
+    let mut world = cluster(Value::Null, &["a", "b"]).await;
+    let orphan = json!({ "metadata": { "finalizers": ["orphan"] } });
+    world.server.patch(&path("a"), orphan);
+    world.delete("a");
+    world.delete("b");
+    world.settle().await;
+    assert_eq!(after(&mut world, 10).await, ["a"]);
+    let status = world.server.cluster()["status"].to_string();
+    assert!(status.contains("kubectl -n default exec"), "{status}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_deleted_crd_deletes_no_topic_and_new_resources_adopt_them() {
     for (has_rights, is_replaced) in [(true, false), (true, true), (false, false), (false, true)] {
         let mut world = cluster(Value::Null, &["a", "shop/b"]).await;
