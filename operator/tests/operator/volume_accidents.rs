@@ -208,6 +208,41 @@ async fn without_the_right_on_pvs_a_person_gets_the_command_and_only_a_person_re
 }
 
 #[tokio::test]
+async fn a_new_cluster_whose_pvcs_miss_the_saved_pvs_starts_empty_only_on_request() {
+    let world = World::with_storage(json!({})).await;
+    for (id, name) in world.bound_volumes().iter().enumerate() {
+        let of_a_zone = json!({ "uid": null, "name": format!("data-demo-broker-a-{id}") });
+        let saved = json!({ "persistentVolumeReclaimPolicy": "Retain", "claimRef": of_a_zone });
+        let path = format!("{VOLUMES}/{name}");
+        world.server.patch(&path, json!({ "spec": saved }));
+    }
+    delete_claims(&world, 0..3);
+    world.server.delete_cluster();
+    world.run_storage();
+    world.server.put_cluster(json!({}));
+    world.settle_storage().await;
+    world.assert_progress("Stalled CannotRebindVolume", "discard-volumes=a-cluster");
+    world.discard("a-cluster");
+    world.settle_storage().await;
+    world.assert_progress(READY, "");
+}
+
+#[tokio::test]
+async fn pvs_that_are_retained_in_advance_return_after_a_deletion_without_an_operator() {
+    let world = World::with_storage(json!({})).await;
+    world.change(json!({ "storage": { "retainPersistentVolumes": true } }));
+    world.reconcile().await;
+    let volumes = world.bound_volumes();
+    delete_claims(&world, 0..3);
+    world.server.delete_cluster();
+    world.run_storage();
+    world.server.put_cluster(json!({}));
+    world.settle_storage().await;
+    world.assert_progress(READY, "");
+    assert_eq!(world.bound_volumes(), volumes);
+}
+
+#[tokio::test]
 async fn a_deleted_pv_is_retained_and_stays_bound() {
     let world = World::with_storage(json!({})).await;
     let path = format!("{VOLUMES}/{}", world.bound_volumes()[0]);

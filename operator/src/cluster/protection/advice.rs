@@ -94,6 +94,22 @@ pub(super) fn cannot_rebind(names: &Names, volume: &Volume, remedy: &str) -> Obs
     Obstacle::permanent("CannotRebindVolume", message)
 }
 
+/// For the saved PVs of an earlier cluster, if the PVCs of a new one have got other volumes.
+pub(super) fn passed_over(names: &Names, volumes: &[&Volume]) -> Option<Obstacle> {
+    let first = volumes.first()?;
+    let message = format!(
+        "{} PVs have the records of an earlier cluster of this name, such as {} ({}) for {}, but \
+         the new PVCs have other volumes. Delete this KafkaCluster and its empty PVCs, and apply \
+         it with the earlier storage and zones. To start empty instead: {}",
+        volumes.len(),
+        first.name,
+        first.spec["capacity"]["storage"].as_str().unwrap_or("?"),
+        first.pod,
+        discard::command(names, &first.quorum.as_ref()?.cluster_id)
+    );
+    Some(Obstacle::permanent("CannotRebindVolume", message))
+}
+
 /// For a PV that the operator may not retain in advance.
 pub(super) fn cannot_retain(volume: &Volume) -> Obstacle {
     let message = format!(

@@ -115,11 +115,14 @@ impl<B: Brokers> Stage<'_, B> {
     /// Reserves the endangered PVs, or lets a single one be replaced.
     async fn reserve(&self, volumes: &mut [(State<'_>, Volume)]) -> Result<(), WriteError> {
         let is_single = volumes.iter().filter(|(it, _)| it.is_endangered()).count() == 1;
+        let awaited = self.awaited(volumes).into_iter();
+        let awaited: Vec<_> = awaited.map(|it| it.name.clone()).collect();
         for (state, volume) in volumes {
-            if !state::may_reserve(volume, *state, self.observed) {
+            let is_awaited = awaited.contains(&volume.name);
+            if !is_awaited && !state::may_reserve(volume, *state, self.observed) {
                 continue;
             }
-            if !is_single || !self.is_replicated(&volume.pod).await {
+            if is_awaited || !is_single || !self.is_replicated(&volume.pod).await {
                 let mut wanted = volume.clone();
                 wanted.reserve();
                 volume
@@ -131,6 +134,11 @@ impl<B: Brokers> Stage<'_, B> {
             }
         }
         Ok(())
+    }
+
+    fn awaited<'a>(&self, volumes: &'a [(State<'_>, Volume)]) -> Vec<&'a Volume> {
+        let all = volumes.iter().map(|(_, it)| it);
+        state::awaited(all, self.resource, self.observed)
     }
 
     async fn recover(&self, volumes: &[(State<'_>, Volume)]) -> Result<Protection, WriteError> {
@@ -145,6 +153,9 @@ impl<B: Brokers> Stage<'_, B> {
                 State::InUse(claim) => rebinding.extend(self.adopt(volume, claim).await?),
                 State::Abandoned | State::Foreign => {}
             }
+        }
+        if self.observed.claims.iter().any(|it| it.has_volume) {
+            rebinding.extend(advice::passed_over(self.names, &self.awaited(volumes)));
         }
         let (is_rebinding, mut obstacles) = (!rebinding.is_empty(), rebinding);
         obstacles.extend(advice::deleted_volumes(&deleted));

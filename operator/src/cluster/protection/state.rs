@@ -89,6 +89,25 @@ pub(super) fn of<'a>(
     State::Unclaimed
 }
 
+/// The PVs that were saved for a new KafkaCluster, as long as none of its PVCs has one of them.
+pub(super) fn awaited<'a>(
+    volumes: impl Iterator<Item = &'a Volume>,
+    resource: &KafkaCluster,
+    observed: &Observed,
+) -> Vec<&'a Volume> {
+    let is_wanted = |it: &&Volume| {
+        it.quorum.as_ref().is_some_and(|quorum| {
+            !discard::lists(resource, &quorum.cluster_id) && !discard::lists(resource, &it.name)
+        })
+    };
+    let mut saved: Vec<_> = volumes.filter(is_wanted).collect();
+    let is_in_use = |it: &&Volume| observed.claims.iter().any(|claim| it.is_of(claim));
+    let is_new = cluster_id(resource, observed).is_none() && !saved.iter().any(is_in_use);
+    let is_left = |it: &Volume| it.is_retained_in_advance && it.is_retained && it.is_released;
+    saved.retain(|it| is_new && !it.is_terminating && (it.is_reserved() || is_left(it)));
+    saved
+}
+
 /// The PV with the labels and the reclaim policy for its state.
 pub(super) fn protected(volume: &Volume, state: State<'_>, resource: &KafkaCluster) -> Volume {
     let mut wanted = volume.clone();
@@ -103,6 +122,7 @@ pub(super) fn protected(volume: &Volume, state: State<'_>, resource: &KafkaClust
                     .is_some_and(|it| *it != claim.uid);
             if resource.spec.storage.retain_persistent_volumes {
                 (wanted.is_retained, wanted.retained_for) = (true, None);
+                wanted.is_retained_in_advance = true;
             } else if volume.is_terminating {
                 wanted.retain(&claim.uid);
             } else if is_rebound && resource.spec.deletion_policy == DeletionPolicy::Delete {

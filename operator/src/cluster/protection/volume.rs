@@ -23,9 +23,11 @@ use crate::{
 pub(crate) const VOLUME_OF: &str = "kafka.odradek.io/volume-of";
 const NAMESPACE: &str = "kafka.odradek.io/volume-of-namespace";
 const RETAINED_FOR: &str = "kafka.odradek.io/retained-for";
+const RETAINED_IN_ADVANCE: &str = "kafka.odradek.io/retained-in-advance";
 
 /// A broker's PV.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[allow(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct Volume {
     pub(super) name: String,
     /// The pod whose PVC its `claimRef` names.
@@ -37,6 +39,8 @@ pub(super) struct Volume {
     pub(super) is_retained: bool,
     /// The UID of the deleted PVC for which the operator has changed the reclaim policy.
     pub(super) retained_for: Option<String>,
+    /// Whether its cluster has or had `retainPersistentVolumes`.
+    pub(super) is_retained_in_advance: bool,
     /// Whether Kubernetes confirms that the PVC of `claim_uid` is gone.
     pub(super) is_released: bool,
     pub(super) is_terminating: bool,
@@ -62,6 +66,7 @@ impl Volume {
             quorum: quorum.and_then(|it| serde_json::from_str(it).ok()),
             is_retained: spec["persistentVolumeReclaimPolicy"] == "Retain",
             retained_for: annotations.get(RETAINED_FOR).cloned(),
+            is_retained_in_advance: annotations.contains_key(RETAINED_IN_ADVANCE),
             is_released: object.data["status"]["phase"] == "Released",
             is_terminating: object.metadata.deletion_timestamp.is_some(),
             spec: spec.clone(),
@@ -148,6 +153,9 @@ impl Volume {
             };
             patch["spec"]["persistentVolumeReclaimPolicy"] = policy.into();
             patch["metadata"]["annotations"][RETAINED_FOR] = json!(wanted.retained_for);
+        }
+        if wanted.is_retained_in_advance {
+            patch["metadata"]["annotations"][RETAINED_IN_ADVANCE] = "true".into();
         }
         let rebinds = self.claim_uid != wanted.claim_uid;
         if rebinds {
