@@ -242,6 +242,25 @@ async fn pvs_that_are_retained_in_advance_return_after_a_deletion_without_an_ope
     assert_eq!(world.bound_volumes(), volumes);
 }
 
+#[tokio::test(start_paused = true)]
+async fn pvs_are_retained_while_no_pods_delay_the_deletion_of_their_pvcs() {
+    let world = World::with_storage(json!({})).await;
+    for (pods, policy) in [(1, "Delete"), (3, "Retain")] {
+        watch(&world, || delete_pods(&world, 0..pods)).await;
+        assert_eq!(world.reclaim_policies(), [policy; 3]);
+        world.settle_storage().await;
+        assert_eq!(world.reclaim_policies(), ["Delete"; 3]);
+    }
+    let world = World::with_storage(json!({})).await;
+    let volumes = world.bound_volumes();
+    watch(&world, || delete_pods(&world, 0..3)).await;
+    delete_claims(&world, 0..3);
+    world.server.delete(SET);
+    world.settle_storage().await;
+    world.assert_progress(READY, "");
+    assert_eq!(world.bound_volumes(), volumes);
+}
+
 #[tokio::test]
 async fn a_deleted_pv_is_retained_and_stays_bound() {
     let world = World::with_storage(json!({})).await;

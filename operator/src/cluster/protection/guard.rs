@@ -4,7 +4,7 @@
 //! has none. Invariant: the guard never lets a PV go, so it may run beside a reconciliation.
 
 use k8s_openapi::{api::core::v1::ObjectReference, jiff::Timestamp};
-use kube::{Client, Resource};
+use kube::{Client, Resource, ResourceExt, api::ListParams};
 
 use super::{
     state::{self, State},
@@ -96,15 +96,16 @@ pub(crate) async fn guard<B>(
     let read = async {
         let observed = objects::observe_claims(client, names).await?;
         let deleted = Deleted::read(client, names, &observed, (context.now)());
-        let both = tokio::try_join!(deleted, volume::read(client, names, &observed))?;
-        Ok((observed, both))
+        let volumes = volume::read(client, names, &observed);
+        let rest = tokio::try_join!(deleted, volumes, is_outage(client, names, &observed))?;
+        Ok((observed, rest))
     };
-    let (observed, (deleted, mut volumes)) = read.await.map_err(ReconcileError::read)?;
+    let (observed, (deleted, mut volumes, is_outage)) = read.await.map_err(ReconcileError::read)?;
     let regarding = deleted.reference(names);
     // All PVs are retained first, because a reservation can fail with a conflict.
     let mut to_reserve = Vec::new();
     for volume in &mut volumes {
-        let (wanted, reserves) = decide(volume, &deleted, &observed);
+        let (wanted, reserves) = decide(volume, &deleted, &observed, is_outage);
         update(context, names, &regarding, volume, wanted).await?;
         to_reserve.extend((reserves && volume.is_retained).then_some(volume));
     }
@@ -134,6 +135,20 @@ pub(crate) async fn guard<B>(
     Ok(())
 }
 
+/// Whether at least half of the pods are deleted. `kubectl delete all,pvc` begins so, and a PVC
+/// without a pod goes at once, with no time to retain its PV.
+pub(super) async fn is_outage(
+    client: &Client,
+    names: &Names,
+    observed: &Observed,
+) -> kube::Result<bool> {
+    let ours = ListParams::default().labels(&names.selector_text());
+    let mut pods = objects::pods(client, names).list(&ours).await?.items;
+    pods.retain(|it| it.meta().deletion_timestamp.is_none() && names.is_pod(&it.name_any()));
+    let members = observed.claims.iter().filter(|it| !state::is_retired(it));
+    Ok(2 * pods.len() <= members.count())
+}
+
 /// Says what becomes of the records of a deleted PVC.
 fn fate(claim: &str, volumes: &[Volume]) -> String {
     let pod = claim.strip_prefix("data-");
@@ -147,7 +162,12 @@ fn fate(claim: &str, volumes: &[Volume]) -> String {
 }
 
 /// The PV as it must be now, and whether to reserve it for a KafkaCluster that is applied again.
-fn decide(volume: &Volume, deleted: &Deleted, observed: &Observed) -> (Volume, bool) {
+fn decide(
+    volume: &Volume,
+    deleted: &Deleted,
+    observed: &Observed,
+    is_outage: bool,
+) -> (Volume, bool) {
     let needs_it =
         |it: &&Claim| volume.is_bound_to(it) && it.quorum.is_some() && !state::is_retired(it);
     let terminating = observed.deleted_claims.iter().find(needs_it);
@@ -157,6 +177,10 @@ fn decide(volume: &Volume, deleted: &Deleted, observed: &Observed) -> (Volume, b
     match (deleted, claim.map(Claim::owner)) {
         (Deleted::Nothing(resource), _) => match state::of(volume, resource, observed) {
             state @ State::Terminating(_) => (state::protected(volume, state, resource), false),
+            State::InUse(_) if is_outage && claim.is_some() => {
+                wanted.retain_for_outage();
+                (wanted, false)
+            }
             _ => (wanted, false),
         },
         (Deleted::Namespace, Some(None)) | (Deleted::Crd, Some(Some(_))) => {
@@ -178,7 +202,8 @@ pub(super) async fn update<B>(
     volume: &mut Volume,
     wanted: Volume,
 ) -> Result<bool, WriteError> {
-    let saves = !volume.is_retained && wanted.is_retained && wanted.retained_for.is_some();
+    let is_saved = |it: &Volume| it.is_retained && !it.is_retained_for_outage();
+    let saves = !is_saved(volume) && is_saved(&wanted) && wanted.retained_for.is_some();
     let has_changed = volume.update(&context.client, names, wanted).await?;
     if has_changed && saves {
         let Volume { name, pod, .. } = volume;

@@ -77,6 +77,7 @@ pub(crate) async fn step<B: Brokers>(
     for (state, volume) in &mut volumes {
         stage.protect(volume, *state).await?;
     }
+    stage.end_outage(&mut volumes).await?;
     stage.reserve(&mut volumes).await?;
     let protection = stage.recover(&volumes).await?;
     volumes.retain(|(state, _)| state.is_endangered());
@@ -108,6 +109,26 @@ impl<B: Brokers> Stage<'_, B> {
                 "is deleted with its records"
             };
             self.warn("VolumeReleased", volume, fate).await;
+        }
+        Ok(())
+    }
+
+    /// Gives PVs their reclaim policy back when their brokers serve again.
+    async fn end_outage(&self, volumes: &mut [(State<'_>, Volume)]) -> Result<(), ReconcileError> {
+        let (client, names) = (&self.context.client, self.names);
+        for (state, volume) in volumes {
+            // The pods are read again, because the PV may be retained for a newer outage.
+            if volume.is_retained_for_outage()
+                && matches!(state, State::InUse(it) if !state::is_retired(it))
+                && self.pod(&volume.pod).is_some_and(|it| it.ready)
+                && !guard::is_outage(client, names, self.observed)
+                    .await
+                    .map_err(ReconcileError::read)?
+            {
+                let mut wanted = volume.clone();
+                (wanted.is_retained, wanted.retained_for) = (false, None);
+                volume.update(client, names, wanted).await?;
+            }
         }
         Ok(())
     }

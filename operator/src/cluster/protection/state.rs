@@ -116,6 +116,7 @@ pub(super) fn protected(volume: &Volume, state: State<'_>, resource: &KafkaClust
         State::InUse(claim) if claim.quorum.is_some() => {
             wanted.quorum.clone_from(&claim.quorum);
             let is_rebound = volume.is_bound_to(claim)
+                && !volume.is_retained_for_outage()
                 && volume
                     .retained_for
                     .as_ref()

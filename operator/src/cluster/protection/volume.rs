@@ -25,6 +25,9 @@ const NAMESPACE: &str = "kafka.odradek.io/volume-of-namespace";
 const RETAINED_FOR: &str = "kafka.odradek.io/retained-for";
 const RETAINED_IN_ADVANCE: &str = "kafka.odradek.io/retained-in-advance";
 
+/// The value of [`RETAINED_FOR`] while no PVC is deleted, but most pods are.
+const OUTAGE: &str = "outage";
+
 /// A broker's PV.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[allow(clippy::struct_excessive_bools, reason = "independent facts")]
@@ -93,9 +96,17 @@ impl Volume {
     }
 
     pub(super) fn retain(&mut self, claim_uid: &str) {
-        if !self.is_retained {
+        if !self.is_retained || self.is_retained_for_outage() {
             (self.is_retained, self.retained_for) = (true, Some(claim_uid.to_owned()));
         }
+    }
+
+    pub(super) fn retain_for_outage(&mut self) {
+        self.retain(OUTAGE);
+    }
+
+    pub(super) fn is_retained_for_outage(&self) -> bool {
+        self.retained_for.as_deref() == Some(OUTAGE)
     }
 
     /// Leaves a terminating PV bound, because only that keeps it from vanishing.
