@@ -66,16 +66,29 @@ impl Server {
         body: Bytes,
         time_max: Duration,
     ) -> Result<Response<Bytes>, HttpError> {
+        self.send_within(request, body, time_max, BODY_BYTES_MAX)
+            .await
+    }
+
+    /// Like [`Self::send`], with a limit for the body of the response.
+    pub(crate) async fn send_within(
+        &self,
+        request: Builder,
+        body: Bytes,
+        time_max: Duration,
+        bytes_max: usize,
+    ) -> Result<Response<Bytes>, HttpError> {
         let request = request.body(Full::new(body)).map_err(HttpError::Request)?;
         let sending = async {
             let stream = dial(&self.address, DIAL_TIME_MAX).await?;
             let Some((config, host)) = &self.tls else {
-                return exchange(stream, request).await;
+                return exchange(stream, request, bytes_max).await;
             };
             let stream = encrypt(Arc::clone(config), host, stream).await;
             exchange(
                 stream.map_err(explain_handshake).map_err(HttpError::Tls)?,
                 request,
+                bytes_max,
             )
             .await
         };
@@ -94,12 +107,13 @@ impl From<hyper::Error> for HttpError {
 async fn exchange(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     request: http::Request<Full<Bytes>>,
+    bytes_max: usize,
 ) -> Result<Response<Bytes>, HttpError> {
     let (mut sender, connection) =
         hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
     let mut response = pin!(async {
         let (head, body) = sender.send_request(request).await?.into_parts();
-        let body = Limited::new(body, BODY_BYTES_MAX).collect().await;
+        let body = Limited::new(body, bytes_max).collect().await;
         let body = body.map_err(HttpError::Response)?;
         Ok(Response::from_parts(head, body.to_bytes()))
     });

@@ -1,7 +1,7 @@
 //! A client connection: connects to a broker, sends requests, and receives the responses.
 //!
 //! In the order of use:
-//! - [`address`]: a host and a port
+//! - [`address`]: a host and a port; [`base_url`]: the address of a server behind a proxy
 //! - [`network`]: the machine's network, or a simulated one
 //! - `dial`: resolves the host name for each connection, and connects
 //! - [`security`]: encryption and login; [`login`]: the `sasl.*` keys; [`oauth`]: tokens
@@ -14,6 +14,7 @@
 //! - [`watchdog`]: closes a connection whose packets are dropped
 //! - [`error`]: the errors
 //! - [`http`]: single HTTP requests, to admin ports and identity providers
+//! - [`schema_registry`]: the addresses and credentials of a schema registry
 //!
 //! **Invariant:** requests are written in the order of the calls. Each gets exactly one result: its
 //! response, or the reason why the connection was lost. This crate never repeats a request, because
@@ -22,6 +23,7 @@
 //! The crates that use this one choose the broker and know the meaning of a request.
 
 pub mod address;
+pub mod base_url;
 pub mod budget;
 pub mod connection;
 pub mod error;
@@ -29,6 +31,7 @@ pub mod http;
 pub mod login;
 pub mod network;
 pub mod oauth;
+pub mod schema_registry;
 pub mod security;
 pub mod versions;
 pub mod watchdog;

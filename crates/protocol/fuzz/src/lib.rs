@@ -1,5 +1,5 @@
-//! Checks that must hold for any input: see [`checks`] and [`security`]. The targets are in
-//! `fuzz_targets/`.
+//! Checks that must hold for any input: see [`checks`], [`schemas`] and [`security`]. The targets
+//! are in `fuzz_targets/`.
 //!
 //! ```text
 //! cargo xtask fuzz --seconds 60                                all targets, as CI does
@@ -12,4 +12,5 @@
 //! `corpus/TARGET/seed-*` are in version control. The files that fuzz runs add are not.
 
 pub mod checks;
+pub mod schemas;
 pub mod security;
