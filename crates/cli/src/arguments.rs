@@ -55,14 +55,14 @@ pub(crate) fn read(arguments: Vec<String>) -> Result<Request, UnknownTool> {
         .file_name()
         .and_then(|name| name.to_str())
         .unwrap_or_default();
-    let tool = if let Some(tool) = Tool::find(without_affixes(linked_as)) {
-        tool
+    let (tool, implied) = if let Some(found) = find(linked_as) {
+        found
     } else {
         let name = arguments.next().ok_or(UnknownTool::None)?;
         match name.as_str() {
             "--help" | "-h" | "help" => return Ok(Request::Help),
             "--version" | "-V" => return Ok(Request::Version),
-            _ => Tool::find(without_affixes(&name)).ok_or(UnknownTool::Unknown { name })?,
+            _ => find(&name).ok_or(UnknownTool::Unknown { name })?,
         }
     };
     let name = format!("kafka-{}", tool.name());
@@ -73,8 +73,23 @@ pub(crate) fn read(arguments: Vec<String>) -> Result<Request, UnknownTool> {
     });
     Ok(Request::Tool(Invocation {
         tool,
-        arguments: std::iter::once(name).chain(arguments).collect(),
+        arguments: std::iter::once(name)
+            .chain(implied)
+            .chain(arguments)
+            .collect(),
     }))
+}
+
+/// The tool, and the argument that the name of one of Confluent's consumers implies.
+fn find(name: &str) -> Option<(Tool, Option<String>)> {
+    let format = match without_affixes(name) {
+        "avro-console-consumer" => "Avro",
+        "protobuf-console-consumer" => "protobuf.Protobuf",
+        "json-schema-console-consumer" => "json.JsonSchema",
+        other => return Some((Tool::find(other)?, None)),
+    };
+    let formatter = format!("--formatter=io.confluent.kafka.formatter.{format}MessageFormatter");
+    Some((Tool::ConsoleConsumer, Some(formatter)))
 }
 
 /// `kafka-topics.sh` and `kafka-topics` are both `topics`.

@@ -2,11 +2,17 @@
 
 use std::{fmt::Display, io::Write};
 
+use odradek_schemas::LookupError;
+
 use crate::java_number::java_number;
 
 /// How bytes are shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Deserializer {
+    /// None was chosen: unchanged, unless there is a schema registry.
+    Default,
+    /// One of Confluent's. The bytes are JSON by the time they are written.
+    Schema,
     /// Unchanged.
     Bytes,
     /// As UTF-8, with a replacement character for invalid bytes.
@@ -33,10 +39,22 @@ pub(crate) enum DeserializeError {
     Uuid(String),
     #[error("Data should be null for a VoidDeserializer.")]
     NotVoid,
+    #[error("{0}")]
+    Schema(String),
+    /// The record may be sound, so it is never skipped.
+    #[error("{0}")]
+    Registry(LookupError),
 }
 
 /// The package of Kafka's own deserializers; it may be left out.
 const PACKAGE: &str = "org.apache.kafka.common.serialization.";
+
+/// The registry knows the type of each schema, so these are all the same.
+const CONFLUENT: [&str; 3] = [
+    "io.confluent.kafka.serializers.KafkaAvroDeserializer",
+    "io.confluent.kafka.serializers.protobuf.KafkaProtobufDeserializer",
+    "io.confluent.kafka.serializers.json.KafkaJsonSchemaDeserializer",
+];
 
 impl Deserializer {
     const ALL: [(&str, Self); 12] = [
@@ -56,6 +74,9 @@ impl Deserializer {
 
     /// Finds a deserializer by its Java class name.
     pub(crate) fn find(class: &str) -> Result<Self, String> {
+        if CONFLUENT.contains(&class) {
+            return Ok(Self::Schema);
+        }
         let name = class.strip_prefix(PACKAGE).unwrap_or(class);
         let known = Self::ALL.iter().find(|(known, _)| *known == name);
         known.map(|(_, it)| *it).ok_or_else(|| {
@@ -70,7 +91,7 @@ impl Deserializer {
     /// Appends `bytes` as text. After an error, the content of `out` must not be printed.
     pub(crate) fn write(self, bytes: &[u8], out: &mut Vec<u8>) -> Result<(), DeserializeError> {
         match self {
-            Self::Bytes => out.extend_from_slice(bytes),
+            Self::Default | Self::Schema | Self::Bytes => out.extend_from_slice(bytes),
             Self::String => out.extend_from_slice(String::from_utf8_lossy(bytes).as_bytes()),
             Self::Boolean => match exactly("BooleanDeserializer", bytes)? {
                 [0] => append(out, false),

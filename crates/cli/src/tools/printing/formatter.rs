@@ -6,6 +6,7 @@
 use std::io::Write;
 
 use odradek_client::consumer::record::{ConsumerRecord, TimestampType};
+use odradek_schemas::Part;
 
 use super::deserializer::{DeserializeError, Deserializer};
 
@@ -18,7 +19,7 @@ pub(crate) struct Formatter {
     key_separator: String,
     line_separator: String,
     headers_separator: String,
-    null_literal: String,
+    pub(super) null_literal: String,
     key: Deserializer,
     value: Deserializer,
     header: Deserializer,
@@ -77,6 +78,12 @@ pub(crate) const SILENT_FORMATTERS: [&str; 2] = [
     "kafka.tools.NoOpMessageFormatter",
 ];
 
+const CONFLUENT_FORMATTERS: [&str; 3] = [
+    "io.confluent.kafka.formatter.AvroMessageFormatter",
+    "io.confluent.kafka.formatter.protobuf.ProtobufMessageFormatter",
+    "io.confluent.kafka.formatter.json.JsonSchemaMessageFormatter",
+];
+
 impl Default for Formatter {
     fn default() -> Self {
         Self {
@@ -86,8 +93,8 @@ impl Default for Formatter {
             line_separator: "\n".to_owned(),
             headers_separator: ",".to_owned(),
             null_literal: "null".to_owned(),
-            key: Deserializer::Bytes,
-            value: Deserializer::Bytes,
+            key: Deserializer::Default,
+            value: Deserializer::Default,
             header: Deserializer::Bytes,
         }
     }
@@ -96,6 +103,13 @@ impl Default for Formatter {
 impl Formatter {
     /// Finds a formatter by its Java class name.
     pub(crate) fn find(class: &str) -> Result<Self, String> {
+        if CONFLUENT_FORMATTERS.contains(&class) {
+            return Ok(Self {
+                key: Deserializer::Schema,
+                value: Deserializer::Schema,
+                ..Self::default()
+            });
+        }
         let is_silent = SILENT_FORMATTERS.contains(&class);
         if !is_silent && !DEFAULT_FORMATTERS.contains(&class) {
             let [default, _] = DEFAULT_FORMATTERS;
@@ -146,6 +160,21 @@ impl Formatter {
     ) {
         self.key = key.unwrap_or(self.key);
         self.value = value.unwrap_or(self.value);
+    }
+
+    pub(crate) fn needs_registry(&self) -> bool {
+        [self.key, self.value].contains(&Deserializer::Schema)
+    }
+
+    /// Whether a schema registry decodes this part. A URL alone asks for both parts.
+    pub(crate) fn decodes(&self, part: Part) -> bool {
+        let (field, deserializer) = match part {
+            Part::Key => (Field::Key, self.key),
+            Part::Value => (Field::Value, self.value),
+        };
+        let is_wanted = deserializer == Deserializer::Schema
+            || (deserializer == Deserializer::Default && !self.needs_registry());
+        is_wanted && self.shows[field as usize] && !self.is_silent
     }
 
     /// Appends the line of a record, or nothing.

@@ -3,12 +3,14 @@
 //! - [`options`]: their common options
 //! - [`formatter`]: formats a record as a line
 //! - [`deserializer`]: converts bytes to text
+//! - [`schemas`]: converts Avro, Protobuf and JSON Schema to JSON
 //!
 //! **Invariant:** a record counts as printed only after its line was written to standard output.
 
 mod deserializer;
 mod formatter;
 pub(crate) mod options;
+mod schemas;
 
 use std::{
     io::{self, ErrorKind},
@@ -18,7 +20,7 @@ use std::{
 use odradek_client::{Admin, Error, ErrorCode, consumer::record::ConsumerRecord};
 use tokio::time::Instant;
 
-use self::{deserializer::DeserializeError, formatter::Formatter};
+use self::{deserializer::DeserializeError, formatter::Formatter, schemas::Schemas};
 use crate::{Outcome, output, signals::EndSignals, suggest};
 
 /// How long one poll waits.
@@ -60,6 +62,7 @@ pub(crate) enum Fate {
 #[derive(Debug)]
 pub(crate) struct Printer {
     pub(crate) formatter: Formatter,
+    schemas: Option<Schemas>,
     /// The most records to show.
     pub(crate) records_max: Option<u64>,
     /// How long to wait for a record.
@@ -155,7 +158,7 @@ impl Printer {
         records: &[R::Record],
         lines: &mut Vec<u8>,
     ) -> Result<(), Failure> {
-        let (fates, failure) = self.format::<R>(records, lines);
+        let (fates, failure) = self.format::<R>(records, lines).await;
         if let Err(error) = write(lines).await {
             reader.settle(records, &[]);
             return Err(Failure::Output(error));
@@ -168,7 +171,7 @@ impl Printer {
 
     /// Appends lines up to the record limit. Returns the fates of the handled records, and the
     /// error that stopped the formatting, if any.
-    fn format<R: Reader>(
+    async fn format<R: Reader>(
         &self,
         records: &[R::Record],
         lines: &mut Vec<u8>,
@@ -179,9 +182,19 @@ impl Printer {
         });
         let mut fates = Vec::with_capacity(records.len());
         for (record, deliveries) in records.iter().take(wanted).map(R::content) {
-            match self.formatter.write(record, deliveries, lines) {
+            let mut write = |it: &ConsumerRecord| self.formatter.write(it, deliveries, lines);
+            let written = match &self.schemas {
+                None => write(record),
+                Some(schemas) => {
+                    let decoded = schemas.decode(record, &self.formatter.null_literal).await;
+                    decoded.and_then(|it| write(&it))
+                }
+            };
+            match written {
                 Ok(()) => fates.push(Fate::Printed),
-                Err(error) if self.skips_errors => {
+                Err(error)
+                    if self.skips_errors && !matches!(error, DeserializeError::Registry(_)) =>
+                {
                     output::error(&format!(
                         "ERROR Error processing message, {} this message: {error}",
                         R::SKIPPING

@@ -6,6 +6,7 @@ use super::{
     Printer,
     deserializer::Deserializer,
     formatter::{DEFAULT_FORMATTERS, Formatter},
+    schemas::SchemaProperties,
 };
 use crate::{
     arguments::key_value,
@@ -29,15 +30,16 @@ pub(crate) struct PrintOptions {
     /// The old name of --command-property.
     #[arg(long, hide = true, value_parser = key_value, conflicts_with = "command_property")]
     consumer_property: Vec<(String, String)>,
-    /// The formatter: Kafka's DefaultMessageFormatter, or NoOpMessageFormatter, which prints
-    /// nothing.
+    /// The formatter: Kafka's DefaultMessageFormatter, NoOpMessageFormatter, which prints nothing,
+    /// or Confluent's formatter for Avro, Protobuf or JSON Schema.
     #[arg(long, value_name = "CLASS", default_value = DEFAULT_FORMATTERS[0])]
     #[arg(value_parser = Formatter::find, hide_default_value = true)]
     formatter: Formatter,
     /// A formatter property: print.timestamp, print.partition, print.offset, print.epoch,
     /// print.delivery, print.headers, print.key, print.value =true|false; key.separator,
     /// line.separator, headers.separator, null.literal =TEXT; key.deserializer, value.deserializer,
-    /// headers.deserializer =CLASS; may be repeated.
+    /// headers.deserializer =CLASS; schema.registry.url=URL, which prints Avro, Protobuf and JSON
+    /// Schema as JSON; basic.auth.user.info=USER:PASSWORD; print.schema.ids=true; may be repeated.
     #[arg(long, value_name = "KEY=VALUE", value_parser = key_value)]
     formatter_property: Vec<(String, String)>,
     /// The old name of --formatter-property.
@@ -86,22 +88,28 @@ impl PrintOptions {
     pub(crate) fn printer(self, skips_errors: bool) -> Result<Printer, String> {
         // As in Kafka's tools, a negative value means no limit.
         let unless_negative = |limit: Option<i64>| limit.and_then(|it| u64::try_from(it).ok());
+        let records_max = unless_negative(self.max_messages);
+        let patience = unless_negative(self.timeout_ms).map(Duration::from_millis);
+        let mut schemas = SchemaProperties::default();
+        let formatter = self.formatter(&mut schemas)?;
         Ok(Printer {
-            records_max: unless_negative(self.max_messages),
-            patience: unless_negative(self.timeout_ms).map(Duration::from_millis),
-            formatter: self.formatter()?,
+            records_max,
+            patience,
+            schemas: schemas.open(&formatter)?,
+            formatter,
             skips_errors,
             count: 0,
         })
     }
 
-    fn formatter(self) -> Result<Formatter, String> {
+    fn formatter(self, schemas: &mut SchemaProperties) -> Result<Formatter, String> {
         let mut formatter = self.formatter;
         let file = self.formatter_config.unwrap_or_default();
         let given = self.formatter_property.into_iter().chain(self.property);
         for (key, value) in file.pairs().chain(given) {
             match formatter.set(&key, &value) {
                 Some(set) => set?,
+                None if schemas.set(&key, &value) => {}
                 None => output::error(&format!("Warning: the formatter has no property {key}")),
             }
         }
