@@ -45,3 +45,31 @@ fn one_client_file_and_files_from_windows_work_with_the_tools() {
     let deleted = ok(&format!("delete-records --offset-json-file {json}"), "");
     assert!(deleted.ends_with("low_watermark: 1\n"), "{deleted}");
 }
+
+#[test]
+fn an_error_in_a_file_names_the_value() {
+    let (broker, folder) = (Broker::start(), TempDir::new().unwrap());
+    let run = |arguments: &str| said_by(&broker.bootstrap(), arguments, "");
+    assert_eq!(run("topics --create --topic t --partitions 1").0, 0);
+    let reset = "consumer-groups --reset-offsets --group g --dry-run --from-file";
+    let reassign = "reassign-partitions --execute --reassignment-json-file";
+    let plan = r#"{"partitions": [{"topic": "oders", "partition": 0, "replicas": [1]}]}"#;
+    for (tool, text, value) in [
+        (reset, "t,0,1.2E+11", "1.2E+11"),
+        (reset, "t,0,0\noders,0,0", "oders"),
+        (reset, "or ders,0,0", "or ders"),
+        (reset, "t,7,0", "t-7"),
+        (reset, "biling,t,0,0", "biling"),
+        (reassign, plan, "oders"),
+        (reassign, &plan.replace('0', "1.2E+11"), "1.2E+11"),
+        (
+            "configs --alter --topic t --add-config-file",
+            "retention.ms=1.2E+11",
+            "1.2E+11",
+        ),
+    ] {
+        let (code, out, error) = run(&format!("{tool} {}", saved(&folder, "file", text)));
+        let said = out + &error;
+        assert!(code != 0 && said.contains(value), "{text}: {code}: {said}");
+    }
+}

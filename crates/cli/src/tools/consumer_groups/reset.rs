@@ -1,6 +1,6 @@
 //! `--reset-offsets`: plans the new offsets of every group first, then sets them, then shows them.
 
-use std::path::Path;
+use std::{collections::BTreeSet, path::Path};
 
 use odradek_client::{
     Admin, ErrorCode,
@@ -9,6 +9,7 @@ use odradek_client::{
         group_state::GroupState,
     },
 };
+use odradek_text::Excerpt;
 
 use super::{
     group_ids,
@@ -17,6 +18,7 @@ use super::{
 use crate::{
     Outcome, output,
     tools::group_admin::{
+        complain,
         failure::Failure,
         offsets_file::{self, Plans},
         planning, print_error, print_table,
@@ -30,6 +32,7 @@ pub(super) async fn reset(admin: &Admin, reset: &Reset) -> Result<Outcome, Failu
         Target::File(path) => read(path, &reset.groups)?,
         Target::Spec(..) => Plans::new(),
     };
+    warn_of_other_groups(&from_file, &groups);
     let (idle, mut outcome) = idle(admin, &groups).await?;
     let mut plans = Plans::new();
     for group in idle {
@@ -69,6 +72,19 @@ fn read(path: &Path, groups: &Groups) -> Result<Plans, Failure> {
         path: path.to_owned(),
         error,
     })
+}
+
+/// A misspelled group would otherwise lose its rows unnoticed.
+fn warn_of_other_groups(from_file: &Plans, selected: &[String]) {
+    let selected: BTreeSet<_> = selected.iter().collect();
+    let others = from_file.keys().filter(|group| !selected.contains(group));
+    let others: Vec<_> = others.map(|group| offsets_file::quoted(group)).collect();
+    if !others.is_empty() {
+        complain(&format!(
+            "WARN The file's rows for other groups are ignored: {} (kafka-consumer-groups)",
+            Excerpt(&others.join(", "))
+        ));
+    }
 }
 
 /// The groups without members, including groups that do not exist yet. Prints an error for each

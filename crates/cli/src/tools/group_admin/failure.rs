@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use odradek_client::{Error, ErrorCode, TopicPartition};
 use odradek_text::ReadError;
 
-use super::offsets_file::FileError;
+use super::offsets_file::{FileError, quoted};
 
 /// An error that Kafka's tool reports as "command failed".
 #[derive(Debug, thiserror::Error)]
@@ -16,6 +16,9 @@ pub(crate) enum Failure {
     /// A topic that was named does not exist.
     #[error("{}", sentence(.0))]
     Topic(#[source] Error),
+    /// A topic from a file or from the committed offsets cannot be described.
+    #[error("{} (topic {})", sentence(error), quoted(topic))]
+    ListedTopic { topic: String, error: Error },
     /// Partitions that were named do not exist.
     #[error("The partitions \"{}\" do not exist", names(.0))]
     NoSuchPartitions(Vec<TopicPartition>),

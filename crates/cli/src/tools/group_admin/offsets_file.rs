@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 
 use csv::{ReaderBuilder, StringRecord, Writer};
 use odradek_client::{TopicPartition, admin::group_offsets::ByPartition};
+use odradek_text::Excerpt;
 
 /// The size limit of a file. Half a million rows fit.
 pub(crate) const BYTES_MAX: u64 = 32 << 20;
@@ -29,14 +30,19 @@ pub(crate) struct FileError {
     fault: Fault,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
+/// The faults of a row, in the order in which they are found.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 enum Fault {
-    #[error("expected topic,partition,offset or group,topic,partition,offset")]
-    Form,
-    #[error("expected group,topic,partition,offset, as there are several groups")]
-    NoGroup,
-    #[error("an earlier line already has an offset for this partition")]
-    Twice,
+    #[error("expected topic,partition,offset or group,topic,partition,offset, but found {0}")]
+    Form(String),
+    #[error("the partition {value} in {row} is not a whole number from 0 to 2147483647")]
+    Partition { value: String, row: String },
+    #[error("the offset {0} is not a whole number of 64 bits, in plain digits")]
+    Offset(String),
+    #[error("expected group,topic,partition,offset, as there are several groups, but found {0}")]
+    NoGroup(String),
+    #[error("an earlier line already has an offset for the partition {0}")]
+    Twice(String),
 }
 
 /// Reads a file. Rows without a group belong to `only`, the single selected group.
@@ -49,7 +55,9 @@ pub(crate) fn parse(text: &str, only: Option<&str>) -> Result<Plans, FileError> 
         }
     }
     // The file's own delimiter gets furthest.
-    let furthest = errors.into_iter().max_by_key(|it| (it.line, it.fault));
+    let furthest = errors
+        .into_iter()
+        .max_by_key(|it| (it.line, it.fault.clone()));
     Err(furthest.expect("each delimiter has failed"))
 }
 
@@ -62,12 +70,12 @@ fn parse_with(delimiter: u8, text: &str, only: Option<&str>) -> Result<Plans, Fi
     let (mut plans, mut row) = (Plans::new(), StringRecord::new());
     loop {
         let start = reader.position().byte() as usize;
-        let added = match reader.read_record(&mut row) {
-            Ok(false) => return Ok(plans),
-            Ok(true) => add(&mut plans, &row, only),
-            Err(_) => Err(Fault::Form),
-        };
-        added.map_err(|fault| FileError {
+        let read = reader.read_record(&mut row);
+        if !read.expect("the text is UTF-8 in memory, and rows may have any length") {
+            return Ok(plans);
+        }
+        let written = text.get(start..reader.position().byte() as usize);
+        add(&mut plans, &row, written.unwrap_or_default(), only).map_err(|fault| FileError {
             line: line_of_row(text, start),
             fault,
         })?;
@@ -82,7 +90,13 @@ fn line_of_row(text: &str, start: usize) -> usize {
     before.matches(['\r', '\n']).count() - before.matches("\r\n").count() + 1
 }
 
-fn add(plans: &mut Plans, row: &StringRecord, only: Option<&str>) -> Result<(), Fault> {
+/// `written` is the row as the file has it.
+fn add(
+    plans: &mut Plans,
+    row: &StringRecord,
+    written: &str,
+    only: Option<&str>,
+) -> Result<(), Fault> {
     // A spreadsheet writes empty cells up to its last used column.
     let empty = row.iter().rev().take_while(|it| it.trim().is_empty());
     let used = row.len() - empty.count();
@@ -92,21 +106,37 @@ fn add(plans: &mut Plans, row: &StringRecord, only: Option<&str>) -> Result<(), 
         [] | ["sep="] => return Ok(()),
         [topic, partition, offset] => (only, topic, partition, offset),
         [group, topic, partition, offset] => (Some(unguarded(group)), topic, partition, offset),
-        _ => return Err(Fault::Form),
+        _ => return Err(Fault::Form(quoted(written))),
     };
     let mut titles = fields.iter().rev().zip(HEADER.iter().rev());
     if titles.all(|(field, title)| field.trim().eq_ignore_ascii_case(title)) {
         return Ok(());
     }
-    let partition = partition.trim().parse().ok().filter(|it| 0 <= *it);
-    let partition = TopicPartition::new(unguarded(topic.trim()), partition.ok_or(Fault::Form)?);
-    let offset = offset.trim().parse().map_err(|_| Fault::Form)?;
-    let group = group.ok_or(Fault::NoGroup)?;
+    let topic = unguarded(topic.trim());
+    // A wrong delimiter splits a number such as 1,200,000, and leaves the real one in the topic.
+    if topic.is_empty() || topic.contains([',', ';', '\t']) {
+        return Err(Fault::Form(quoted(written)));
+    }
+    let index = partition.trim().parse().ok().filter(|it| 0 <= *it);
+    let index = index.ok_or_else(|| Fault::Partition {
+        value: quoted(partition),
+        row: quoted(written),
+    })?;
+    let offset = offset
+        .trim()
+        .parse()
+        .map_err(|_| Fault::Offset(quoted(offset)))?;
+    let group = group.ok_or_else(|| Fault::NoGroup(quoted(written)))?;
     let plan = plans.entry(group.to_owned()).or_default();
-    match plan.insert(partition, offset) {
-        Some(_) => Err(Fault::Twice),
+    match plan.insert(TopicPartition::new(topic, index), offset) {
+        Some(_) => Err(Fault::Twice(quoted(&format!("{topic}-{index}")))),
         None => Ok(()),
     }
+}
+
+/// A value of the file, for a message.
+pub(crate) fn quoted(value: &str) -> String {
+    format!("\"{}\"", Excerpt(value.trim_matches(['\r', '\n'])))
 }
 
 /// The content of a file. `with_group` adds the group column.
@@ -203,23 +233,33 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_makes_no_sense_is_named() {
-        for (text, line, fault) in [
-            ("t,0,1\n\nt,0", 3, Fault::Form),
-            ("t,0,1\r\n\r\nt,0", 3, Fault::Form),
-            ("t;0;1\rt;0", 2, Fault::Form),
-            ("\"a\nb\",t,0,1\nt,x,1", 3, Fault::Form),
-            ("t,-1,1", 1, Fault::Form),
-            ("t,0,", 1, Fault::Form),
-            ("g,t,0,", 1, Fault::Form),
-            ("g,t,0,1,2", 1, Fault::Form),
-            ("\"g,t,0,1", 1, Fault::Form),
-            ("topic,offset,partition\nt,0,1", 1, Fault::Form),
-            ("t,0,1\nt,0,2", 2, Fault::Twice),
+    fn an_error_names_its_line_and_its_value() {
+        for (text, line, cause) in [
+            ("t,0,1\n\nt,0", 3, r#"found "t,0""#),
+            ("t,0,1\r\n\r\nt,0\r\n", 3, r#"found "t,0""#),
+            ("t;0;1\rt;0", 2, r#"found "t;0""#),
+            ("t|0|1", 1, r#"found "t|0|1""#),
+            ("\"a\nb\",t,0,1\nt,x,1", 3, r#"partition "x""#),
+            ("t,-1,1", 1, r#"partition "-1""#),
+            ("t,0,1.2E+11", 1, r#"offset "1.2E+11""#),
+            ("t;0;1,2E+11", 1, r#"offset "1,2E+11""#),
+            ("t\t0\t1,200,000", 1, r#"offset "1,200,000""#),
+            ("t,0,\u{1b}", 1, r#"offset "\u{1b}""#),
+            (",0,1", 1, r#"found ",0,1""#),
+            ("t,0,", 1, r#"found "t,0,""#),
+            ("g,t,0,", 1, r#"partition "t" in "g,t,0,""#),
+            ("g,t,0,1,2", 1, r#"found "g,t,0,1,2""#),
+            ("\"g,t,0,1", 1, r#"found ""g,t,0,1""#),
+            ("topic,offset,partition\nt,0,1", 1, r#"partition "offset""#),
+            ("t,0,1\nt,0,2", 2, r#"partition "t-0""#),
         ] {
-            let expected = FileError { line, fault };
-            assert_eq!(parse(text, Some("g")), Err(expected), "{text}");
+            let error = parse(text, Some("g")).unwrap_err();
+            assert_eq!(error.line, line, "{text}");
+            assert!(error.to_string().contains(cause), "{text}: {error}");
         }
-        assert_eq!(parse("t,0,1", None).unwrap_err().fault, Fault::NoGroup);
+        let fault = parse("t,0,1", None).unwrap_err().fault;
+        assert_eq!(fault, Fault::NoGroup(quoted("t,0,1")));
+        let huge = parse(&"x".repeat(10_000), None).unwrap_err();
+        assert!(huge.to_string().len() < 400);
     }
 }
