@@ -56,12 +56,13 @@ pub mod tier;
 pub mod topic;
 mod unknown;
 mod variables;
+mod zookeeper;
 
-pub use load::{load, load_strictly};
+pub use load::{load, load_admin_listener, load_strictly};
 pub use machine_size::MachineSize;
 pub use sizing::Memory;
 pub use surroundings::Surroundings;
-pub use variables::FirstStart;
+pub use variables::{FirstStart, is_image};
 
 use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 

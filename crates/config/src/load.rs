@@ -21,7 +21,7 @@ use crate::{
     group::{self, ConsumerGroups, GroupConfig, ShareGroups},
     listeners::{self, Address, Listeners},
     monitoring::Monitoring,
-    problem::{Problem, Problems, Warning, place},
+    problem::{Problem, Problems, Warning},
     quorum::{self, QuorumRole},
     raw, secrets,
     security::{self, ADMIN_LISTENER, Authorization, ListenerSecurity, Peers},
@@ -29,7 +29,7 @@ use crate::{
     sizing::{self, Memory},
     tier::TierConfig,
     topic::TopicDefaults,
-    variables,
+    variables, zookeeper,
 };
 
 /// Reads and checks a configuration: first the file, or without a file the environment variables,
@@ -51,47 +51,79 @@ pub fn load_strictly(
     load_into(Checked::strict(), file, overrides, surroundings)
 }
 
+/// Like [`load`], but only the admin listener of the result is meaningful. A health check lacks the
+/// variables that a start script gave to the broker, so its other keys may not fit together.
+pub fn load_admin_listener(
+    file: Option<&Path>,
+    overrides: &[String],
+    surroundings: &Surroundings,
+) -> Result<Loaded, Problems> {
+    // Every configuration needs a data folder.
+    const NEEDED: [&str; 3] = ["admin.listener", "config.providers", "log.dir"];
+    let mut checked = Checked::lenient();
+    let (mut entries, _) = gather(&mut checked, file, overrides, surroundings);
+    entries.retain(|entry| NEEDED.iter().any(|start| entry.key.starts_with(start)));
+    build(entries, checked, surroundings)
+}
+
 fn load_into(
     mut checked: Checked,
     file: Option<&Path>,
     overrides: &[String],
     surroundings: &Surroundings,
 ) -> Result<Loaded, Problems> {
+    let (entries, first_start) = gather(&mut checked, file, overrides, surroundings);
+    let loaded = build(entries, checked, surroundings)?;
+    Ok(Loaded {
+        first_start,
+        ..loaded
+    })
+}
+
+/// The entries of all sources. A later entry overrides an earlier one.
+fn gather(
+    checked: &mut Checked,
+    file: Option<&Path>,
+    overrides: &[String],
+    surroundings: &Surroundings,
+) -> (Vec<raw::Entry>, Option<variables::FirstStart>) {
     let problems = &mut checked.problems;
+    let (of_file, has_variables) = file.map_or((Vec::new(), true), |it| read_file(it, problems));
     let mut entries = Vec::new();
-    if let Some(path) = file.or_else(|| variables::mounted_file(surroundings)) {
-        let name = path.display().to_string();
-        let text = odradek_text::read(path, FILE_BYTES_MAX);
-        match text.map(|text| raw::parse_properties(&name, &text)) {
-            Ok(Ok(found)) => entries = found,
-            Ok(Err(error)) => problems.push(error.into()),
-            Err(error) => problems.push(unreadable(name, &error)),
+    if has_variables {
+        if let Some(path) = variables::mounted_file(surroundings) {
+            (entries, _) = read_file(path, problems);
         }
-    }
-    if file.is_none() {
         entries.extend(variables::entries(surroundings, problems));
     }
+    entries.extend(of_file);
     for text in overrides {
         match raw::parse_override(text) {
             Ok(entry) => entries.push(entry),
             Err(error) => problems.push(error.into()),
         }
     }
-    if file.is_some() {
+    if !has_variables {
         checked.warnings.extend(variables::ignored(surroundings));
-        return build(entries, checked, surroundings);
+        return (entries, None);
     }
-    let entries = [
-        variables::defaults(surroundings, &entries, problems),
-        entries,
-    ]
-    .concat();
+    let defaults = variables::defaults(surroundings, &entries, problems);
+    let entries = [defaults, entries].concat();
     let first_start = variables::first_start(surroundings, &entries);
-    let loaded = build(entries, checked, surroundings)?;
-    Ok(Loaded {
-        first_start,
-        ..loaded
-    })
+    (entries, first_start)
+}
+
+/// The entries of a file, and whether it begins with [`variables::INCLUDE`].
+fn read_file(path: &Path, problems: &mut Vec<Problem>) -> (Vec<raw::Entry>, bool) {
+    let name = path.display().to_string();
+    match odradek_text::read(path, FILE_BYTES_MAX) {
+        Ok(text) => match raw::parse_properties(&name, &text) {
+            Ok(entries) => return (entries, text.starts_with(variables::INCLUDE)),
+            Err(error) => problems.push(error.into()),
+        },
+        Err(error) => problems.push(unreadable(name, &error)),
+    }
+    (Vec::new(), false)
 }
 
 fn unreadable(name: String, error: &ReadError) -> Problem {
@@ -136,6 +168,7 @@ pub(super) fn build(
 
     let node_id = node_id(&settings, &mut problems);
     check_session_timeouts(&settings, &mut problems);
+    problems.extend(zookeeper::problem(&settings));
     let listeners = listeners::resolve(&settings, &mut problems);
     let quorum = quorum::resolve(&settings, node_id, listeners.as_ref(), &mut problems);
     let add_jaas = |it| secrets::add_jaas_file(&mut settings, it, surroundings).err();
@@ -163,7 +196,7 @@ pub(super) fn build(
     };
     warnings.extend(listeners::unopened(&settings, &listeners));
     warnings.extend(group::warnings(&settings));
-    warnings.extend(alone_without_zookeeper(&settings, &quorum));
+    warnings.extend(zookeeper::warnings(&settings, &quorum));
     let node = Node {
         id: node_id,
         quorum,
@@ -205,17 +238,6 @@ fn check_each(
     }
     sizing::derive_defaults(&mut checked.settings, surroundings.machine);
     checked
-}
-
-/// Several brokers with files for ZooKeeper would each start, and each form a cluster.
-fn alone_without_zookeeper(settings: &Settings, quorum: &QuorumRole) -> Option<Warning> {
-    const KEY: &str = "zookeeper.connect";
-    (settings.text(KEY).is_some() && *quorum == QuorumRole::Alone).then(|| Warning {
-        place: place(settings.origin(KEY), KEY),
-        what: "this broker forms a cluster of its own; for several brokers, set \
-               controller.quorum.voters"
-            .to_owned(),
-    })
 }
 
 /// Node settings that are derived from several keys. They do not change while the broker runs.

@@ -236,12 +236,15 @@ pub(super) const KEYS: &[Key] = &[
         Kind::Choice(&[
             "",
             "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            "kafka.security.authorizer.AclAuthorizer",
+            "kafka.security.auth.SimpleAclAuthorizer",
         ]),
         Some(""),
         "The authorizer. If empty, every client may do everything. With \
          `org.apache.kafka.metadata.authorizer.StandardAuthorizer`, the broker enforces the ACLs \
          in the metadata as Kafka does. Change the ACLs with `kafka-acls.sh`. Custom Java classes \
-         cannot run here.",
+         cannot run here. The two ZooKeeper-era names mean the same, but ACLs in ZooKeeper are not \
+         taken over, so these names are refused with `allow.everyone.if.no.acl.found=true`.",
     ),
     key(
         "super.users",
