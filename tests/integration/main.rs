@@ -43,6 +43,7 @@ mod groups_raw;
 mod idempotence;
 mod limits;
 mod list_offsets;
+mod log_dir_moves;
 mod offsets;
 mod offsets_raw;
 mod offsets_scale;

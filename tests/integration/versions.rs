@@ -178,6 +178,8 @@ fn what_is_advertised_is_answered_in_every_version() {
     let expected: BTreeMap<_, _> = ADVERTISED
         .iter()
         .map(|&(key, min, max)| (key as i16, (min, max)))
+        // `log_dir_moves` calls both versions of AlterReplicaLogDirs.
+        .chain([(34, (1, 2))])
         .collect();
     assert_eq!(advertised, expected);
 

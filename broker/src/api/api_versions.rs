@@ -5,7 +5,7 @@
 
 use odradek_metadata::{MetadataImage, features};
 use odradek_protocol::{
-    ApiKey, BrokerId, ErrorCode, VersionRange,
+    Api, ApiKey, BrokerId, ErrorCode, VersionRange,
     api_key::PRODUCE_ADVERTISED_VERSION_MIN,
     messages::api_versions::{
         ApiVersion, ApiVersionsRequest, ApiVersionsResponse, FinalizedFeatureKey,
@@ -16,7 +16,7 @@ use odradek_protocol::{
 use super::context::RequestContext;
 
 /// The APIs that the broker serves, in every version that the codec supports.
-pub(crate) const SERVED: &[ApiKey] = &[
+const SERVED: &[ApiKey] = &[
     ApiKey::Produce,
     ApiKey::Fetch,
     ApiKey::ListOffsets,
@@ -101,12 +101,19 @@ const SERVED_TO_BROKERS: &[ApiKey] = &[
     ApiKey::Envelope,
 ];
 
+/// The APIs for clients, in the order of their numbers.
+pub(crate) fn served() -> Vec<Api> {
+    let with_key = SERVED.iter().copied().map(Api::Key);
+    let mut all: Vec<_> = with_key.chain(Api::WITHOUT_KEY).collect();
+    all.sort_by_key(|api| api.number());
+    all
+}
+
 /// Whether a request of this API and version is served: to clients, or to brokers that have
 /// introduced themselves.
-pub(super) fn is_served(key: ApiKey, version: i16) -> bool {
-    let VersionRange { min, max } = key.supported();
-    let is_known = SERVED.contains(&key) || SERVED_TO_BROKERS.contains(&key);
-    is_known && (min..=max).contains(&version)
+pub(super) fn is_served(api: Api, version: i16) -> bool {
+    let is_listed = |key| SERVED.contains(&key) || SERVED_TO_BROKERS.contains(&key);
+    api.key().is_none_or(is_listed) && api.supported().contains(version)
 }
 
 /// Returns the supported APIs, versions and features.
@@ -133,7 +140,7 @@ pub(crate) async fn handle(
     }
     let image = ctx.services.metadata.image();
     ApiVersionsResponse {
-        api_keys: SERVED.iter().copied().map(advertised).collect(),
+        api_keys: served().into_iter().map(advertised).collect(),
         supported_features: supported_features(ctx.api_version),
         finalized_features_epoch: i64::try_from(image.applied_index).unwrap_or(i64::MAX),
         finalized_features: finalized_features(&image),
@@ -186,14 +193,14 @@ fn check_receiver(
 pub(super) fn unsupported_version() -> ApiVersionsResponse {
     ApiVersionsResponse {
         error_code: ErrorCode::UnsupportedVersion,
-        api_keys: vec![advertised(ApiKey::ApiVersions)],
+        api_keys: vec![advertised(ApiKey::ApiVersions.into())],
         ..Default::default()
     }
 }
 
-fn advertised(key: ApiKey) -> ApiVersion {
+fn advertised(key: Api) -> ApiVersion {
     let VersionRange { min, max } = key.supported();
-    let min_version = if key == ApiKey::Produce {
+    let min_version = if key == Api::Key(ApiKey::Produce) {
         PRODUCE_ADVERTISED_VERSION_MIN
     } else {
         min

@@ -43,6 +43,15 @@ pub(crate) fn of_partition(error: PartitionError) -> ErrorCode {
     }
 }
 
+/// Why a replica is not in the log directory. After `ReplicaNotAvailable`, Kafka's reassignment
+/// tool waits until the broker has created the replica.
+pub(crate) fn of_log_dir_move(error: PartitionError) -> ErrorCode {
+    match error {
+        PartitionError::NotLeader => ErrorCode::ReplicaNotAvailable,
+        other => of_partition(other),
+    }
+}
+
 /// Why a request of a share consumer failed. Java's client gives up at a code for a fetched
 /// partition that Fetch does not have, so the share coordinator's codes never reach it.
 pub(crate) fn of_share(error: ShareError) -> ErrorCode {
@@ -318,7 +327,7 @@ mod tests {
     use odradek_protocol::{ErrorCode, records::BatchError};
     use odradek_storage::error::AppendError as LogAppendError;
 
-    use super::{of_append, of_partition};
+    use super::{of_append, of_log_dir_move, of_partition};
     use crate::replica::{AppendError, PartitionError};
 
     #[test]
@@ -341,6 +350,10 @@ mod tests {
         ] {
             assert_eq!(of_append(&error).retriable(), retriable, "{error}");
         }
+        assert_eq!(
+            of_log_dir_move(PartitionError::NotLeader),
+            ErrorCode::ReplicaNotAvailable
+        );
         assert!(of_partition(PartitionError::UnknownTopicOrPartition).retriable());
         assert_eq!(
             of_partition(PartitionError::UnknownTopicId),

@@ -21,6 +21,8 @@
 //! Produce puts its records into the partitions' queues before it returns a future. So several
 //! Produce requests of one connection can be in flight, and still append in order.
 //!
+//! AlterReplicaLogDirs has no [`ApiKey`] (see [`Api`]), and its handler checks the ACL itself.
+//!
 //! A handler is cancelled by dropping its future, when the client disconnects or the broker stops.
 //! So a handler passes work that must finish to another owner before the first `.await`.
 
@@ -49,7 +51,7 @@ mod users;
 use std::{future::ready, pin::Pin, sync::Arc};
 
 use odradek_protocol::{
-    ApiKey, DecodeError, EncodeError, Message,
+    Api, ApiKey, DecodeError, EncodeError, Wire,
     frame::{self, EncodedFrame},
     header::HeaderError,
     messages::{
@@ -61,7 +63,7 @@ use odradek_protocol::{
 use odradek_storage::read::LogSlice;
 
 use crate::{coordinator::share_state::wire, quota::Meter};
-pub(crate) use api_versions::SERVED;
+pub(crate) use api_versions::served;
 use authorize::Verdict;
 use context::{ConnectionInfo, RequestContext, Services};
 pub(crate) use request::{Kind, Request, request_bytes_max};
@@ -89,7 +91,7 @@ pub(crate) enum CloseConnection {
     /// An API or a version that is not advertised.
     #[error("{key} version {version} is not served (client id {client_id:?})")]
     VersionNotServed {
-        key: ApiKey,
+        key: Api,
         version: i16,
         /// The client id, which helps to find the program that is too old.
         client_id: String,
@@ -97,13 +99,13 @@ pub(crate) enum CloseConnection {
     /// The body cannot be read.
     #[error("read {key} version {version}: {source}")]
     Body {
-        key: ApiKey,
+        key: Api,
         version: i16,
         source: DecodeError,
     },
     /// The client has not logged in yet, or sent a request at the wrong step of the login.
     #[error("{key} is not allowed now: the client has not started or not finished its login")]
-    NotLoggedIn { key: ApiKey },
+    NotLoggedIn { key: Api },
     /// The client should have logged in again.
     #[error("the login has expired")]
     LoginExpired,
@@ -124,7 +126,7 @@ pub(crate) enum CloseConnection {
     UnacknowledgedProduce { reason: String },
     /// The response cannot be encoded. This is a bug in the broker.
     #[error("encode the answer to {key}: {source}")]
-    Encode { key: ApiKey, source: EncodeError },
+    Encode { key: Api, source: EncodeError },
 }
 
 /// Starts a request, and returns the future of its response. All steps that must run in request
@@ -138,9 +140,8 @@ pub(crate) fn start(
     connection: &Arc<ConnectionInfo>,
     request: &Request,
 ) -> Result<Answer, CloseConnection> {
-    let key = request.header.api_key;
     if let Some(sasl) = &connection.sasl {
-        sasl.check(key)?;
+        sasl.check(request.api())?;
         if sasl.expects_bare_message() {
             let ctx = context(services, connection, request);
             return Ok(Box::pin(sasl::authenticate_bare(
@@ -150,25 +151,25 @@ pub(crate) fn start(
         }
     }
     let is_broker = connection.broker.get().is_some();
-    let is_for_controllers =
-        key.is_between_brokers() && !matches!(key, ApiKey::PeerHello | ApiKey::BrokerDocument);
-    if is_for_controllers && !connection.is_privileged(&services.config) {
+    if let Api::Key(key) = request.api()
+        && key.is_between_brokers()
+        && !matches!(key, ApiKey::PeerHello | ApiKey::BrokerDocument)
+        && !connection.is_privileged(&services.config)
+    {
         return Err(CloseConnection::NotABroker { key });
     }
-    let is_greeting = matches!(
-        key,
-        ApiKey::ApiVersions | ApiKey::SaslHandshake | ApiKey::SaslAuthenticate | ApiKey::PeerHello
-    );
-    if !is_broker && !is_greeting && services.staleness.is_stale() {
+    if !is_broker && !request.is_handshake() && services.staleness.is_stale() {
         return Err(CloseConnection::StaleMetadata);
     }
     if let Some(answer) = configs::broker_loggers::start(services, connection, request)? {
         return Ok(answer);
     }
     // A broker's own request is never forwarded, even if this broker is not the controller.
-    let is_for_others =
-        !services.metadata.is_active_controller() || forward::may_outlast_controller(key);
-    if !is_broker && forward::is_for_controller(key) && is_for_others {
+    if let Api::Key(key) = request.api()
+        && !is_broker
+        && forward::is_for_controller(key)
+        && (!services.metadata.is_active_controller() || forward::may_outlast_controller(key))
+    {
         let ctx = context(services, connection, request);
         let (asked, request) = (
             configs::own_listeners::alterations(&ctx, request)?,
@@ -241,7 +242,13 @@ fn start_here(
 
 /// The one match on the API key.
 fn answer(ctx: RequestContext, reply: Reply, request: &Request) -> Result<Answer, CloseConnection> {
-    let key = reply.key;
+    let key = match reply.key {
+        Api::Key(key) => key,
+        Api::AlterReplicaLogDirs => {
+            let response = cluster::alter_replica_log_dirs::handle(&ctx, request.decode_body()?);
+            return Ok(Box::pin(ready(reply.with(response))));
+        }
+    };
     macro_rules! answer {
         ($handle:path) => {
             answer!(|ctx, body| Ok::<_, CloseConnection>($handle(&ctx, body).await))
@@ -271,7 +278,7 @@ fn answer(ctx: RequestContext, reply: Reply, request: &Request) -> Result<Answer
         }};
     }
     Ok(match key {
-        ApiKey::ApiVersions if !api_versions::is_served(key, reply.version) => {
+        ApiKey::ApiVersions if !api_versions::is_served(reply.key, reply.version) => {
             Box::pin(async move {
                 reply
                     .in_version_0()
@@ -425,7 +432,7 @@ fn start_share_fetch(ctx: RequestContext, reply: Reply, body: ShareFetchRequest)
 /// The data needed to encode the response to one request.
 #[derive(Debug)]
 struct Reply {
-    key: ApiKey,
+    key: Api,
     version: i16,
     correlation_id: i32,
     /// Knows the throttle time, if the client has a quota.
@@ -438,20 +445,20 @@ impl Reply {
         Self { version: 0, ..self }
     }
 
-    fn with<R: Message>(self, response: R) -> Outcome {
+    fn with<R: Wire>(self, response: R) -> Outcome {
         self.with_ranges(response, Vec::new())
     }
 
-    fn with_ranges<R: Message>(self, mut response: R, ranges: Vec<LogSlice>) -> Outcome {
+    fn with_ranges<R: Wire>(self, mut response: R, ranges: Vec<LogSlice>) -> Outcome {
         if let (Some(meter), Some(field)) = (&self.meter, response.throttle_time_ms_mut()) {
             *field = meter.throttle_time_ms();
         }
-        let frame = frame::encode_response(self.correlation_id, self.version, &response).map_err(
-            |source| CloseConnection::Encode {
-                key: self.key,
-                source,
-            },
-        )?;
+        let frame =
+            frame::encode_response_of(self.key, self.correlation_id, self.version, &response)
+                .map_err(|source| CloseConnection::Encode {
+                    key: self.key,
+                    source,
+                })?;
         Ok(Some(EncodedResponse { frame, ranges }))
     }
 }

@@ -1,7 +1,7 @@
 //! A request whose header was read, with its size limits and the check that its version is served.
 
 use bytes::Bytes;
-use odradek_protocol::{ApiKey, Decoder, Message, RequestHeader};
+use odradek_protocol::{Api, ApiKey, Decoder, RequestHeader, Wire};
 use uuid::Uuid;
 
 use super::{CloseConnection, api_versions};
@@ -39,7 +39,7 @@ pub(crate) fn request_bytes_max(api_key: i16, configured_max: usize) -> usize {
 /// A request that may be started. See [`Request::parse`].
 #[derive(Debug, Clone)]
 pub(crate) struct Request {
-    pub(super) header: RequestHeader,
+    pub(super) header: RequestHeader<Api>,
     /// Header and body, without the length prefix.
     pub(super) frame: Bytes,
     /// Where the body begins.
@@ -81,7 +81,7 @@ impl Request {
     /// connection. Only ApiVersions gets a response in any version.
     pub(crate) fn parse(frame: &Bytes) -> Result<Self, CloseConnection> {
         let mut decoder = Decoder::new(frame);
-        let header = RequestHeader::decode(&mut decoder)?;
+        let header = RequestHeader::decode_any(&mut decoder)?;
         let request = Self {
             header,
             frame: frame.clone(),
@@ -89,7 +89,7 @@ impl Request {
             topic_ids: Vec::new(),
         };
         let (key, version) = (request.header.api_key, request.header.api_version);
-        if key != ApiKey::ApiVersions && !api_versions::is_served(key, version) {
+        if key != Api::Key(ApiKey::ApiVersions) && !api_versions::is_served(key, version) {
             return Err(request.version_not_served());
         }
         Ok(request)
@@ -98,7 +98,7 @@ impl Request {
     /// A SASL message without a header, as it follows SaslHandshake version 0.
     pub(crate) fn bare_sasl(frame: Bytes) -> Self {
         let header = RequestHeader {
-            api_key: ApiKey::SaslAuthenticate,
+            api_key: Api::Key(ApiKey::SaslAuthenticate),
             api_version: 0,
             correlation_id: 0,
             client_id: None,
@@ -121,9 +121,18 @@ impl Request {
         }
     }
 
-    /// The API key from the header.
-    pub(crate) fn api_key(&self) -> ApiKey {
+    /// The API from the header.
+    pub(crate) fn api(&self) -> Api {
         self.header.api_key
+    }
+
+    /// Whether this is one of the requests that come before the peer is identified.
+    pub(super) fn is_handshake(&self) -> bool {
+        use ApiKey::{ApiVersions, PeerHello, SaslAuthenticate, SaslHandshake};
+        matches!(
+            self.api(),
+            Api::Key(ApiVersions | SaslHandshake | SaslAuthenticate | PeerHello)
+        )
     }
 
     /// How the connection schedules this request. See [`Kind`].
@@ -139,8 +148,11 @@ impl Request {
     /// Whether the response may be far larger than the request, and running the request again does
     /// no harm. Such a response need not be kept while there is no memory for it.
     pub(crate) fn is_repeatable(&self) -> bool {
+        let Api::Key(key) = self.api() else {
+            return false;
+        };
         matches!(
-            self.header.api_key,
+            key,
             ApiKey::Metadata
                 | ApiKey::OffsetFetch
                 | ApiKey::ListGroups
@@ -165,20 +177,18 @@ impl Request {
     /// Whether a broker would send this request to open a connection. The client id proves nothing.
     /// It only lets a client be refused at its first request.
     pub(crate) fn may_introduce_broker(&self) -> bool {
-        use ApiKey::{ApiVersions, PeerHello, SaslAuthenticate, SaslHandshake};
         let client_id = self.header.client_id.as_deref().unwrap_or_default();
-        client_id.starts_with("broker-")
-            && [ApiVersions, SaslHandshake, SaslAuthenticate, PeerHello].contains(&self.api_key())
+        client_id.starts_with("broker-") && self.is_handshake()
     }
 
     /// Decodes the body. Trailing bytes are ignored, as in Kafka.
-    pub(super) fn decode_body<R: Message>(&self) -> Result<R, CloseConnection> {
+    pub(super) fn decode_body<R: Wire>(&self) -> Result<R, CloseConnection> {
         let (key, version) = (self.header.api_key, self.header.api_version);
         let body = self.frame.slice(self.body_at..);
         let decoder = Decoder::new(&body);
-        Message::decode(
+        Wire::decode(
             &mut decoder.with_element_bytes_max(STRUCTURE_BYTES_MAX),
-            version,
+            key.format(version),
         )
         .map_err(|source| CloseConnection::Body {
             key,

@@ -28,11 +28,11 @@ pub(super) fn metered(
     request: &Request,
     start: impl FnOnce(RequestContext) -> Result<Answer, CloseConnection>,
 ) -> Result<Answer, CloseConnection> {
-    let Some(meter) = meter(&ctx, request.api_key()) else {
+    let Some(meter) = meter(&ctx, request) else {
         return start(ctx);
     };
     ctx.meter = Some(Arc::clone(&meter));
-    if request.api_key() == ApiKey::Produce {
+    if request.api().key() == Some(ApiKey::Produce) {
         // Charge before the append, so that the requests behind this one do not start.
         meter.charge(QuotaKind::Produce, request.frame.len() as f64);
         meter.enforce(QuotaKind::Produce);
@@ -51,13 +51,9 @@ pub(super) fn metered(
 
 /// The client's quota meter. Brokers are exempt, and so are the handshake requests that come before
 /// the client is identified.
-fn meter(ctx: &RequestContext, key: ApiKey) -> Option<Arc<Meter>> {
+fn meter(ctx: &RequestContext, request: &Request) -> Option<Arc<Meter>> {
     let connection = &ctx.connection;
-    let is_handshake = matches!(
-        key,
-        ApiKey::ApiVersions | ApiKey::SaslHandshake | ApiKey::SaslAuthenticate | ApiKey::PeerHello
-    );
-    if is_handshake || connection.broker.get().is_some() {
+    if request.is_handshake() || connection.broker.get().is_some() {
         return None;
     }
     let user = connection.principal().name();

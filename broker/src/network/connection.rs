@@ -239,7 +239,7 @@ impl Connection {
             {
                 return Err(Closed::OverLimit(limit));
             }
-            services.metrics.request(request.api_key()).received();
+            services.metrics.request(request.api()).received();
             let start = |request: &_| api::start(services, &self.info, request);
             self.pipeline
                 .start(request, frame.reservation, budgets, start)?;

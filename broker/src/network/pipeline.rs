@@ -15,7 +15,7 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
-use odradek_protocol::ApiKey;
+use odradek_protocol::Api;
 use tokio::time::Instant;
 
 use crate::{
@@ -43,7 +43,7 @@ pub(crate) struct Pipeline {
 
 struct UnderWay {
     answer: Answer,
-    api_key: ApiKey,
+    api_key: Api,
     began: Instant,
     bytes: usize,
     kind: Kind,
@@ -53,7 +53,7 @@ struct UnderWay {
 
 /// The next response to send. `response` is `None` if the request expects no response.
 pub(crate) struct Answered {
-    pub(crate) api_key: ApiKey,
+    pub(crate) api_key: Api,
     /// When the request was started.
     pub(crate) began: Instant,
     pub(crate) response: Option<EncodedResponse>,
@@ -83,7 +83,7 @@ impl Pipeline {
         budgets: &Budgets,
         start: impl FnOnce(&Request) -> Result<Answer, CloseConnection>,
     ) -> Result<(), CloseConnection> {
-        let (api_key, bytes, kind) = (request.api_key(), request.bytes(), request.kind());
+        let (api_key, bytes, kind) = (request.api(), request.bytes(), request.kind());
         let (began, answer) = (Instant::now(), start(&request)?);
         if !self.is_empty() {
             reservation = Some(

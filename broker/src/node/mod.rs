@@ -342,6 +342,7 @@ impl Node {
                 "no controller has moved the partitions of this broker to other leaders"
             );
         }
+        self.services.queues.prepare_to_stop();
     }
 
     /// Stops all parts in order, after the last client is gone. Blocks at the end. The caller stops
@@ -447,7 +448,7 @@ fn start_services(
 ) -> Result<(Arc<Services>, Arc<replica::Manager>), StartError> {
     let disk = start_disk_pool(config, machine, files_max)?;
     let metadata = metadata.handle().clone();
-    let metrics = Arc::new(Metrics::new(registry, api::SERVED.iter().copied()));
+    let metrics = Arc::new(Metrics::new(registry, api::served()));
     let manager = Arc::new(replica::Manager::new(
         Arc::clone(config),
         logs(config, machine, dir, files_max),

@@ -17,7 +17,7 @@ use std::{
     time::Duration,
 };
 
-use odradek_protocol::{api_key::ApiKey, error_code::ErrorCode};
+use odradek_protocol::{Api, api_key::ApiKey, error_code::ErrorCode};
 use odradek_storage::cleaner::Cleaned;
 use prometheus_client::{
     encoding::{DescriptorEncoder, EncodeLabelSet, EncodeMetric},
@@ -97,6 +97,8 @@ pub(crate) struct Metrics {
     pub(crate) share_redeliveries: Counter,
     /// Dead letters written.
     pub(crate) share_dead_letters: Counter,
+    /// Dead letters that lack the copy which their group asks for.
+    pub(crate) share_dead_letters_without_copy: Counter,
     /// Failed attempts to write dead letters.
     pub(crate) share_dead_letter_failures: Counter,
 }
@@ -196,10 +198,7 @@ impl MetricConstructor<Histogram> for Durations {
 impl Metrics {
     /// Creates the metrics and enters them into `registry`. `advertised` are the APIs that clients
     /// can call.
-    pub(crate) fn new(
-        registry: &mut Registry,
-        advertised: impl IntoIterator<Item = ApiKey>,
-    ) -> Self {
+    pub(crate) fn new(registry: &mut Registry, advertised: impl IntoIterator<Item = Api>) -> Self {
         register_build(registry);
         let mut add = Adder(registry);
         let metrics = Self {
@@ -302,6 +301,10 @@ impl Metrics {
                 "Records that share groups got again",
             ),
             share_dead_letters: add.metric("odradek_share_dead_letters", "Dead letters written"),
+            share_dead_letters_without_copy: add.metric(
+                "odradek_share_dead_letters_without_copy",
+                "Dead letters whose record was deleted, corrupt or too large to copy",
+            ),
             share_dead_letter_failures: add.metric(
                 "odradek_share_dead_letter_failures",
                 "Failed attempts to write dead letters",
@@ -315,7 +318,7 @@ impl Metrics {
     fn with_requests(
         self,
         registry: &mut Registry,
-        advertised: impl IntoIterator<Item = ApiKey>,
+        advertised: impl IntoIterator<Item = Api>,
     ) -> Self {
         let counts: Family<RequestLabels, Counter> =
             Adder(registry).metric("kafka_network_requestmetrics_requests", "Requests received");
@@ -325,21 +328,18 @@ impl Metrics {
             "Time from the last byte of a request to the first byte of its answer",
             durations.clone(),
         );
-        let highest = ApiKey::ALL
-            .iter()
-            .filter(|key| !key.is_between_brokers())
-            .map(|key| *key as usize)
-            .max()
-            .unwrap_or_default();
-        let mut requests = vec![self.unlisted.clone(); highest + 1];
+        let mut requests = Vec::<RequestMetrics>::new();
         for key in advertised {
             let labels = RequestLabels {
                 request: key.name(),
             };
-            if let Some(slot) = requests.get_mut(key as usize) {
+            let index = usize::from(key.number().cast_unsigned());
+            requests.resize(requests.len().max(index + 1), self.unlisted.clone());
+            if let Some(slot) = requests.get_mut(index) {
                 slot.count = counts.get_or_create_owned(&labels);
                 slot.duration = durations.get_or_create_owned(&labels);
-                slot.recent = (key == ApiKey::Produce).then(|| Arc::clone(&self.recent_produces));
+                slot.recent =
+                    (key == Api::Key(ApiKey::Produce)).then(|| Arc::clone(&self.recent_produces));
             }
         }
         Self {
@@ -349,14 +349,15 @@ impl Metrics {
     }
 
     /// The counters of one API.
-    pub(crate) fn request(&self, api: ApiKey) -> &RequestMetrics {
-        self.requests.get(api as usize).unwrap_or(&self.unlisted)
+    pub(crate) fn request(&self, api: impl Into<Api>) -> &RequestMetrics {
+        let index = usize::from(api.into().number().cast_unsigned());
+        self.requests.get(index).unwrap_or(&self.unlisted)
     }
 
     /// Counts one error code in a response. Not for the hot path: it looks up the labels.
-    pub(crate) fn error(&self, api: ApiKey, error: ErrorCode) {
+    pub(crate) fn error(&self, api: impl Into<Api>, error: ErrorCode) {
         let labels = ErrorLabels {
-            request: api.name(),
+            request: api.into().name(),
             error: error.number(),
         };
         self.errors.get_or_create(&labels).inc();
@@ -504,7 +505,10 @@ mod tests {
     #[test]
     fn requests_are_counted_by_api_under_kafkas_names() {
         let mut registry = Registry::default();
-        let metrics = Metrics::new(&mut registry, [ApiKey::Produce, ApiKey::Fetch]);
+        let metrics = Metrics::new(
+            &mut registry,
+            [ApiKey::Produce, ApiKey::Fetch].map(Api::Key),
+        );
         metrics.request(ApiKey::Produce).received();
         metrics
             .request(ApiKey::Produce)

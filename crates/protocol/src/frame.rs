@@ -4,7 +4,7 @@
 //! the length from [`frame_len`], and then reads that many bytes.
 
 use crate::primitives::{EncodeError, Encoder, Gap};
-use crate::{ErrorCode, Message, RequestHeader, ResponseHeader};
+use crate::{Api, ErrorCode, Message, RequestHeader, ResponseHeader};
 
 /// The size of the length prefix, in bytes. The length does not include the prefix.
 pub const LENGTH_PREFIX_LEN: usize = 4;
@@ -87,6 +87,19 @@ pub fn encode_response<R: Message>(
     encode_frame(Encoder::with_capacity(CAPACITY), |encoder| {
         ResponseHeader { correlation_id }.encode(encoder, R::KEY, version);
         Message::encode(response, encoder, version)
+    })
+}
+
+/// Like `encode_response`, for any [`Api`]. The caller has checked that `version` is supported.
+pub fn encode_response_of(
+    api: Api,
+    correlation_id: i32,
+    version: i16,
+    response: &impl crate::Wire,
+) -> Result<EncodedFrame, EncodeError> {
+    encode_frame(Encoder::with_capacity(CAPACITY), |encoder| {
+        ResponseHeader { correlation_id }.encode(encoder, api, version);
+        response.encode(encoder, api.format(version))
     })
 }
 

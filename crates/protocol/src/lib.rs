@@ -6,13 +6,14 @@
 //! - [`frame`]: the length in front of every request and response
 //! - [`primitives`]: numbers, strings, arrays, tagged fields
 //! - [`header`]: the headers of requests and responses
-//! - [`api_key`]: the APIs and versions we speak
+//! - [`api_key`], [`api`]: the APIs and versions we speak
 //! - [`messages`]: one file per API, declared with the macro of [`mod@message`]
 //! - [`request`]: the response type of each request type
 //! - [`error_code`]: the numbered errors inside responses
 //! - [`acl`], [`quota`]: the names and numbers in requests about ACLs and quotas
 //! - [`uuid_text`]: the text form of ids
 //! - [`consumer_protocol`]: the subscriptions and assignments in a consumer group
+//! - [`dead_letter`]: the headers of a record that a share group has given up
 //! - [`group_records`]: the records in which the group coordinator stores its state
 //! - [`membership_records`]: its records for consumer groups and share groups
 //! - [`share_records`]: the records in which the share coordinator stores its state
@@ -27,8 +28,10 @@
 //! advertises and how it responds.
 
 pub mod acl;
+pub mod api;
 pub mod api_key;
 pub mod consumer_protocol;
+pub mod dead_letter;
 pub mod error_code;
 pub mod frame;
 pub mod group_records;
@@ -48,6 +51,7 @@ pub mod uuid_text;
 
 mod versioned;
 
+pub use api::Api;
 pub use api_key::ApiKey;
 pub use error_code::ErrorCode;
 pub use header::{RequestHeader, ResponseHeader};

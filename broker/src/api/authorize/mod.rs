@@ -4,6 +4,7 @@
 //! from the request, and adds their errors to the response. So handlers know nothing about ACLs.
 //! An API without a check does not compile, because the dispatch in [`super`] needs the trait.
 //!
+//! - `backup`: restores, and questions about the backup
 //! - `cluster`: APIs about the cluster as a whole
 //! - `configs`: configuration of topics, brokers and groups
 //! - `fetch`: an exception, because a fetch session reads topics that its request omits
@@ -20,6 +21,7 @@
 //! brokers on the controller listener are exempt, after they have passed the ClusterAction check.
 
 pub(super) mod authorized_operations;
+mod backup;
 mod cluster;
 mod configs;
 mod consumer_groups;
@@ -81,6 +83,11 @@ pub(super) fn guard<R: Guarded>(ctx: &RequestContext, request: &mut R) -> Verdic
 /// Whether the client is allowed to act as a broker of this cluster.
 pub(super) fn may_be_broker(ctx: &RequestContext) -> bool {
     Judge::new(ctx).is_none_or(|judge| judge.may_to_cluster(Operation::ClusterAction))
+}
+
+/// The check of AlterReplicaLogDirs, which has no `ApiKey` and so cannot be [`Guarded`].
+pub(super) fn may_alter_cluster(ctx: &RequestContext) -> bool {
+    Judge::new(ctx).is_none_or(|judge| judge.may_to_cluster(Operation::Alter))
 }
 
 impl Judge {

@@ -71,7 +71,7 @@ fn directory(
 }
 
 /// The absolute path, as Kafka shows it.
-fn absolute(path: &Path) -> String {
+pub(super) fn absolute(path: &Path) -> String {
     let absolute = path::absolute(path).unwrap_or_else(|_| path.to_owned());
     absolute.display().to_string()
 }

@@ -1,5 +1,6 @@
 //! The administration of brokers, voters and feature levels.
 
+pub(super) mod alter_replica_log_dirs;
 pub(super) mod describe_cluster;
 pub(super) mod describe_log_dirs;
 pub(super) mod describe_quorum;

@@ -7,9 +7,9 @@ use std::{collections::BTreeMap, sync::Arc};
 use bytes::Bytes;
 use odradek_metadata::decide::{Refusal, alter_configs::Operation};
 use odradek_protocol::{
-    ApiKey, BrokerId, Decoder, ErrorCode, Message,
+    ApiKey, BrokerId, Decoder, ErrorCode, Message, ResponseHeader,
     frame::{self, EncodedFrame, LENGTH_PREFIX_LEN},
-    header::ResponseHeader,
+    header::RequestHeader,
     messages::incremental_alter_configs::{
         AlterConfigsResource, AlterConfigsResourceResponse, IncrementalAlterConfigsRequest,
         IncrementalAlterConfigsResponse,
@@ -67,7 +67,7 @@ pub(in crate::api) fn start(
     connection: &Arc<ConnectionInfo>,
     request: &Request,
 ) -> Result<Option<Answer>, CloseConnection> {
-    if request.api_key() != KEY {
+    if request.api().key() != Some(KEY) {
         return Ok(None);
     }
     let body: IncrementalAlterConfigsRequest = request.decode_body()?;
@@ -78,17 +78,24 @@ pub(in crate::api) fn start(
     if others.is_empty() {
         return crate::api::start_here(services, connection, request).map(Some);
     }
+    let header = RequestHeader {
+        api_key: KEY,
+        api_version: request.header.api_version,
+        correlation_id: request.header.correlation_id,
+        client_id: request.header.client_id.clone(),
+    };
+    let key = request.api();
     let part = |resources| {
         let body = IncrementalAlterConfigsRequest {
             resources,
             validate_only: body.validate_only,
         };
-        let frame = frame::encode_request(&request.header, &body);
-        let frame = frame.map_err(|source| CloseConnection::Encode { key: KEY, source })?;
+        let frame = frame::encode_request(&header, &body);
+        let frame = frame.map_err(|source| CloseConnection::Encode { key, source })?;
         crate::api::start(services, connection, &Request::parse(&payload(frame))?)
     };
     let reply = Reply {
-        key: KEY,
+        key,
         version: request.header.api_version,
         correlation_id: request.header.correlation_id,
         meter: None,

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use odradek_config::security::ListenerSasl;
-use odradek_protocol::ApiKey;
+use odradek_protocol::{Api, ApiKey};
 use odradek_security::{exchange::Exchange, mechanism::Mechanism};
 use parking_lot::Mutex;
 use tokio::{sync::watch, time::Instant};
@@ -74,19 +74,19 @@ impl SaslSession {
     }
 
     /// Checks that a request may be served now.
-    pub(in crate::api) fn check(&self, key: ApiKey) -> Result<(), CloseConnection> {
+    pub(in crate::api) fn check(&self, key: Api) -> Result<(), CloseConnection> {
         let mut state = self.state.lock();
         let (is_exchanging, is_logged_in) = (state.exchange.is_some(), state.mechanism.is_some());
         let is_in_order = match key {
             _ if state.has_failed => false,
-            ApiKey::SaslHandshake => !is_exchanging,
-            ApiKey::SaslAuthenticate if is_exchanging => true,
-            ApiKey::ApiVersions if !is_logged_in && !is_exchanging => {
+            Api::Key(ApiKey::SaslHandshake) => !is_exchanging,
+            Api::Key(ApiKey::SaslAuthenticate) if is_exchanging => true,
+            Api::Key(ApiKey::ApiVersions) if !is_logged_in && !is_exchanging => {
                 state.early_api_versions += 1;
                 state.early_api_versions <= EARLY_API_VERSIONS_MAX
             }
             // Some clients ask for the versions again before they re-authenticate.
-            ApiKey::ApiVersions => is_logged_in,
+            Api::Key(ApiKey::ApiVersions) => is_logged_in,
             _ if state.ends_at.is_some_and(|end| end <= Instant::now()) => {
                 return Err(CloseConnection::LoginExpired);
             }

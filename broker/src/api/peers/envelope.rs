@@ -38,7 +38,7 @@ pub(in crate::api) async fn handle(
     let Ok(mut request) = Request::parse(&envelope.request_data) else {
         return refused(ErrorCode::UnsupportedVersion);
     };
-    if !forward::is_for_controller(request.api_key()) {
+    if !request.api().key().is_some_and(forward::is_for_controller) {
         return refused(ErrorCode::InvalidRequest);
     }
     request.topic_ids = envelope.topic_ids;
@@ -51,7 +51,7 @@ pub(in crate::api) async fn handle(
         Ok(Some(response)) => {
             // Count the errors here, because the forwarding broker does not decode the response.
             for error in &response.frame.errors {
-                ctx.services.metrics.error(request.api_key(), *error);
+                ctx.services.metrics.error(request.api(), *error);
             }
             let response = Bytes::from(response.frame.bytes);
             EnvelopeResponse {
