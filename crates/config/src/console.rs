@@ -4,6 +4,8 @@
 
 use std::collections::BTreeMap;
 
+use odradek_connection::base_url::BaseUrl;
+use odradek_connection::schema_registry::RegistrySettings;
 use odradek_security::tls::{TlsSettings, server::ClientAuth};
 
 use crate::{
@@ -17,6 +19,7 @@ use crate::{
 pub const CONSOLE_LISTENER: &str = "CONSOLE";
 
 const LISTENER: &str = "console.listener";
+const PUBLIC_URL: &str = "console.public.url";
 const KAFKA_LISTENER: &str = "console.kafka.listener";
 
 /// The settings of a console that is switched on.
@@ -28,12 +31,16 @@ pub struct ConsoleConfig {
     kafka_listener: Option<String>,
     /// `console.hosts`, in lower case.
     pub hosts: Vec<String>,
+    /// `console.public.url`.
+    pub public_url: Option<BaseUrl>,
     /// `console.anonymous`.
     pub allows_anonymous: bool,
     /// `console.read.only`.
     pub is_read_only: bool,
     /// The certificate of the port; `None` without `console.ssl.enable`.
     pub tls: Option<TlsSettings>,
+    /// `console.schema.registry.*`.
+    pub schema_registry: Option<RegistrySettings>,
 }
 
 impl ConsoleConfig {
@@ -74,7 +81,9 @@ impl ConsoleConfig {
             listener,
             kafka_listener: settings.text(KAFKA_LISTENER).map(str::to_uppercase),
             hosts,
+            public_url: public_url(settings, problems),
             allows_anonymous: settings.boolean("console.anonymous"),
+            schema_registry: schema_registry(settings, problems),
             is_read_only: settings.boolean("console.read.only"),
             tls: security::resolve_http(settings, "console.ssl.enable", CONSOLE_LISTENER, problems),
         })
@@ -109,7 +118,7 @@ impl ConsoleConfig {
     ) -> Option<Problem> {
         let problem =
             |key, what: &str, remedy| Some(settings.problem(key, what.to_owned(), remedy));
-        if self.listener.is_none() && self.kafka_listener.is_none() {
+        if self.listener.is_none() && self.kafka_listener.is_none() && self.public_url.is_none() {
             return None;
         }
         let Some(name) = self.choose(listeners, security) else {
@@ -119,6 +128,21 @@ impl ConsoleConfig {
                 "name a listener that demands no client certificate, and is not the one for brokers",
             );
         };
+        if let Some(url) = &self.public_url {
+            return match security.get(name)?.sasl {
+                Some(_) if !url.is_https() => problem(
+                    PUBLIC_URL,
+                    "passwords would cross the network without TLS",
+                    "terminate TLS at the proxy, and begin the URL with https://",
+                ),
+                None if !self.allows_anonymous => problem(
+                    PUBLIC_URL,
+                    "everybody who reaches the proxy could use the console without a login",
+                    "use a listener with SASL, or set console.anonymous=true",
+                ),
+                _ => None,
+            };
+        }
         if self.listener.as_ref().is_none_or(Address::is_loopback) {
             return None;
         }
@@ -126,7 +150,8 @@ impl ConsoleConfig {
             Some(_) if self.tls.is_none() => problem(
                 LISTENER,
                 "passwords would cross the network without TLS",
-                "set console.ssl.enable=true, or use a loopback address",
+                "set console.ssl.enable=true, or console.public.url behind a proxy that terminates \
+                 TLS, or use a loopback address",
             ),
             None if !self.allows_anonymous => problem(
                 LISTENER,
@@ -136,6 +161,26 @@ impl ConsoleConfig {
             _ => None,
         }
     }
+}
+
+fn public_url(settings: &Settings, problems: &mut Vec<Problem>) -> Option<BaseUrl> {
+    let remedy = "write it like https://tools.example.com/kafka";
+    let url = settings.text(PUBLIC_URL)?.parse::<BaseUrl>();
+    url.map_err(|error| problems.push(settings.problem(PUBLIC_URL, error.to_string(), remedy)))
+        .ok()
+}
+
+fn schema_registry(settings: &Settings, problems: &mut Vec<Problem>) -> Option<RegistrySettings> {
+    let name = |key: &str| format!("console.schema.registry.{key}");
+    let value = |key: &str| {
+        settings
+            .find(&name(key))
+            .and_then(|_| settings.text(&name(key)))
+    };
+    RegistrySettings::read(value).unwrap_or_else(|it| {
+        problems.push(settings.problem(&name(it.key), it.what, &it.remedy));
+        None
+    })
 }
 
 #[cfg(test)]
@@ -175,6 +220,16 @@ mod tests {
                 "console.listener=:1 console.anonymous=true",
                 Some("PLAINTEXT"),
             ),
+            (
+                "",
+                "console.public.url=http://a console.anonymous=true",
+                Some("PLAINTEXT"),
+            ),
+            (
+                THREE,
+                "console.listener=:9 console.public.url=https://a",
+                Some("SASL_SSL"),
+            ),
             (TWO, "", Some("SSL")),
             (TWO, "ssl.client.auth=required", None),
             (THREE, "", Some("SASL_SSL")),
@@ -193,7 +248,25 @@ mod tests {
     #[test]
     fn an_unsafe_or_impossible_console_is_refused_with_its_remedy() {
         for (listeners, more, expected) in [
+            ("", "console.public.url=/kafka", "must begin with https://"),
+            (
+                "",
+                "console.public.url=https://localhost",
+                "console.anonymous=true",
+            ),
+            (
+                THREE,
+                "console.public.url=http://a console.ssl.enable=true",
+                "terminate TLS",
+            ),
             ("", "console.listener=yes", "host:port"),
+            ("", "console.schema.registry.url=a:8081", "http://HOST"),
+            (
+                "",
+                "console.schema.registry.url=http://a:80811",
+                "http://HOST",
+            ),
+            ("", "console.schema.registry.url=http://u:p@a", "user.info"),
             ("", "console.hosts=a.example:443", "without a port"),
             ("", "console.listener=:1", "console.anonymous=true"),
             (TWO, "console.kafka.listener=plaintext", "no listener"),

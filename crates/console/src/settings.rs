@@ -1,6 +1,7 @@
 //! The settings of a console, and the rules that refuse unsafe ones.
 
 use odradek_client::{Address, Mechanism};
+use odradek_connection::base_url::BaseUrl;
 
 /// The settings of a console. They do not change while it runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -13,6 +14,8 @@ pub struct Settings {
     pub mechanisms: Vec<Mechanism>,
     /// `console.hosts`: the names, without a port, that browsers may use besides loopback.
     pub hosts: Vec<String>,
+    /// `console.public.url`: the address of the console at a reverse proxy.
+    pub public_url: Option<BaseUrl>,
     /// `console.anonymous`: allows a console without a login on other addresses than loopback.
     pub allows_anonymous: bool,
     /// `console.read.only`: refuses all changes.
@@ -25,12 +28,12 @@ pub struct Settings {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum UnsafeSettings {
     /// Passwords would cross the network as plain text.
-    #[error("a console with a login needs TLS, unless console.listener is a loopback address")]
+    #[error("a console with a login needs https, unless it is on loopback without a public URL")]
     LoginWithoutTls,
     /// Everybody in the network could use the console.
     #[error(
-        "a console without a login needs console.anonymous=true, unless console.listener is a \
-         loopback address"
+        "a console without a login needs console.anonymous=true, unless it is on loopback \
+         without a public URL"
     )]
     Anonymous,
 }
@@ -39,11 +42,21 @@ impl Settings {
     /// Checks the settings for a port with these properties.
     pub fn check(&self, is_loopback: bool, has_tls: bool) -> Result<(), UnsafeSettings> {
         match self.has_login() {
-            _ if is_loopback => Ok(()),
-            true if !has_tls => Err(UnsafeSettings::LoginWithoutTls),
+            _ if is_loopback && self.public_url.is_none() => Ok(()),
+            true if !self.is_https(has_tls) => Err(UnsafeSettings::LoginWithoutTls),
             false if !self.allows_anonymous => Err(UnsafeSettings::Anonymous),
             _ => Ok(()),
         }
+    }
+
+    /// Whether browsers use TLS. Behind a proxy, the TLS of the port says nothing about that.
+    pub(crate) fn is_https(&self, has_tls: bool) -> bool {
+        self.public_url.as_ref().map_or(has_tls, BaseUrl::is_https)
+    }
+
+    /// The prefix of each URL that a browser gets: empty, or a path such as `/kafka`.
+    pub(crate) fn base_path(&self) -> &str {
+        self.public_url.as_ref().map_or("", BaseUrl::path)
     }
 
     pub(crate) fn has_login(&self) -> bool {
@@ -62,6 +75,7 @@ mod tests {
             bootstrap_servers: Vec::new(),
             mechanisms: Vec::new(),
             hosts: Vec::new(),
+            public_url: None,
             allows_anonymous: false,
             is_read_only: false,
             has_bucket: false,
@@ -77,5 +91,16 @@ mod tests {
         );
         assert_eq!(settings.check(false, true), Ok(()));
         assert_eq!(settings.check(true, false), Ok(()));
+
+        settings.public_url = "http://a.test".parse().ok();
+        assert_eq!(
+            settings.check(true, true),
+            Err(UnsafeSettings::LoginWithoutTls)
+        );
+        settings.public_url = "https://a.test".parse().ok();
+        assert_eq!(settings.check(false, false), Ok(()));
+        settings.mechanisms.clear();
+        settings.allows_anonymous = false;
+        assert_eq!(settings.check(true, true), Err(UnsafeSettings::Anonymous));
     }
 }

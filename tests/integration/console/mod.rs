@@ -3,11 +3,15 @@
 
 mod bucket;
 mod confirmations;
+mod figures;
+mod forms;
 mod listener;
 mod login;
+mod proxy;
 mod records;
 mod rights;
 mod routes;
+mod tasks;
 mod upkeep;
 mod visitor;
 

@@ -6,7 +6,7 @@
 use std::{io, sync::Arc};
 
 use odradek_config::console::{CONSOLE_LISTENER, ConsoleConfig};
-use odradek_connection::Address;
+use odradek_connection::{Address, base_url::BaseUrl};
 use odradek_console::{Console, Settings};
 use odradek_security::tls::{TlsError, TlsSettings};
 use tokio::{sync::watch, time::sleep};
@@ -127,10 +127,19 @@ fn open(
         bootstrap_servers: vec![Address::new(advertised.host.clone(), advertised.port)],
         mechanisms: security.sasl.map(|it| it.mechanisms).unwrap_or_default(),
         hosts: config.hosts.clone(),
+        public_url: config.public_url.clone(),
         allows_anonymous: config.allows_anonymous,
         is_read_only: config.is_read_only,
         has_bucket: documents.services().config.tier.store.is_some(),
     };
+    if let Some(registry) = &config.schema_registry
+        && let Err(error) = registry.open()
+    {
+        tracing::warn!(
+            "the console cannot use the schema registry: {}",
+            ErrorChain(&error)
+        );
+    }
     let trust = |settings| Renewed::open(settings, TlsSettings::client_without_identity);
     let backend = Arc::new(Backend {
         documents: Arc::clone(documents),
@@ -145,11 +154,14 @@ fn open(
         Arc::<Backend>::clone(&backend),
     )?;
     tracing::info!("console at {url}");
+    if let Some(url) = &config.public_url {
+        tracing::info!("the console's public URL is {url}");
+    }
     *documents.observed.console.lock() = Some(url);
     Ok((console, backend))
 }
 
-/// An address that a browser can open.
+/// An address that a browser can open without a proxy.
 fn url(config: &ConsoleConfig, port: &ConsolePort) -> io::Result<String> {
     let scheme = if port.tls.is_some() { "https" } else { "http" };
     let bound = port.socket.local_addr()?;
@@ -158,5 +170,9 @@ fn url(config: &ConsoleConfig, port: &ConsolePort) -> io::Result<String> {
         _ if bound.ip().is_unspecified() => "localhost".to_owned(),
         _ => bound.ip().to_string(),
     };
-    Ok(format!("{scheme}://{}/", Address::new(host, bound.port())))
+    let path = config.public_url.as_ref().map_or("", BaseUrl::path);
+    Ok(format!(
+        "{scheme}://{}{path}/",
+        Address::new(host, bound.port())
+    ))
 }

@@ -10,7 +10,7 @@ use odradek_client::Mechanism;
 
 use super::{Call, Gate};
 use crate::{
-    login::{cookie::Cookie, person::Person},
+    login::{attempts::Source, cookie::Cookie, person::Person},
     routes::{Route, Target},
     show::{
         form::{Control, Field, Form},
@@ -46,7 +46,11 @@ impl Gate {
     }
 
     async fn begin_session(&self, call: &mut Call, form: &Params) -> Result<(), Problem> {
-        if !self.attempts.borrow_mut().begin(call.peer, Instant::now()) {
+        let source = match self.settings.public_url {
+            Some(_) => Source::user(form.text("user")),
+            None => Source::address(call.peer),
+        };
+        if !self.attempts.borrow_mut().begin(&source, Instant::now()) {
             let message = "Too many logins have failed. Try again in a minute.";
             return Err(Problem::new(StatusCode::TOO_MANY_REQUESTS, message));
         }
@@ -54,7 +58,7 @@ impl Gate {
         let person = person.inspect_err(|problem| {
             tracing::info!(peer = %call.peer, reason = ?problem.message, "console login failed");
         })?;
-        self.attempts.borrow_mut().succeed(call.peer);
+        self.attempts.borrow_mut().succeed(&source);
         tracing::info!(principal = ?person.principal, peer = %call.peer, "console login");
         let mut sessions = self.sessions.borrow_mut();
         sessions.end(&call.cookie);

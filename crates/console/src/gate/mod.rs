@@ -39,7 +39,7 @@ use crate::{
     },
     visit::{Reply, Visit},
     web::{
-        origin,
+        base_path, origin,
         params::Params,
         problem::Problem,
         response::{self, Response},
@@ -90,7 +90,12 @@ struct Call {
 }
 
 impl Gate {
-    pub(crate) fn new(settings: Settings, broker: Arc<dyn Broker>) -> Self {
+    pub(crate) fn new(mut settings: Settings, broker: Arc<dyn Broker>) -> Self {
+        let public_host = settings
+            .public_url
+            .as_ref()
+            .map(|url| url.host().to_owned());
+        settings.hosts.extend(public_host);
         Self {
             has_tls: broker.server_tls().is_some(),
             form_key: FormKey::random(),
@@ -98,7 +103,7 @@ impl Gate {
             sessions: RefCell::new(Sessions::new()),
             attempts: RefCell::default(),
             notices: RefCell::default(),
-            searches: Rc::default(),
+            searches: Rc::new(Searches::new(broker.schema_registry())),
             settings,
             broker,
         }
@@ -121,11 +126,15 @@ impl Gate {
     }
 
     pub(crate) async fn answer(&self, request: Request<Incoming>, peer: IpAddr) -> Response {
-        let (head, body) = request.into_parts();
+        let (mut head, body) = request.into_parts();
+        let base = self.settings.base_path();
+        head.uri = base_path::strip(base, head.uri);
         let Some(host) = origin::known_host(&head.headers, &self.settings.hosts) else {
-            let advice = "Open the console as localhost, or add this name to console.hosts.";
+            let advice = "Open the console as localhost, or add this name to console.hosts. \
+                          Behind a proxy, set console.public.url and pass the Host header on.";
             return failure(
                 &Problem::new(StatusCode::MISDIRECTED_REQUEST, advice),
+                base,
                 &Frame::default(),
             );
         };
@@ -134,7 +143,7 @@ impl Gate {
             .get("sec-fetch-site")
             .is_some_and(|it| it == "cross-site")
         {
-            return from_other_site(&head);
+            return from_other_site(base, &head);
         }
         let sent = Cookie::of(&head.headers, &host);
         let cookie = sent.unwrap_or_else(Cookie::random);
@@ -156,21 +165,24 @@ impl Gate {
         let late = "The request took too long. A change may have been made all the same.";
         let response = match reply.unwrap_or_else(|_| Err(Problem::unavailable(late))) {
             Ok(Reply::File(response)) => return response,
-            Ok(Reply::Page(status, view)) => response::page(status, &self.frame(&call), &view),
+            Ok(Reply::Page(status, view)) => {
+                response::page(status, base, &self.frame(&call), &view)
+            }
             Ok(Reply::Redirect { url, notice }) => {
                 let mut notices = self.notices.borrow_mut();
                 notices.truncate(NOTICES_MAX - 1);
                 if let Some(notice) = notice {
                     notices.push_front((call.cookie, notice));
                 }
-                response::redirect(&url)
+                response::redirect(base, &url)
             }
-            Err(problem) => failure(&problem, &self.frame(&call)),
+            Err(problem) => failure(&problem, base, &self.frame(&call)),
         };
         if sent == Some(call.cookie) {
             return response;
         }
-        let cookie = call.cookie.header(&call.host, self.has_tls);
+        let is_https = self.settings.is_https(self.has_tls);
+        let cookie = call.cookie.header(&call.host, base, is_https);
         response::with_header(response, header::SET_COOKIE, &cookie)
     }
 
@@ -185,10 +197,8 @@ impl Gate {
                 return Err(Problem::new(StatusCode::METHOD_NOT_ALLOWED, message));
             }
         };
-        if is_post && !origin::is_own_origin(&call.head.headers, &call.host, self.has_tls) {
-            return Err(Problem::denied(
-                "The form does not come from a page of this console.",
-            ));
+        if is_post {
+            self.check_origin(call)?;
         }
         match route.target {
             Target::Asset(asset) => Ok(Reply::File(response::asset(asset))),
@@ -199,10 +209,25 @@ impl Gate {
                 None => Ok(entrance::ask_for_login(call)),
             },
             Target::Change(change) => match self.admit(call, route, body).await? {
-                Some(visit) => Box::pin(changes::handle(change, &visit, is_post)).await,
+                Some(visit) => {
+                    Box::pin(changes::handle(change, &visit, &self.searches, is_post)).await
+                }
                 None => Ok(entrance::ask_for_login(call)),
             },
         }
+    }
+
+    fn check_origin(&self, call: &Call) -> Result<(), Problem> {
+        let public_url = self.settings.public_url.as_ref();
+        if origin::is_own_origin(&call.head.headers, &call.host, self.has_tls, public_url) {
+            return Ok(());
+        }
+        let advice = match public_url {
+            Some(url) => format!("Open it as {url}"),
+            None => "Behind a proxy, set console.public.url.".to_owned(),
+        };
+        let message = format!("The form does not come from a page of this console. {advice}");
+        Err(Problem::denied(message))
     }
 
     /// Checks the login and the rule of the route. `None` if the visitor must log in.
@@ -253,9 +278,12 @@ impl Gate {
         })?;
         let params = Params::parse(&body.to_bytes())?;
         if !self.form_key.accepts(&call.cookie, params.text("csrf")) {
-            return Err(Problem::denied(
-                "The form has expired. Load its page again.",
-            ));
+            let advice = match self.settings.public_url {
+                Some(_) => " If this repeats, the proxy needs sticky sessions.",
+                None => "",
+            };
+            let message = format!("The form has expired. Load its page again.{advice}");
+            return Err(Problem::denied(message));
         }
         Ok(params.with("csrf", ""))
     }
@@ -292,7 +320,7 @@ impl Gate {
     }
 }
 
-fn failure(problem: &Problem, frame: &Frame) -> Response {
+fn failure(problem: &Problem, base: &str, frame: &Frame) -> Response {
     let mut view = View::narrow(problem.title());
     let link = problem
         .link
@@ -302,15 +330,15 @@ fn failure(problem: &Problem, frame: &Frame) -> Response {
         link,
         ..Finding::new(Tone::Bad, &problem.message)
     }]));
-    response::page(problem.status, frame, &view)
+    response::page(problem.status, base, frame, &view)
 }
 
 /// A browser sends no cookie with a link from another site. A new cookie would end the person's
 /// login, so this page only repeats the link. Other sites also cannot start a search.
-fn from_other_site(head: &Parts) -> Response {
+fn from_other_site(base: &str, head: &Parts) -> Response {
     let mut view = View::narrow("Open the console");
     let url = entrance::own_url(&head.uri.to_string());
     let finding = Finding::new(Tone::Neutral, "You have followed a link from another site.");
     view.add(Block::Findings(vec![finding.link("Continue", url)]));
-    response::page(StatusCode::FORBIDDEN, &Frame::default(), &view)
+    response::page(StatusCode::FORBIDDEN, base, &Frame::default(), &view)
 }

@@ -26,11 +26,13 @@ impl Cookie {
         BASE64.decode(value).ok()?.try_into().ok().map(Self)
     }
 
-    /// The value of the header `Set-Cookie`.
-    pub(crate) fn header(&self, host: &Authority, has_tls: bool) -> String {
+    /// The value of the header `Set-Cookie`. Other applications behind the same proxy do not get
+    /// the cookie, because they are not below `base`.
+    pub(crate) fn header(&self, host: &Authority, base: &str, is_https: bool) -> String {
         let (prefix, value) = (prefix(host), BASE64.encode(self.0));
-        let secure = if has_tls { "; Secure" } else { "" };
-        format!("{prefix}{value}; Path=/; HttpOnly; SameSite=Strict{secure}")
+        let secure = if is_https { "; Secure" } else { "" };
+        let path = if base.is_empty() { "/" } else { base };
+        format!("{prefix}{value}; Path={path}; HttpOnly; SameSite=Strict{secure}")
     }
 }
 

@@ -15,6 +15,8 @@ use super::{
 #[derive(Debug, Template)]
 #[template(path = "page.html")]
 pub(crate) struct Document<'a> {
+    /// The path of the public URL. The templates write it before each URL.
+    pub(crate) base: &'a str,
     pub(crate) frame: &'a Frame,
     pub(crate) view: &'a View,
 }

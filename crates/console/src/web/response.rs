@@ -33,8 +33,8 @@ const SECURITY_HEADERS: [(&str, &str); 6] = [
     ("x-frame-options", "DENY"),
 ];
 
-pub(crate) fn page(status: StatusCode, frame: &Frame, view: &View) -> Response {
-    let html = Document { frame, view }
+pub(crate) fn page(status: StatusCode, base: &str, frame: &Frame, view: &View) -> Response {
+    let html = Document { base, frame, view }
         .render()
         .expect("the templates only write to a string");
     with_body(status, "text/html; charset=utf-8", whole(html))
@@ -60,9 +60,9 @@ pub(crate) fn asset(asset: Asset) -> Response {
     with_body(StatusCode::OK, content_type, whole(text))
 }
 
-pub(crate) fn redirect(url: &str) -> Response {
+pub(crate) fn redirect(base: &str, url: &str) -> Response {
     let response = with_body(StatusCode::SEE_OTHER, "text/plain", whole(""));
-    with_header(response, header::LOCATION, url)
+    with_header(response, header::LOCATION, &format!("{base}{url}"))
 }
 
 /// JSON lines that the browser saves and does not show. `topic` is a valid topic name.

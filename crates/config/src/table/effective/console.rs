@@ -29,10 +29,18 @@ pub(super) const KEYS: &[Key] = &[
          console. Loopback needs no entry. The console refuses all other names.",
     ),
     key(
+        "console.public.url",
+        Kind::Text,
+        None,
+        "Odradek only: the URL of the console behind a reverse proxy or an Ingress, such as \
+         `https://tools.example.com/kafka`. Its host needs no entry in `console.hosts`. A console \
+         with a login needs `https` here, and one without a login needs `console.anonymous`.",
+    ),
+    key(
         "console.anonymous",
         Kind::Boolean,
         Some("false"),
-        "Odradek only: allows a console without a login on other addresses than loopback. \
+        "Odradek only: allows a console without a login off loopback, or with a public URL. \
          Everybody who reaches it acts as `User:ANONYMOUS`.",
     ),
     key(
@@ -47,6 +55,6 @@ pub(super) const KEYS: &[Key] = &[
         Some("false"),
         "Odradek only: whether the console uses HTTPS. It uses the `ssl.*` keys, with or without \
          the prefix `listener.name.console.`. A console with a login needs HTTPS, except on \
-         loopback.",
+         loopback or behind a proxy that terminates TLS (`console.public.url`).",
     ),
 ];
