@@ -18,6 +18,7 @@ pub(super) fn check(spec: &KafkaClusterSpec) -> Result<Vec<Warning>, String> {
     let network = Network::new(spec, TlsStage::Required);
     if spec.console.as_ref().is_some_and(|it| it.enabled) {
         check_console(&network)?;
+        check_public_console(spec, &network)?;
     }
     let endpoints = network.endpoints(usize::try_from(spec.replicas).unwrap_or(0));
     let routed = endpoints.filter(|it| it.listener.type_.is_routed());
@@ -47,6 +48,23 @@ fn check_console(network: &Network) -> Result<(), String> {
         ));
     }
     Ok(())
+}
+
+fn check_public_console(spec: &KafkaClusterSpec, network: &Network) -> Result<(), &'static str> {
+    let is_wanted = spec
+        .console
+        .as_ref()
+        .is_some_and(|it| it.public_url.is_some());
+    match network.public_console() {
+        None if is_wanted => Err(
+            "everybody could use spec.console.publicUrl without a login: set spec.console.listener \
+             to a listener with scram or oauth, or set spec.console.anonymous to true",
+        ),
+        Some(public) if !public.anonymous && !public.url.starts_with("https://") => {
+            Err("spec.console.publicUrl must begin with https://, because the console has a login")
+        }
+        _ => Ok(()),
+    }
 }
 
 /// The broker opens the `ssl.*.location` files of a JAAS configuration when it checks it, and that

@@ -19,7 +19,7 @@ pub const REPLICATION_PORT: u16 = 9091;
 pub const CLIENT_PORT: u16 = 9092;
 /// The port of the metadata quorum.
 pub const CONTROLLER_PORT: u16 = 9093;
-/// The port of the web console, on the loopback address of a pod.
+/// The port of the web console. Without a public URL it is on the loopback address of a pod.
 pub const CONSOLE_PORT: u16 = 9580;
 /// The port for probes, metrics and the operator.
 pub const ADMIN_PORT: u16 = 9644;

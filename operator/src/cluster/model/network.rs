@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::names::{CLIENT_PORT, Names};
 use crate::crd::{
     cluster::KafkaClusterSpec,
-    console::Console,
+    console::{Console, SchemaRegistry},
     scalar::Scalar,
     security::{Authentication, Authorization, Certificates, Listener, ListenerType},
 };
@@ -62,6 +62,21 @@ pub struct ServedConsole {
     pub listener: String,
     /// Whether it refuses all changes.
     pub read_only: bool,
+    /// `spec.console.schemaRegistry`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub schema_registry: Option<SchemaRegistry>,
+    /// `None` if it listens only on loopback.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub public: Option<PublicConsole>,
+}
+
+/// A web console behind an Ingress.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PublicConsole {
+    /// `spec.console.publicUrl`.
+    pub url: String,
+    /// Whether its listener has no login.
+    pub anonymous: bool,
 }
 
 impl ServedConsole {
@@ -81,9 +96,15 @@ impl ServedConsole {
                 it.authentication == Authentication::None,
             )
         })?;
+        // During a migration to TLS the only listener has no login, so the console stays private.
+        let anonymous = chosen.authentication == Authentication::None;
+        let may_be_public = !anonymous || console.anonymous == Some(true);
+        let url = console.public_url.clone().filter(|_| may_be_public);
         Some(Self {
+            public: url.map(|url| PublicConsole { url, anonymous }),
             listener: chosen.name.clone(),
             read_only: console.read_only,
+            schema_registry: console.schema_registry.clone(),
         })
     }
 }
@@ -162,6 +183,11 @@ impl Network {
             || self.console != running.console
             || listeners.ne(running.listeners.iter().map(for_brokers))
             || self.addresses.iter().any(has_moved)
+    }
+
+    /// `None` unless other pods may reach the console.
+    pub fn public_console(&self) -> Option<&PublicConsole> {
+        self.console.as_ref()?.public.as_ref()
     }
 
     /// The endpoints of all listeners: one for each broker, and one for `bootstrap.servers`.

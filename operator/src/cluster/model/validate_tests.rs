@@ -229,6 +229,27 @@ fn the_console_gets_a_listener_at_which_people_can_log_in() {
 }
 
 #[test]
+fn a_public_console_needs_https_for_a_login_and_consent_without_one() {
+    use crate::cluster::model::network::{Network, TlsStage};
+    let open = "console: {enabled: true, publicUrl: 'https://a.test'}";
+    assert_refused(open, "spec.console.anonymous");
+    let login = format!("{open}, listeners: [{{name: apps, port: 9097, authentication: scram}}]");
+    assert_refused(&login.replace("https", "http"), "must begin with https://");
+    let cluster = check(&login).unwrap();
+    assert!(
+        !cluster
+            .startup
+            .network()
+            .public_console()
+            .unwrap()
+            .anonymous
+    );
+    let spec = serde_yaml::from_str(&format!("{{storage: {{size: 1Gi}}, replicas: 1, {login}}}"));
+    let migrating = Network::new(&spec.unwrap(), TlsStage::Used);
+    assert_eq!(migrating.public_console(), None);
+}
+
+#[test]
 fn the_keys_of_the_bucket_and_the_restore_have_fields_and_the_others_stay_free() {
     assert_refused("config: {tier.url: 's3://a'}", "tier.url: use spec.bucket");
     assert_refused(

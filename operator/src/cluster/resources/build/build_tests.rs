@@ -244,7 +244,8 @@ fn special_characters_do_not_leave_their_value() {
 #[test]
 fn only_an_enabled_console_changes_the_objects() {
     let built = |console: &str| {
-        let cluster = cluster(&SMALL.replace("replicas: 1", &format!("{console} replicas: 1")));
+        let fields = format!("{console} networkPolicy: true, replicas: 1");
+        let cluster = cluster(&SMALL.replace("replicas: 1", &fields));
         let (layout, voters) = (Layout::default(), Voters::of_new(1));
         let all = manifests(&cluster, &cluster.startup, &layout, &voters);
         let documents: Vec<_> = all.iter().map(|it| &it.document).collect();
@@ -259,5 +260,39 @@ fn only_an_enabled_console_changes_the_objects() {
         "name: web-console",
     ] {
         assert!(text.contains(expected), "{expected} is not in {text}");
+    }
+    let public = built("console: {enabled: true, publicUrl: 'http://a.test/k', anonymous: true},");
+    for expected in [
+        "console.listener=:9580",
+        "console.public.url=http://a.test/k",
+        "console.anonymous=true",
+        "appProtocol: http",
+        "- port: 9580",
+    ] {
+        assert!(public.contains(expected), "{expected} is not in {public}");
+        assert!(!text.contains(expected), "{expected} is in {text}");
+    }
+}
+
+#[test]
+fn each_file_of_a_schema_registry_is_mounted_from_an_optional_secret() {
+    let console = "console: {enabled: true, schemaRegistry: {url: 'https://r.test', \
+                   credentialsSecret: a, certificateSecret: b, authority: {secret: c}}}";
+    let cluster = cluster(&SMALL.replace("replicas: 1", console));
+    let startup = &cluster.startup;
+    let all = manifests(&cluster, startup, &Layout::default(), &Voters::of_new(3));
+    let text: String = all.iter().map(|it| it.document.to_string()).collect();
+    assert!(text.contains("console.schema.registry.url=https://r.test"));
+    let volumes = schema_registry::volumes(startup);
+    assert_eq!(volumes.len(), 3);
+    let keys = [
+        "credentials.path",
+        "ssl.keystore.location",
+        "ssl.truststore.location",
+    ];
+    for ((volume, mount), key) in volumes.into_iter().zip(keys) {
+        assert!(text.contains(&format!("registry.{key}={}", mount.mount_path)));
+        assert!(text.contains(&volume.name));
+        assert_eq!(volume.secret.unwrap().optional, Some(true));
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::ConfigMap;
 
 use super::{
-    bucket, isolation, listeners,
+    bucket, isolation, listeners, schema_registry,
     secret::{ADMIN_TOKEN, SECRETS},
 };
 use crate::{
@@ -115,14 +115,8 @@ fn properties_with(
     if let Some(zone) = place.zone {
         settings.insert("broker.rack", zone.to_owned());
     }
-    // Without these keys, a broker with `admin.bootstrap` serves no console.
-    if let Some(console) = &startup.network().console {
-        settings.extend([
-            ("console.listener", format!("127.0.0.1:{CONSOLE_PORT}")),
-            ("console.kafka.listener", console.listener.to_uppercase()),
-            ("console.read.only", console.read_only.to_string()),
-        ]);
-    }
+    add_console(&mut settings, startup);
+    settings.extend(schema_registry::settings(startup));
     settings.extend(bucket::settings(startup));
     settings.extend(overrides);
     for (key, value) in startup.config() {
@@ -141,6 +135,24 @@ fn properties_with(
         .iter()
         .map(|(key, value)| format!("{}={}\n", escape(key, true), escape(value, false)));
     lines.collect()
+}
+
+/// Without these keys, a broker with `admin.bootstrap` serves no console.
+fn add_console(settings: &mut BTreeMap<&str, String>, startup: &Startup) {
+    if let Some(console) = &startup.network().console {
+        settings.extend([
+            ("console.listener", format!("127.0.0.1:{CONSOLE_PORT}")),
+            ("console.kafka.listener", console.listener.to_uppercase()),
+            ("console.read.only", console.read_only.to_string()),
+        ]);
+    }
+    if let Some(public) = startup.network().public_console() {
+        settings.extend([
+            ("console.listener", format!(":{CONSOLE_PORT}")),
+            ("console.public.url", public.url.clone()),
+            ("console.anonymous", public.anonymous.to_string()),
+        ]);
+    }
 }
 
 /// Writes the first operator's settings, because its broker refuses newer keys.

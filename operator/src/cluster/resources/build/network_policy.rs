@@ -10,12 +10,16 @@ use k8s_openapi::{
 
 use super::meta::{brokers, matching, one};
 use crate::{
-    cluster::model::{names::ADMIN_PORT, network::Network, validate::ValidCluster},
+    cluster::model::{
+        names::{ADMIN_PORT, CONSOLE_PORT},
+        network::Network,
+        validate::ValidCluster,
+    },
     kubernetes::manifest::{Kind, Manifest},
 };
 
-/// Everybody reaches the ports for clients; only brokers and operators reach the others. The
-/// kubelet's probes are never stopped by a policy.
+/// Everybody reaches the ports for clients and a public console; only brokers and operators reach
+/// the others. The kubelet's probes are never stopped by a policy.
 pub(super) fn network_policy(cluster: &ValidCluster, network: &Network) -> Manifest {
     let port = |number| NetworkPolicyPort {
         port: Some(IntOrString::Int(number)),
@@ -36,8 +40,9 @@ pub(super) fn network_policy(cluster: &ValidCluster, network: &Network) -> Manif
     };
     let rule = |from, ports| NetworkPolicyIngressRule { from, ports };
     let ports = network.listeners.iter().map(|it| port(it.port));
+    let console = network.public_console().map(|_| port(CONSOLE_PORT.into()));
     let mut rules = vec![
-        rule(None, Some(ports.collect())),
+        rule(None, Some(ports.chain(console).collect())),
         rule(Some(vec![peers, operator]), None),
     ];
     let scrapers: Vec<_> = cluster.metrics.namespaces.iter().map(namespace).collect();

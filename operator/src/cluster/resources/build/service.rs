@@ -48,7 +48,11 @@ pub(super) fn bootstrap_service(cluster: &ValidCluster, network: &Network) -> Ma
     let mut ports: Vec<_> = ports.collect();
     if network.console.is_some() {
         // `kubectl port-forward` needs this entry. No listener has a hyphen in its name.
-        ports.push(service_port("web-console", CONSOLE_PORT.into()));
+        let mut port = service_port("web-console", CONSOLE_PORT.into());
+        if network.public_console().is_some() {
+            port.app_protocol = Some("http".to_owned());
+        }
+        ports.push(port);
     }
     let spec = ServiceSpec {
         selector: Some(labels(&cluster.names)),
