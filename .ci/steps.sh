@@ -12,6 +12,7 @@ step_shellcheck() {
     packaging/debian/{postinst,prerm} tests/golden/write tests/e2e/chart/offline \
     crates/security/src/tls/test_data/make operator/tests/operator/authorities/make \
     operator/plugin/tests/plugin/kubectl
+  grep -rlZ '^#!/bin/bash' packaging/image | xargs -0 shellcheck --external-sources tests/image/*
   # The runner starts scenarios with `bash -e`, and they source commands that it takes from the docs.
   shellcheck --shell=bash --external-sources --check-sourced --severity=warning \
     --exclude=SC1090,SC2120,SC2164 tests/e2e/*/steps tests/e2e/{logs,report,reset}
@@ -135,9 +136,16 @@ step_clients() {
     --cases group-join-leave,transaction-offsets,share-dead-letters,share-read-committed
 }
 
+step_image() {
+  unshare --mount --net true 2>/dev/null || skip "the containers need root"
+  cargo xtask image --debug
+  tests/image/run
+}
+
 step_console() {
   [ "$(node --print 'parseInt(process.versions.node)')" -ge 20 ] ||
     skip "Playwright needs Node.js 20, and this is $(node --version)"
+  unpack_nginx
   cargo xtask console
 }
 

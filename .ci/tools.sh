@@ -13,11 +13,13 @@ install_tools() {
   if [ "$(id -u)" = 0 ]; then
     need ip iproute2
     need nft nftables
+    need_for_image
   fi
   # shellcheck disable=SC2154  # a flag of .ci/run
   if ! "$quick" && is_chosen console; then
     have chromium-browser || have google-chrome || need "${CHROMIUM:-chromium}" chromium
     need npm "nodejs npm"
+    python3 -c 'import ensurepip' 2>/dev/null || missing="$missing python3-venv"
   fi
   provide
   cargo --version
@@ -52,4 +54,15 @@ unpack_promtool() {
   (cd "$folder" && { apt-get download -qq promtool || apt-get download -qq prometheus; } &&
     dpkg --extract ./*.deb .) 2>/dev/null
   have promtool
+}
+
+# Like promtool, nginx is only unpacked.
+unpack_nginx() {
+  local folder=$CARGO_TARGET_DIR/tools/nginx
+  PATH=$PATH:/usr/sbin:$folder/usr/sbin
+  have nginx && return 0
+  mkdir -p "$folder"
+  apt-get update -qq 2>/dev/null || true
+  (cd "$folder" && apt-get download -qq nginx && dpkg --extract ./*.deb .) 2>/dev/null || true
+  have nginx || { echo "please install nginx" >&2 && return 1; }
 }

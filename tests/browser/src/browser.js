@@ -15,8 +15,9 @@ export function launch() {
   const files = names.flatMap((name) => folders.map((folder) => path.join(folder, name)));
   const executablePath = process.env.CHROMIUM ?? files.find((file) => fs.existsSync(file));
   if (!executablePath) throw new Error("please install Chromium, or set CHROMIUM to its path");
-  // No name resolves, so neither a page nor Chromium itself reaches another host.
-  const offline = "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1";
+  // Only the proxy's name resolves, so neither a page nor Chromium itself reaches another host.
+  const offline =
+    "--host-resolver-rules=MAP proxy.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1";
   const args = [offline, "--no-proxy-server", "--disable-gpu", "--disable-quic"];
   return chromium.launch({ executablePath, args });
 }

@@ -37,8 +37,9 @@ export class Cluster {
   /**
    * Starts one broker in each zone. The user `admin` is a super user.
    * @param {string[]} zones
+   * @param {Record<string, string | number>} more further settings of each broker
    */
-  async start(zones) {
+  async start(zones, more = {}) {
     process.once("exit", () => this.stop());
     for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
     const ports = await freePorts(zones.length * 3);
@@ -52,7 +53,7 @@ export class Cluster {
       "sasl.jaas.config":
         `${MODULES}.scram.ScramLoginModule required username="admin" password="${PASSWORD}";`,
     });
-    await Promise.all(this.#nodes.map((node) => this.#startBroker(node)));
+    await Promise.all(this.#nodes.map((node) => this.#startBroker(node, more)));
     this.url = await until("the console's address", () => {
       return /console at (http\S+)/.exec(this.#log(1))?.[1];
     });
@@ -96,10 +97,14 @@ export class Cluster {
     fs.rmSync(this.#folder, { recursive: true, force: true, maxRetries: 5 });
   }
 
-  /** @param {Node} node */
-  async #startBroker(node) {
+  /**
+   * @param {Node} node
+   * @param {Record<string, string | number>} more
+   */
+  async #startBroker(node, more) {
     const data = path.join(this.#folder, `data-${node.id}`);
-    const file = this.#writeProperties(`broker-${node.id}`, settings(node, this.#nodes, data));
+    const properties = { ...settings(node, this.#nodes, data), ...more };
+    const file = this.#writeProperties(`broker-${node.id}`, properties);
     await runCli([
       ...["storage", "format", "--cluster-id", "shop-production", "--config", file],
       ...["--add-scram", `SCRAM-SHA-512=[name=admin,password=${PASSWORD}]`],
@@ -203,9 +208,9 @@ function program(variable) {
  * They are above the ports of the other steps of CI, which may run at the same time.
  * @param {number} count
  */
-async function freePorts(count) {
+export async function freePorts(count, first = randomInt(26_000, 30_000)) {
   const ports = [];
-  for (let port = randomInt(26_000, 30_000); ports.length < count; port++) {
+  for (let port = first; ports.length < count; port++) {
     const server = net.createServer().listen(port, "127.0.0.1");
     if (await once(server, "listening").catch(() => false)) {
       await once(server.close(), "close");
