@@ -5,6 +5,7 @@
 
 use std::{pin::Pin, sync::Arc};
 
+use odradek_connection::schema_registry::RegistrySettings;
 use odradek_protocol::acl::{Operation, ResourceType};
 use serde::{Deserialize, Serialize};
 
@@ -28,6 +29,9 @@ pub trait Broker: Send + Sync + 'static {
     /// Whether the metadata of this broker has the topic.
     fn has_topic(&self, name: &str) -> bool;
 
+    /// Whether the topic has `errors.deadletterqueue.group.enable=true`.
+    fn takes_dead_letters(&self, topic: &str) -> bool;
+
     /// Whether an ACL with a host other than `*` applies to the principal. Asked for each request.
     fn has_host_rule(&self, principal: &str) -> bool;
 
@@ -44,6 +48,9 @@ pub trait Broker: Send + Sync + 'static {
     /// The trusted certificates for the Kafka listener, without a client certificate. `None` if
     /// that listener has no TLS.
     fn kafka_tls(&self) -> Option<Arc<rustls::ClientConfig>>;
+
+    /// `console.schema.registry.*`. Asked once.
+    fn schema_registry(&self) -> Option<RegistrySettings>;
 }
 
 /// A document of the admin port.

@@ -3,6 +3,7 @@
 use std::{net::Ipv4Addr, sync::Arc};
 
 use odradek_config::{console::CONSOLE_LISTENER, listeners::Address};
+use odradek_connection::schema_registry::RegistrySettings;
 use odradek_console::{Broker, Document, DutyChange, Sample, Soon};
 use odradek_metadata::{
     AclsImage,
@@ -89,6 +90,11 @@ impl Broker for Backend {
         image.topic(name).is_some()
     }
 
+    fn takes_dead_letters(&self, topic: &str) -> bool {
+        let image = self.documents.services().metadata.image();
+        odradek_config::topic::takes_dead_letters(&image.configs.of_topic(topic))
+    }
+
     fn has_host_rule(&self, principal: &str) -> bool {
         let services = self.documents.services();
         let authorization = services.config.authorization.as_ref();
@@ -124,6 +130,11 @@ impl Broker for Backend {
 
     fn server_tls(&self) -> Option<Arc<ServerConfig>> {
         Some(Arc::clone(&self.server_tls.as_ref()?.now().config))
+    }
+
+    fn schema_registry(&self) -> Option<RegistrySettings> {
+        let console = self.documents.services().config.console.as_ref()?;
+        console.schema_registry.clone()
     }
 
     fn kafka_tls(&self) -> Option<Arc<ClientConfig>> {

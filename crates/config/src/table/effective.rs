@@ -8,6 +8,7 @@ mod log;
 mod monitoring;
 mod quotas;
 mod replication;
+mod schema_registry;
 mod security;
 mod share_groups;
 mod tier;
@@ -39,6 +40,7 @@ pub const SECTIONS: &[(&str, &[Key])] = &[
     ("Listeners", LISTENERS),
     ("TLS, SASL and ACLs", security::KEYS),
     ("The web console", console::KEYS),
+    ("The schema registry", schema_registry::KEYS),
     ("Monitoring", monitoring::KEYS),
     ("Sockets, threads and memory", RESOURCES),
     ("Heartbeats and leader balance", CLUSTER),

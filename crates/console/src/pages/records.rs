@@ -7,7 +7,9 @@ use http::StatusCode;
 use super::topic::heading;
 use crate::{
     records::{
+        decode::Failure,
         export,
+        format::FORMATS,
         found::{self, Found, Limits},
         pace::Searches,
         query::{Cursor, MATCHES, Query, STARTS, Start},
@@ -27,12 +29,15 @@ use crate::{
 pub(super) async fn show(visit: &Visit<'_>, searches: &Rc<Searches>) -> Result<Reply, Problem> {
     let topic = visit.params.required("topic")?;
     let mut view = heading(visit, topic, "records");
+    let formats = FORMATS.map(|(value, (_, label))| (value, label));
     let fields = vec![
         Field::line("q", "Key, value or header contains"),
         Field::choice("match", "Match", MATCHES),
         Field::choice("from", "Show", STARTS),
         Field::line("at", "Offset or time (UTC)"),
         Field::line("partition", "Partition").hint("All"),
+        Field::choice("key_format", "Key format", formats),
+        Field::choice("value_format", "Value format", formats),
     ];
     view.filter = Some(visit.form("Search", fields).hidden("topic", topic));
     match step(visit, topic, searches).await {
@@ -113,25 +118,39 @@ async fn step(visit: &Visit<'_>, topic: &str, searches: &Rc<Searches>) -> Result
         let next = (0 < left).then(|| next(&scan.cursor).with("total", total.to_string()));
         (progress, (mode == "search").then_some(percent), next)
     };
+    let undecoded = scan.reader.decoder.failure.as_ref().map(Failure::warning);
     Ok(Records {
-        rows: found.iter().map(|it| row(topic, it)).collect(),
+        rows: found.iter().map(|it| row(visit, topic, it)).collect(),
         mode,
         progress,
         percent,
-        warnings: scan.reader.warnings.into_iter().collect(),
+        warnings: scan.reader.warnings.into_iter().chain(undecoded).collect(),
         when_empty,
         more: next.map(|params| Link::new(more, params.url(visit.path))),
     })
 }
 
-fn row(topic: &str, record: &Found) -> Row {
+fn row(visit: &Visit<'_>, topic: &str, record: &Found) -> Row {
     let show = |field: Option<&found::Field>| {
-        field.map_or_else(Shown::null, |it| Shown::new(&it.bytes, it.size))
+        field.map_or_else(Shown::null, |it| {
+            Shown::read(&it.bytes, it.size, &it.reading)
+        })
     };
     let only = Cursor([(record.partition, record.offset..record.offset + 1)].into());
-    let only = Params::of(&[("topic", topic)])
+    let mut only = Params::of(&[("topic", topic)])
         .with("partition", record.partition.to_string())
         .with("cursor", only.encode());
+    for name in ["key_format", "value_format"] {
+        if let Some(format) = visit.params.optional(name) {
+            only = only.with(name, format);
+        }
+    }
+    let (partition, offset) = (record.partition.to_string(), record.offset.to_string());
+    let place = [
+        ("topic", topic),
+        ("partition", &partition),
+        ("offset", &offset),
+    ];
     Row {
         partition: record.partition,
         offset: record.offset,
@@ -147,5 +166,6 @@ fn row(topic: &str, record: &Found) -> Row {
         headers_left_out: record.headers_left_out,
         url: only.url("/records"),
         export_url: only.url("/records/export"),
+        resend: visit.link("Send again", "/records/resend", &place),
     }
 }

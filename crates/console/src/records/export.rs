@@ -14,9 +14,12 @@ use super::{
     found::{Field, Found},
     scan::Scan,
 };
-use crate::web::{
-    problem::Problem,
-    response::{self, Response},
+use crate::{
+    show::record::Reading,
+    web::{
+        problem::Problem,
+        response::{self, Response},
+    },
 };
 
 /// The first step runs before the response begins, so that most problems get an error page.
@@ -45,6 +48,12 @@ async fn step(topic: &str, scan: &mut Scan) -> Result<Bytes, Problem> {
     let found = scan.step().await?;
     if let Some(warning) = scan.reader.warnings.first() {
         return Err(incomplete(warning));
+    }
+    if let Some(failure) = &scan.reader.decoder.failure
+        && failure.hides_matches
+        && scan.reader.filter.is_some()
+    {
+        return Err(incomplete(&failure.warning()));
     }
     let mut lines = Vec::new();
     for record in found {
@@ -78,7 +87,8 @@ fn line(topic: &str, record: &Found) -> Value {
     line
 }
 
-/// Text is a string. Other bytes are Base64, in a field whose name says so.
+/// Text is a string. Other bytes are Base64, in a field whose name says so. The JSON of a schema
+/// is a further string.
 fn pair(key: Option<&Field>, value: Option<&Field>) -> Value {
     // JSON needs six bytes for a control character.
     let is_binary = |byte: u8| byte < b' ' && !byte.is_ascii_whitespace();
@@ -88,6 +98,9 @@ fn pair(key: Option<&Field>, value: Option<&Field>) -> Value {
             None => pair[name] = Value::Null,
             Some((_, Ok(text))) if !text.bytes().any(is_binary) => pair[name] = text.into(),
             Some((bytes, _)) => pair[format!("{name}_base64")] = BASE64.encode(bytes).into(),
+        }
+        if let Some(Reading::Json { text, .. }) = field.map(|it| &it.reading) {
+            pair[format!("{name}_decoded")] = text.as_str().into();
         }
     }
     pair
@@ -102,6 +115,7 @@ mod tests {
         let [empty, text, bytes] = [&b""[..], b"{}\n", b"\xff"].map(|it| Field {
             bytes: it.to_vec(),
             size: it.len(),
+            reading: Reading::Plain,
         });
         assert_eq!(pair(None, Some(&empty)), json!({"key": null, "value": ""}));
         assert_eq!(

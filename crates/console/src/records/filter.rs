@@ -2,10 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use odradek_protocol::records::Record;
 use regex::bytes::{Regex, RegexBuilder};
 use serde_json::value::RawValue;
 
+use super::{
+    decode::{Readings, guessed},
+    spelling,
+};
 use crate::web::problem::Problem;
 
 const QUERY_BYTES_MAX: usize = 1000;
@@ -26,6 +31,8 @@ pub(crate) enum Filter {
     Pattern(Regex),
     /// A JSON pointer (RFC 6901) into the value, and the text that must be there.
     Json(Vec<String>, String),
+    /// Exactly these bytes as the key of a record that is no tombstone.
+    Key(Bytes),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,7 +57,7 @@ impl Filter {
                 .size_limit(PATTERN_BYTES_MAX)
                 .build()
                 .map(Self::Pattern),
-            _ => RegexBuilder::new(&regex::escape(query))
+            _ => RegexBuilder::new(&spelling::pattern(query))
                 .case_insensitive(true)
                 .build()
                 .map(Self::Text),
@@ -72,44 +79,54 @@ impl Filter {
         Ok(Self::Json(steps.collect(), value.trim().to_owned()))
     }
 
-    pub(crate) fn test(&self, record: &Record<'_>) -> Match {
+    pub(crate) fn test(&self, record: &Record<'_>, readings: &Readings) -> Match {
         let (regex, mut bytes_left) = match self {
+            Self::Key(key) if record.value.is_some() && record.key == Some(key) => {
+                return Match::Yes;
+            }
+            Self::Key(_) => return Match::No,
             Self::Text(regex) => (regex, usize::MAX),
             Self::Pattern(regex) => (regex, PATTERN_INPUT_BYTES_MAX),
             Self::Json(steps, wanted) => {
-                return match record.value {
+                return match readings.value.text().map(str::as_bytes).or(record.value) {
                     Some(json) if JSON_BYTES_MAX < json.len() => Match::TooLarge,
                     Some(json) if has(json, steps, wanted) == Some(true) => Match::Yes,
                     _ => Match::No,
                 };
             }
         };
-        let headers = record
-            .headers
-            .clone()
-            .flat_map(|(key, value)| [Some(key), value]);
-        for field in record
-            .key
-            .into_iter()
-            .chain(headers.flatten())
-            .chain(record.value)
-        {
-            if regex.is_match(&field[..field.len().min(bytes_left)]) {
-                return Match::Yes;
+        let mut look = |field: &[u8], text: Option<&str>| {
+            // The bytes count too, because JSON has a `bytes` field only as Base64.
+            let mut forms = text.map(str::as_bytes).into_iter().chain([field]);
+            if forms.any(|it| spelling::is_match(regex, &it[..it.len().min(bytes_left)])) {
+                return Some(Match::Yes);
             }
             // An empty field takes time too.
-            let Some(left) = bytes_left.checked_sub(field.len().max(1)) else {
-                return Match::TooLarge;
-            };
-            bytes_left = left;
-        }
-        Match::No
+            let size = field.len().max(text.map_or(1, str::len));
+            let is_cut = bytes_left < size;
+            bytes_left = bytes_left.saturating_sub(size);
+            is_cut.then_some(Match::TooLarge)
+        };
+        let mut headers = record
+            .headers
+            .clone()
+            .flat_map(|(key, value)| [Some(key), value])
+            .flatten();
+        record
+            .key
+            .and_then(|it| look(it, readings.key.text()))
+            .or_else(|| headers.find_map(|it| look(it, guessed(it, false).text())))
+            .or_else(|| look(record.value?, readings.value.text()))
+            .unwrap_or(Match::No)
     }
 }
 
 /// Compares the text of numbers, so that large ones stay exact.
 fn has(json: &[u8], steps: &[String], wanted: &str) -> Option<bool> {
-    let mut text = str::from_utf8(json).ok()?.trim_start();
+    let mut text = str::from_utf8(json)
+        .ok()?
+        .trim_start_matches('\u{feff}')
+        .trim_start();
     for step in steps {
         text = if text.starts_with('[') {
             let items: Vec<&RawValue> = serde_json::from_str(text).ok()?;
@@ -119,7 +136,10 @@ fn has(json: &[u8], steps: &[String], wanted: &str) -> Option<bool> {
             fields.remove(step)?.get()
         };
     }
-    Some(text == wanted || serde_json::from_str::<String>(text).is_ok_and(|it| it == wanted))
+    let string = |json| serde_json::from_str::<String>(json).ok();
+    Some(
+        text == wanted || string(text).is_some_and(|it| it == wanted || Some(it) == string(wanted)),
+    )
 }
 
 #[cfg(test)]
@@ -136,9 +156,10 @@ mod tests {
             &[(b"trace", Some(b"abc"))],
         );
         let records = BatchRecords::read(&batch.build()).unwrap();
-        Filter::parse(kind, query)
-            .unwrap()
-            .test(&records.iter().next().unwrap().unwrap())
+        Filter::parse(kind, query).unwrap().test(
+            &records.iter().next().unwrap().unwrap(),
+            &Readings::default(),
+        )
     }
 
     #[test]
@@ -148,6 +169,39 @@ mod tests {
         }
         assert_eq!(test("text", "a.c", b""), Match::No);
         assert_eq!(test("regex", "^a.c$", b""), Match::Yes);
+    }
+
+    #[test]
+    fn json_is_found_however_its_producer_spells_it() {
+        let json = br#"{"city":"M\u00fcnchen","to" : ["a\/b", "\ud83d\ude00"],"say":"\"\u00e9\"",
+            "dir":"C:\\u00f6","inner":"{\"in\": \"K\\u00f6ln\"}","n":[1,2],"s":"x,y"}"#;
+        for query in [
+            "München",
+            "MÜNCHEN",
+            r"M\u00fcnchen",
+            "a/b",
+            "😀",
+            "\"é\"",
+            r"C:\u00f6",
+            "Köln",
+            r#"  "city": "München","#,
+            r#"ity": "Mü"#,
+            r#""to":["a/b","😀"]"#,
+            r#""say": "\"é\"""#,
+            "\"n\": [\n  1,\n  2\n]",
+            "    1,",
+            r#""in":"Köln""#,
+        ] {
+            assert_eq!(test("text", query, json), Match::Yes, "{query}");
+        }
+        for query in ["Mün chen", "x, y", r#""s": "x, y""#, r#""city": "Köln""#] {
+            assert_eq!(test("text", query, json), Match::No, "{query}");
+        }
+        assert_eq!(test("regex", "M[üö]n", json), Match::Yes);
+        assert_eq!(test("json", "/city=\"München\"", json), Match::Yes);
+        assert_eq!(test("json", "/a=1", b"\xef\xbb\xbf{\"a\":1}"), Match::Yes);
+        assert_eq!(test("text", r"\u00fc", "\"ü\"".as_bytes()), Match::Yes);
+        assert_eq!(test("text", "ü", br#""\\u00fc""#), Match::No);
     }
 
     #[test]

@@ -2,6 +2,9 @@
 
 use odradek_protocol::records::Record;
 
+use super::decode::{Readings, guessed};
+use crate::show::record::Reading;
+
 /// How much one step keeps.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Limits {
@@ -37,7 +40,7 @@ pub(crate) struct Found {
     pub(crate) partition: i32,
     pub(crate) offset: i64,
     pub(crate) timestamp: i64,
-    /// `aborted` or `pending`, if `read_committed` consumers do not get this transactional record.
+    /// The state of the record's transaction, unless it is known to be committed.
     pub(crate) transaction: Option<&'static str>,
     pub(crate) key: Option<Field>,
     pub(crate) value: Option<Field>,
@@ -50,25 +53,27 @@ pub(crate) struct Found {
 pub(crate) struct Field {
     pub(crate) bytes: Vec<u8>,
     pub(crate) size: usize,
+    pub(crate) reading: Reading,
 }
 
 impl Found {
     pub(crate) fn new(
         partition: i32,
         record: &Record<'_>,
+        readings: Readings,
         transaction: Option<&'static str>,
         limits: &Limits,
     ) -> Self {
-        let field = |bytes| Field::new(bytes, limits.field_bytes);
-        let part = |bytes| Field::new(bytes, limits.header_bytes);
+        let field = |bytes, reading| Field::new(bytes, reading, limits.field_bytes);
+        let part = |bytes| Field::new(bytes, guessed(bytes, false), limits.header_bytes);
         let headers = record.headers.clone().take(limits.headers);
         Self {
             partition,
             offset: record.offset,
             timestamp: record.timestamp,
             transaction,
-            key: record.key.map(field),
-            value: record.value.map(field),
+            key: record.key.map(|it| field(it, readings.key)),
+            value: record.value.map(|it| field(it, readings.value)),
             headers: headers
                 .map(|(key, value)| (part(key), value.map(part)))
                 .collect(),
@@ -84,16 +89,19 @@ impl Found {
         let fields = headers.chain(&self.key).chain(&self.value);
         size_of::<Self>()
             + fields
-                .map(|it| size_of::<Field>() + it.bytes.len())
+                .map(|it| {
+                    size_of::<Field>() + it.bytes.len() + it.reading.text().map_or(0, str::len)
+                })
                 .sum::<usize>()
     }
 }
 
 impl Field {
-    fn new(bytes: &[u8], bytes_max: usize) -> Self {
+    fn new(bytes: &[u8], reading: Reading, bytes_max: usize) -> Self {
         Self {
             bytes: bytes[..bytes.len().min(bytes_max)].to_vec(),
             size: bytes.len(),
+            reading: reading.cut(bytes_max),
         }
     }
 }

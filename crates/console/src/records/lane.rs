@@ -10,16 +10,15 @@ use std::{
     ops::Range,
 };
 
-use bytes::Bytes;
-use odradek_protocol::{
-    messages::fetch::AbortedTransaction,
-    records::{BatchError, BatchHeader, BatchRecords, Batches, Record, RecordBatch},
-};
+use odradek_protocol::records::{BatchError, BatchRecords, Batches, Record, RecordBatch};
 
 use super::{
+    decode::{Decoder, Readings},
     filter::{Filter, Match},
     found::{Found, Limits},
+    outcomes::{self, Outcomes},
     pace::Pace,
+    source::{Fetched, Source},
 };
 use crate::web::problem::Problem;
 
@@ -32,24 +31,13 @@ const WINDOW_BYTES: usize = 1 << 20;
 /// Further warnings of one step would only repeat the first ones.
 const WARNINGS_MAX: usize = 5;
 
-/// The partitions of a topic.
-pub(crate) trait Source {
-    /// Some batches, from the batch with this offset on.
-    async fn fetch(&self, partition: i32, offset: i64) -> Result<Fetched, Problem>;
-}
-
-#[derive(Debug, Default)]
-pub(crate) struct Fetched {
-    pub(crate) batches: Bytes,
-    /// `None` after the last stable offset, where the broker does not report outcomes.
-    pub(crate) aborted: Option<Vec<AbortedTransaction>>,
-}
-
 /// The state that all lanes of a query share.
 pub(crate) struct Reader<S> {
     pub(crate) source: S,
+    pub(crate) decoder: Decoder,
     pub(crate) filter: Option<Filter>,
     pub(crate) limits: Limits,
+    pub(crate) outcomes: Outcomes,
     pub(crate) pace: Pace,
     /// Says which records the query could not look at.
     pub(crate) warnings: BTreeSet<String>,
@@ -92,11 +80,11 @@ impl<S> Reader<S> {
         }
     }
 
-    fn matches(&mut self, record: &Record<'_>) -> bool {
+    fn matches(&mut self, record: &Record<'_>, readings: &Readings) -> bool {
         let result = self
             .filter
             .as_ref()
-            .map_or(Match::Yes, |it| it.test(record));
+            .map_or(Match::Yes, |it| it.test(record, readings));
         if result == Match::TooLarge {
             let warning = "Some records are too large for this kind of search. A search for text \
                 reads whole records.";
@@ -209,14 +197,27 @@ impl Lane {
             mut aborted,
         } = reader.source.fetch(self.partition, first).await?;
         reader.pace.resume();
-        for batch in Batches::new(batches) {
+        let mut batches = Batches::new(batches);
+        while let Some(batch) = batches.next() {
             let batch = match batch {
                 Ok(batch) => batch,
                 Err(BatchError::Incomplete { .. }) => break,
                 Err(error) => return Err(Problem::unavailable(self.unreadable(pass, &error))),
             };
             let header = *batch.header();
-            let transaction = outcome(&header, aborted.as_mut());
+            let transaction = if let Some(aborted) = &mut aborted {
+                outcomes::of_stable(&header, aborted)
+            } else {
+                let Reader {
+                    source,
+                    outcomes,
+                    pace,
+                    ..
+                } = &mut *reader;
+                outcomes
+                    .of_unstable(source, pace, self.partition, &header, batches.clone())
+                    .await?
+            };
             if !header.attributes.is_control() && header.base_offset < self.unread.end {
                 match self.read_batch(&batch, transaction, pass, reader).await {
                     Ok(()) if pass.is_stopped => return Ok(()),
@@ -270,7 +271,8 @@ impl Lane {
                 self.frontier = Some(record.timestamp);
             }
             (pass.position, pass.bytes) = (record.offset + 1, pass.bytes + size);
-            if !reader.matches(&record) {
+            let readings = reader.decoder.read(&record, &mut reader.pace).await;
+            if !reader.matches(&record, &readings) {
                 continue;
             }
             // Only a pass backwards gets here with a full lane. It keeps the newest matches.
@@ -280,7 +282,13 @@ impl Lane {
                 self.found_bytes -= oldest.memory_bytes();
                 (pass.start, self.frontier) = (oldest.offset + 1, Some(oldest.timestamp));
             }
-            let found = Found::new(self.partition, &record, transaction, &reader.limits);
+            let found = Found::new(
+                self.partition,
+                &record,
+                readings,
+                transaction,
+                &reader.limits,
+            );
             self.found_bytes += found.memory_bytes();
             self.found.push_back(found);
             if !self.is_backwards && self.is_full(&reader.limits) {
@@ -299,26 +307,6 @@ impl Lane {
         let (partition, offset) = (self.partition, pass.position);
         format!("The batch at offset {offset} of partition {partition} cannot be read: {error}.")
     }
-}
-
-/// The outcome of a batch's transaction, unless it is committed. A marker ends a transaction.
-fn outcome(
-    header: &BatchHeader,
-    aborted: Option<&mut Vec<AbortedTransaction>>,
-) -> Option<&'static str> {
-    if !header.attributes.is_transactional() {
-        return None;
-    }
-    let Some(aborted) = aborted else {
-        return Some("pending");
-    };
-    let covers = |it: &AbortedTransaction| {
-        it.producer_id == header.producer_id && it.first_offset <= header.last_offset()
-    };
-    if header.attributes.is_control() {
-        aborted.retain(|it| !covers(it));
-    }
-    aborted.iter().any(covers).then_some("aborted")
 }
 
 /// About the encoded size of a record.

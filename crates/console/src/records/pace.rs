@@ -7,6 +7,8 @@ use std::{
 };
 
 use http::StatusCode;
+use odradek_connection::schema_registry::RegistrySettings;
+use odradek_schemas::Registry;
 
 use crate::web::problem::Problem;
 
@@ -30,11 +32,25 @@ const BYTES_PER_SECOND: f64 = 16e6;
 const PAUSE_PER_WORK: u32 = 9;
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 
-/// Counts the running searches.
+/// A page waits no longer for a schema.
+const REGISTRY_PATIENCE: Duration = Duration::from_secs(2);
+
+/// Counts the running searches, and has the schemas that they share.
 #[derive(Debug, Default)]
 pub(crate) struct Searches {
     all: Cell<u32>,
     exports: Cell<u32>,
+    pub(crate) registry: Option<Rc<Registry>>,
+}
+
+impl Searches {
+    pub(crate) fn new(registry: Option<RegistrySettings>) -> Self {
+        let registry = registry.map(|it| Rc::new(Registry::new(it, REGISTRY_PATIENCE)));
+        Self {
+            registry,
+            ..Self::default()
+        }
+    }
 }
 
 /// The right to run one search, and the budget of its current step.

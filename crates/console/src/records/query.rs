@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
-use super::filter::Filter;
+use super::{decode::Formats, filter::Filter};
 use crate::web::{params::Params, problem::Problem};
 
 /// The values and labels of the parameter `from`.
@@ -26,6 +26,7 @@ pub(crate) struct Query {
     pub(crate) partition: Option<i32>,
     pub(crate) start: Start,
     pub(crate) filter: Option<Filter>,
+    pub(crate) formats: Formats,
     /// `None` in the first step.
     pub(crate) cursor: Option<Cursor>,
 }
@@ -58,6 +59,7 @@ impl Query {
         Ok(Self {
             partition: params.number("partition")?,
             start,
+            formats: Formats::parse(params)?,
             filter: params
                 .optional("q")
                 .map(|it| Filter::parse(kind, it))

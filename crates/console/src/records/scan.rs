@@ -10,22 +10,27 @@ use std::{
     time::{Duration, Instant},
 };
 
-use odradek_client::Admin;
+use bytes::Bytes;
+use odradek_client::{Admin, TopicPartition};
 use odradek_protocol::{
     messages::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData},
     primitives::Records,
 };
 
 use super::{
+    decode::Decoder,
     found::{Found, Limits},
-    lane::{Fetched, Lane, Reader, Source},
+    lane::{Lane, Reader},
+    outcomes::Outcomes,
     pace::{Pace, Searches},
     query::{Cursor, Query, Start},
+    source::{Fetched, Source},
 };
 use crate::{
     kafka::{
         ask, check,
         topics::{self, Figures, Place, Topic},
+        within_limit,
     },
     show::text::list,
     web::problem::Problem,
@@ -85,8 +90,10 @@ impl Scan {
         };
         let reader = Reader {
             source,
+            decoder: Decoder::new(query.formats, searches.registry.clone()),
             filter: query.filter.take(),
             limits,
+            outcomes: Outcomes::default(),
             pace,
             warnings,
         };
@@ -215,6 +222,35 @@ impl Source for Leaders {
             _ if data.high_watermark <= offset => Err(no_leader(partition)),
             _ => Ok(Fetched::default()),
         }
+    }
+
+    async fn fetch_uncommitted(
+        &self,
+        partition: i32,
+        offset: i64,
+    ) -> Result<(Bytes, i64), Problem> {
+        let data = self.ask(partition, offset, false, 0).await?;
+        Ok(match data.records {
+            Records::Inline(batches) => (batches, data.high_watermark),
+            _ => (Bytes::new(), data.high_watermark),
+        })
+    }
+
+    async fn open_transaction(
+        &self,
+        partition: i32,
+        producer: i64,
+    ) -> Result<Option<i64>, Problem> {
+        let at = TopicPartition::new(self.topic.name.as_str(), partition);
+        let described = within_limit(Box::pin(self.admin.describe_producers([at]))).await?;
+        let producers = described
+            .into_values()
+            .next()
+            .ok_or_else(|| no_leader(partition))??;
+        Ok(producers
+            .iter()
+            .find(|it| it.id == producer)
+            .and_then(|it| it.transaction_start))
     }
 }
 

@@ -1,9 +1,9 @@
 //! Queries over partitions in memory.
 
-use odradek_protocol::records::{BatchBuilder, Compression, RecordBatch};
+use odradek_protocol::records::{BatchBuilder, Batches, Compression, RecordBatch};
 
 use super::*;
-use crate::records::filter::Filter;
+use crate::records::{decode::Formats, filter::Filter};
 
 struct Logs(Vec<Vec<RecordBatch>>);
 
@@ -17,6 +17,23 @@ impl Source for Logs {
             aborted: None,
         })
     }
+
+    async fn fetch_uncommitted(
+        &self,
+        partition: i32,
+        offset: i64,
+    ) -> Result<(Bytes, i64), Problem> {
+        let end = self.0[partition as usize]
+            .last()
+            .unwrap()
+            .header()
+            .next_offset();
+        Ok((self.fetch(partition, offset).await?.batches, end))
+    }
+
+    async fn open_transaction(&self, _: i32, _: i64) -> Result<Option<i64>, Problem> {
+        Ok(None)
+    }
 }
 
 /// The timestamps of all matches of all steps, and the warnings.
@@ -25,9 +42,11 @@ async fn run(logs: &[Vec<RecordBatch>], text: &str, is_backwards: bool) -> (Vec<
         .iter()
         .map(|log| 0..log.last().unwrap().header().next_offset());
     let reader = Reader {
+        decoder: Decoder::new(Formats::RAW, None),
         source: Logs(logs.to_vec()),
         filter: Some(Filter::parse("text", text).unwrap()),
         limits: Limits::PAGE,
+        outcomes: Outcomes::default(),
         pace: Pace::enter(&Rc::default()).unwrap(),
         warnings: BTreeSet::new(),
     };
@@ -83,5 +102,30 @@ async fn large_records_are_all_found_and_a_batch_that_expands_too_far_is_reporte
             run(&logs, "", is_backwards).await,
             (vec![0, 1, 2, 4, 5, 6, 7], 1)
         );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_transaction_whose_marker_was_not_read_never_looks_committed() {
+    let batch = |offset| {
+        BatchBuilder::new()
+            .base_offset(offset)
+            .producer(7, 0, 0)
+            .transactional()
+            .record(0, None, None)
+            .build()
+    };
+    let (logs, first) = (Logs(vec![(0..9).map(batch).collect()]), batch(0));
+    for (spent, expected) in [(0, "pending"), (64 << 20, "outcome unknown")] {
+        let (mut pace, mut outcomes) = (Pace::enter(&Rc::default()).unwrap(), Outcomes::default());
+        pace.spend(spent).await;
+        let mark = outcomes.of_unstable(
+            &logs,
+            &mut pace,
+            0,
+            first.header(),
+            Batches::new(Bytes::new()),
+        );
+        assert_eq!(mark.await, Ok(Some(expected)));
     }
 }

@@ -3,10 +3,11 @@
 //! - [`view`]: a whole page, as a list of blocks; each block has a template
 //! - [`table`], [`form`], [`chart`], [`map`], [`record`]: the larger blocks
 //! - [`command`]: command lines for a shell
-//! - [`text`]: escaping; [`units`]: numbers, sizes and times
+//! - [`text`]: escaping; [`escapes`]: JSON escapes; [`units`]: numbers, sizes and times
 
 pub(crate) mod chart;
 pub(crate) mod command;
+pub(crate) mod escapes;
 pub(crate) mod form;
 pub(crate) mod map;
 pub(crate) mod record;

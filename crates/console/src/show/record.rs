@@ -1,10 +1,10 @@
-//! Shows the bytes of records: JSON with indentation, other UTF-8 as text, and the rest as hex.
+//! Shows the bytes of records: JSON with indentation, text, and binary data as hex.
 //!
-//! **Invariant:** indentation changes only the space between tokens. No number is parsed.
+//! **Invariant:** the JSON that is shown has the value of the record. No number is parsed.
 
 use serde::de::IgnoredAny;
 
-use super::{Link, text::shorten, units};
+use super::{Link, escapes::readable, text::shorten, units};
 
 /// Deep nesting multiplies the size of a text. JSON that would grow more stays as it is.
 const GROWTH_MAX: usize = 6;
@@ -38,6 +38,7 @@ pub(crate) struct Row {
     pub(crate) headers_left_out: usize,
     pub(crate) url: String,
     pub(crate) export_url: String,
+    pub(crate) resend: Option<Link>,
 }
 
 /// A key, a value or a part of a header.
@@ -49,6 +50,50 @@ pub(crate) struct Shown {
     pub(crate) about: String,
     pub(crate) preview: String,
     pub(crate) text: String,
+}
+
+/// How the bytes of a field are understood.
+#[derive(Debug, Default)]
+pub(crate) enum Reading {
+    /// JSON, text or hex, by their content.
+    #[default]
+    Plain,
+    /// The same, with the reason why they are not decoded.
+    Failed(String),
+    Text,
+    Hex,
+    /// A number or a UUID, with the name of its format.
+    Scalar {
+        name: String,
+        text: String,
+    },
+    /// Decoded with the schema of this name.
+    Json {
+        name: String,
+        text: String,
+    },
+}
+
+impl Reading {
+    pub(crate) fn text(&self) -> Option<&str> {
+        match self {
+            Self::Scalar { text, .. } | Self::Json { text, .. } => Some(text),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn cut(self, bytes_max: usize) -> Self {
+        match self {
+            Self::Json { name, text } if bytes_max < text.len() => Self::Json {
+                name: format!(
+                    "{name} (JSON cut after {})",
+                    units::plural(bytes_max, "byte")
+                ),
+                text: text[..text.floor_char_boundary(bytes_max)].to_owned(),
+            },
+            whole => whole,
+        }
+    }
 }
 
 impl Shown {
@@ -63,29 +108,54 @@ impl Shown {
 
     /// Shows the first `bytes` of a field that has `size` bytes.
     pub(crate) fn new(bytes: &[u8], size: usize) -> Self {
+        Self::read(bytes, size, &Reading::Plain)
+    }
+
+    pub(crate) fn read(bytes: &[u8], size: usize, reading: &Reading) -> Self {
         let is_cut = bytes.len() < size;
         let valid = match str::from_utf8(bytes) {
             // The cut may divide a character.
             Err(error) if is_cut && error.error_len().is_none() => &bytes[..error.valid_up_to()],
             _ => bytes,
         };
-        let plain = str::from_utf8(valid).ok();
-        let (format, text) = match (plain, plain.and_then(indent)) {
-            (_, Some(indented)) => ("JSON", indented),
-            (Some(plain), None) => ("text", plain.to_owned()),
-            (None, None) => ("hex", hex(bytes)),
+        let (format, line) = match reading {
+            Reading::Scalar { text, .. } | Reading::Json { text, .. } => ("text", text.into()),
+            Reading::Hex => ("hex", hex(bytes).into()),
+            Reading::Plain | Reading::Failed(_) if is_binary(valid) => ("hex", hex(bytes).into()),
+            _ => ("text", String::from_utf8_lossy(valid)),
         };
-        let mut about = format!("{format}, {}", units::plural(size, "byte"));
-        if is_cut {
-            about = format!("{about}, cut after {}", units::count(bytes.len()));
+        let (format, text, line) = match indent(&line).filter(|_| !matches!(reading, Reading::Text))
+        {
+            Some(indented) => ("JSON", readable(&indented).into_owned(), readable(&line)),
+            None => (format, line.to_string(), line),
+        };
+        let size = units::plural(size, "byte");
+        let mut about = match reading {
+            Reading::Scalar { name, .. } | Reading::Json { name, .. } => format!("{name}, {size}"),
+            _ if is_cut => format!("{format}, {size}, cut after {}", units::count(bytes.len())),
+            _ => format!("{format}, {size}"),
+        };
+        if let Reading::Failed(reason) = reading {
+            about = format!("{about}; {reason}");
         }
         Self {
             format,
             about,
-            preview: shorten(plain.unwrap_or(&text), PREVIEW_CHARACTERS),
+            preview: shorten(&line, PREVIEW_CHARACTERS),
             text,
         }
     }
+}
+
+/// Small numbers are valid UTF-8 too. Text may have some control characters, as FIX messages do.
+pub(crate) fn is_binary(bytes: &[u8]) -> bool {
+    let controls = bytes
+        .iter()
+        .filter(|it| it.is_ascii_control() && !it.is_ascii_whitespace());
+    str::from_utf8(bytes).is_err()
+        || bytes.starts_with(&[0])
+        || bytes.windows(3).any(|it| it == [0; 3])
+        || bytes.len().max(1) <= 4 * controls.count()
 }
 
 fn hex(bytes: &[u8]) -> String {
@@ -163,6 +233,22 @@ mod tests {
     fn broken_or_very_deep_json_stays_text() {
         assert_eq!(indent("[1]]"), None);
         assert_eq!(indent(&("[".repeat(300) + &"]".repeat(300))), None);
+    }
+
+    #[test]
+    fn escaped_letters_are_readable_unless_the_person_asks_for_the_text() {
+        let json = br#"["M\u00fcnchen"]"#;
+        assert_eq!(Shown::new(json, 16).preview, r#"["München"]"#);
+        assert_eq!(Shown::read(json, 16, &Reading::Text).text.as_bytes(), json);
+    }
+
+    #[test]
+    fn a_number_within_valid_utf8_is_hex_and_a_few_controls_are_text() {
+        assert_eq!(
+            Shown::new(b"a-long-windowed-key\0\0\0\x1d", 23).format,
+            "hex"
+        );
+        assert_eq!(Shown::new(b"8=FIX.4.4\x0135=D\x01", 15).format, "text");
     }
 
     #[test]
