@@ -8,6 +8,7 @@
 //! - [`listeners`]: the keys, ports and certificates of listeners
 //! - [`logins`]: the keys for tokens, and for client certificates of a foreign authority
 //! - [`bucket`]: the keys, volumes and labels for the object store
+//! - [`schema_registry`]: the keys and volumes for the registry of the console
 //! - [`isolation`]: the parts that keep a copy away from its original
 //! - [`external`]: Services for clients outside Kubernetes
 //!
@@ -28,6 +29,7 @@ mod pod;
 mod pod_monitor;
 mod retained;
 mod route;
+mod schema_registry;
 mod secret;
 mod security_context;
 mod service;

@@ -13,6 +13,7 @@ use super::{
     bucket, isolation,
     listeners::{certificates, container_ports},
     meta::{Texts, brokers, one, unless_empty},
+    schema_registry,
     secret::{self, SECRETS},
     security_context::{self, restrict},
 };
@@ -131,6 +132,7 @@ fn volumes(names: &Names, startup: &Startup) -> Vec<(Volume, VolumeMount)> {
     ];
     volumes.extend(certificates(names, startup.network()));
     volumes.extend(bucket::volumes(startup));
+    volumes.extend(schema_registry::volumes(startup));
     volumes
 }
 
