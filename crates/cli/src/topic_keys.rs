@@ -2,14 +2,12 @@
 //!
 //! Kafka's protocol has no place for a warning, so the tools know these keys themselves.
 
-/// Each key with its default, which asks for nothing.
-const IGNORED: [(&str, &str); 2] = [("compression.lz4.level", "9"), ("preallocate", "false")];
+use odradek_client::admin::configs::is_ignored_topic_config;
 
 /// A warning, if this key and value of a topic have no effect.
 pub(crate) fn warning(key: &str, value: &str) -> Option<String> {
-    let (_, default) = IGNORED.into_iter().find(|(name, _)| *name == key)?;
-    let is_default = value.trim().eq_ignore_ascii_case(default);
-    (!is_default).then(|| format!("WARNING: {key} has no effect on Odradek's brokers."))
+    is_ignored_topic_config(key, value)
+        .then(|| format!("WARNING: {key} has no effect on Odradek's brokers."))
 }
 
 #[cfg(test)]
@@ -21,7 +19,8 @@ mod tests {
         let page = include_str!("../../../docs/reference/configuration.md");
         let rows = page.lines().filter(|row| row.ends_with("; no effect |"));
         let keys: Vec<_> = rows.filter_map(|row| row.split('`').nth(1)).collect();
-        assert_eq!(keys, IGNORED.map(|(key, _)| key));
+        assert_eq!(keys, ["compression.lz4.level", "preallocate"]);
+        assert!(keys.iter().all(|key| warning(key, "1").is_some()));
     }
 
     #[test]

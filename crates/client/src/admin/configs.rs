@@ -165,6 +165,17 @@ pub enum ConfigChange {
     Subtract(String),
 }
 
+/// Whether Odradek's brokers accept this config of a topic and ignore it. Kafka's protocol has no
+/// place for such a warning. A default value asks for nothing, so it is not ignored.
+pub fn is_ignored_topic_config(key: &str, value: &str) -> bool {
+    let default = match key {
+        "compression.lz4.level" => "9",
+        "preallocate" => "false",
+        _ => return false,
+    };
+    !value.trim().eq_ignore_ascii_case(default)
+}
+
 impl Admin {
     /// Returns every key of these resources.
     pub async fn describe_configs(

@@ -110,9 +110,27 @@ impl Admin {
         &self,
         topics: Vec<NewTopic>,
     ) -> Result<ByTopic<CreatedTopic>, Error> {
+        self.create_or_validate(topics, false).await
+    }
+
+    /// Returns the result that [`create_topics`](Self::create_topics) would have, and creates
+    /// nothing.
+    pub async fn validate_topics(
+        &self,
+        topics: Vec<NewTopic>,
+    ) -> Result<ByTopic<CreatedTopic>, Error> {
+        self.create_or_validate(topics, true).await
+    }
+
+    async fn create_or_validate(
+        &self,
+        topics: Vec<NewTopic>,
+        validate_only: bool,
+    ) -> Result<ByTopic<CreatedTopic>, Error> {
         let request = CreateTopicsRequest {
             topics: topics.into_iter().map(creatable).collect(),
             timeout_ms: self.timeout_ms(),
+            validate_only,
             ..Default::default()
         };
         let results = self.ask(
