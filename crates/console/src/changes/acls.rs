@@ -1,14 +1,22 @@
 //! Adds and deletes single ACLs.
+//!
+//! **Invariant:** an ACL that can match no request is not added, but it can be deleted.
+
+use std::net::IpAddr;
 
 use odradek_client::admin::acls::{AclBinding, AclFilter, AclResource};
-use odradek_protocol::acl::{CLUSTER_NAME, DENY, EVERY_NAME, PREFIXED};
+use odradek_protocol::acl::{CLUSTER_NAME, DENY, EVERY_NAME, Operation, PREFIXED, ResourceType};
 
 use super::plan::Plan;
 use crate::{
     kafka::acls::{self, PATTERNS, PERMISSIONS},
-    show::{command::Command, form::Field},
+    show::{
+        command::Command,
+        form::Field,
+        text::{list, trim},
+    },
     visit::Visit,
-    web::problem::Problem,
+    web::{params::Params, problem::Problem},
 };
 
 pub(super) fn fields() -> Vec<Field> {
@@ -22,20 +30,36 @@ pub(super) fn fields() -> Vec<Field> {
             "Operation",
             acls::names(&acls::operations_of_rules()),
         ),
-        Field::one_of("type", "Type", acls::names(&acls::types())),
-        Field::line("name", "Name").hint("* stands for all names. The cluster needs no name."),
-        Field::one_of("pattern", "Pattern", acls::names(&PATTERNS)),
-        Field::line("host", "Host").hint("The client's address. Leave it empty for all."),
+        Field::one_of("type", "Resource type", acls::names(&acls::types())),
+        Field::line("name", "Resource name")
+            .hint("* stands for all names. The cluster needs no name."),
+        Field::one_of("pattern", "Pattern type", acls::names(&PATTERNS)),
+        Field::line("host", "Host").hint("An IP address or a CIDR range. Leave it empty for all."),
     ]
 }
 
 pub(super) fn add<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
-    let (rule, words, command) = read(visit, "--add")?;
+    let typed = ["principal", "name", "host"].into_iter();
+    let params = typed.fold(visit.params.clone(), |all, name| {
+        all.with(name, trim(visit.params.text(name)))
+    });
+    let (rule, words, command) = read(&params, "--add")?;
+    check_client(&rule).and_then(|()| check_resource(&rule))?;
+    let is_glob = |name: &str| name.contains('*') && name != EVERY_NAME;
+    let user = rule.principal.strip_prefix("User:");
     let effects = [
         (true, "The ACL applies at once, also to open connections."),
         (
             rule.permission == DENY,
-            "A denial wins over every ACL that allows.",
+            "A denial wins over every ACL that allows. It does not apply to super.users.",
+        ),
+        (
+            user.is_none(),
+            "It matches no client, because all principals here have the type User.",
+        ),
+        (
+            is_glob(&rule.resource.name) || user.is_some_and(is_glob),
+            "A * inside a name is no wildcard: it matches only that character.",
         ),
         (
             rule.host != "*",
@@ -58,7 +82,10 @@ pub(super) fn add<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
 }
 
 pub(super) fn delete<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
-    let (rule, words, command) = read(visit, "--remove")?;
+    let (rule, words, command) = read(&visit.params, "--remove")?;
+    // The tool trims its arguments, so it would delete another ACL.
+    let texts = [&rule.principal, &rule.resource.name, &rule.host];
+    let has_command = texts.iter().all(|it| it.trim() == *it) && check_resource(&rule).is_ok();
     let filter = AclFilter {
         resource_type: rule.resource.resource_type,
         name: Some(rule.resource.name),
@@ -76,16 +103,58 @@ pub(super) fn delete<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
     };
     Ok(Plan::new(
         format!("Delete the ACL that {words}"),
-        command.word("--force"),
+        has_command.then(|| command.word("--force")),
         action,
     )
     .effect("The change applies at once, also to open connections.")
     .dangerous())
 }
 
+fn check_client(rule: &AclBinding) -> Result<(), Problem> {
+    let (kind, name) = rule.principal.split_once(':').unwrap_or_default();
+    let is_miscased = kind != "User" && kind.eq_ignore_ascii_case("User");
+    if is_miscased
+        || [kind, name]
+            .iter()
+            .any(|it| it.is_empty() || trim(it) != *it)
+    {
+        return Err(Problem::invalid(
+            "Write the principal as User:alice, with a capital U and no blank at the colon.",
+        ));
+    }
+    let host = rule.host.as_str();
+    let address = host.split_once('/').map_or(host, |it| it.0);
+    if host != "*" && address.parse::<IpAddr>().is_err() {
+        return Err(Problem::invalid(format!(
+            "“{host}” is no IP address or CIDR range. ACLs do not match host names."
+        )));
+    }
+    Ok(())
+}
+
+fn check_resource(rule: &AclBinding) -> Result<(), Problem> {
+    let (name, is_prefixed) = (&rule.resource.name, rule.resource.pattern_type == PREFIXED);
+    let kind = ResourceType::from_number(rule.resource.resource_type).expect("the form lists it");
+    let is_legal = |it: char| it.is_ascii_alphanumeric() || "._-".contains(it);
+    let operation = Operation::from_number(rule.operation);
+    let fault = if operation.is_some_and(|it| !kind.operations().contains(&it)) {
+        let names = list(kind.operations().iter().map(|it| it.name()));
+        format!(
+            "{} only supports the operations {names} and ALL.",
+            kind.name()
+        )
+    } else if is_prefixed && (kind == ResourceType::Cluster || name == EVERY_NAME) {
+        "The cluster and the name * need the pattern type LITERAL.".to_owned()
+    } else if kind == ResourceType::Topic && name != EVERY_NAME && !name.chars().all(is_legal) {
+        format!("No topic can match “{name}”. Enter one name, or a prefix with PREFIXED.")
+    } else {
+        return Ok(());
+    };
+    Err(Problem::invalid(fault))
+}
+
 /// The ACL of the form: as a rule, in words, and as a command.
-fn read(visit: &Visit<'_>, action: &str) -> Result<(AclBinding, String, Command), Problem> {
-    let params = &visit.params;
+fn read(params: &Params, action: &str) -> Result<(AclBinding, String, Command), Problem> {
     let (principal, host) = (
         params.required("principal")?,
         params.optional("host").unwrap_or("*"),

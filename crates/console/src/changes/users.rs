@@ -3,7 +3,7 @@
 use odradek_client::{
     Mechanism, ScramHash,
     admin::{
-        quotas::{EntityName, QuotaEntity, QuotaKind},
+        quotas::{EntityName, QuotaEntity, QuotaFilter, QuotaKind},
         users::ScramAlteration,
     },
 };
@@ -14,9 +14,10 @@ use crate::{
     show::{
         command::Command,
         form::{Control, Field},
+        text::trim,
     },
     visit::Visit,
-    web::problem::Problem,
+    web::{params::Params, problem::Problem},
 };
 
 const MECHANISMS: [(&str, ScramHash); 2] = [
@@ -37,7 +38,12 @@ pub(super) fn password_fields() -> Vec<Field> {
 }
 
 pub(super) async fn set_password<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
-    let user = visit.params.required("user")?;
+    let typed = visit.params.required("user")?;
+    let user = if mechanisms(visit, typed).await?.is_empty() {
+        new_name("user", typed)?
+    } else {
+        typed
+    };
     let (name, mechanism) = visit.params.choice("mechanism", &MECHANISMS)?;
     let command = alter_user(user).option("--add-config", format!("{name}=[password=PASSWORD]"));
     let action = async move {
@@ -68,18 +74,38 @@ pub(super) async fn set_password<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, P
     })
 }
 
+/// The name of an entity that does not exist yet. An existing one keeps its exact name.
+fn new_name<'a>(field: &str, typed: &'a str) -> Result<&'a str, Problem> {
+    match trim(typed) {
+        "" => Err(Problem::invalid(format!("“{field}” has only blanks."))),
+        name if field == "user" && name.starts_with("User:") => Err(Problem::invalid(
+            "Write the user without “User:”. Only ACLs have that prefix.",
+        )),
+        name => Ok(name),
+    }
+}
+
+async fn mechanisms(visit: &Visit<'_>, user: &str) -> Result<Vec<ScramHash>, Problem> {
+    let described = visit.admin.describe_scram_users(&[user]).await?;
+    Ok(described
+        .into_values()
+        .flatten()
+        .flatten()
+        .map(|it| it.0)
+        .collect())
+}
+
 /// A user has a separate password for each mechanism.
 async fn password_effects(
     visit: &Visit<'_>,
     user: &str,
     changed: ScramHash,
 ) -> Result<Vec<String>, Problem> {
-    let described = visit.admin.describe_scram_users(&[user]).await?;
-    let existing: Vec<_> = described.into_values().flatten().flatten().collect();
+    let existing = mechanisms(visit, user).await?;
     if existing.is_empty() {
         return Ok(vec!["This creates the user.".to_owned()]);
     }
-    let effects = existing.into_iter().map(|(hash, _)| {
+    let effects = existing.into_iter().map(|hash| {
         let fate = if hash == changed {
             "stops working for new logins"
         } else {
@@ -126,44 +152,33 @@ fn alter_user(user: &str) -> Command {
 pub(super) fn quota_fields() -> Vec<Field> {
     vec![
         Field::line("user", "User").hint("A name, or <default> for each user without a quota."),
-        Field::line("client", "Client id").hint("Alone or with a user. It may be <default> too."),
-        Field::line("ip", "Address").hint("Only alone, and only for connection_creation_rate."),
+        Field::line("client", "Client ID").hint("Alone or with a user. It may be <default> too."),
+        Field::line("ip", "IP").hint("Only alone, and only for connection_creation_rate."),
         Field::one_of("key", "Quota", QuotaKind::ALL.map(QuotaKind::key)),
         Field::line("value", "Limit").hint("Leave it empty to remove the quota."),
     ]
 }
 
-pub(super) fn set_quota<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
+pub(super) async fn set_quota<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
     let params = &visit.params;
     let (key, kind) = params.choice("key", &QuotaKind::ALL.map(|it| (it.key(), it)))?;
     let value: Option<f64> = params.number("value")?;
     if value.is_some_and(|it| !it.is_normal()) {
         return Err(Problem::invalid("The limit must be a number above zero."));
     }
-    let (mut entity, mut owners) = (QuotaEntity::default(), Vec::new());
-    let mut command = Command::new("configs").word("--alter");
-    for (field, part) in [
-        ("user", &mut entity.user),
-        ("client", &mut entity.client_id),
-        ("ip", &mut entity.ip),
-    ] {
-        let Some(name) = params.optional(field) else {
-            continue;
-        };
-        command = command.option("--entity-type", format!("{field}s"));
-        (*part, command) = match name {
-            DEFAULT_ENTITY => (Some(EntityName::Default), command.word("--entity-default")),
-            _ => (
-                Some(EntityName::Named(name.to_owned())),
-                command.option("--entity-name", name),
-            ),
-        };
-        owners.push(format!("{field} “{name}”"));
+    let quotas = visit
+        .admin
+        .describe_client_quotas(&QuotaFilter::default())
+        .await?;
+    let (entity, owner, command) = match quota_entity(params, |_, exact| Ok(exact))? {
+        exact if quotas.contains_key(&exact.0) => exact,
+        _ => quota_entity(params, new_name)?,
+    };
+    if value.is_none() && !quotas.get(&entity).is_some_and(|it| it.contains_key(&kind)) {
+        return Err(Problem::invalid(format!(
+            "The {owner} has no {key} to remove. Enter a limit."
+        )));
     }
-    if owners.is_empty() {
-        return Err(Problem::invalid("Enter a user, a client id or an address."));
-    }
-    let owner = owners.join(" with ");
     let (summary, command) = match value {
         Some(value) => (
             format!("Set {key} of {owner} to {value}"),
@@ -183,4 +198,36 @@ pub(super) fn set_quota<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
     };
     Ok(Plan::new(summary, command, action)
         .effect("The change applies at once. Each broker counts for itself."))
+}
+
+/// The entity of the form: as a value, in words, and as a command.
+fn quota_entity<'a>(
+    params: &'a Params,
+    read: impl Fn(&str, &'a str) -> Result<&'a str, Problem>,
+) -> Result<(QuotaEntity, String, Command), Problem> {
+    let (mut entity, mut owners) = (QuotaEntity::default(), Vec::new());
+    let mut command = Command::new("configs").word("--alter");
+    for (field, part) in [
+        ("user", &mut entity.user),
+        ("client", &mut entity.client_id),
+        ("ip", &mut entity.ip),
+    ] {
+        let Some(name) = params.optional(field) else {
+            continue;
+        };
+        let name = read(field, name)?;
+        command = command.option("--entity-type", format!("{field}s"));
+        (*part, command) = match name {
+            DEFAULT_ENTITY => (Some(EntityName::Default), command.word("--entity-default")),
+            _ => (
+                Some(EntityName::Named(name.to_owned())),
+                command.option("--entity-name", name),
+            ),
+        };
+        owners.push(format!("{field} “{name}”"));
+    }
+    if owners.is_empty() {
+        return Err(Problem::invalid("Enter a user, a client id or an address."));
+    }
+    Ok((entity, owners.join(" with "), command))
 }

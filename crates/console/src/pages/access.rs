@@ -21,7 +21,7 @@ use crate::{
         Tone,
         form::Field,
         table::{Cell, Table},
-        text::sentence,
+        text::{sentence, trim},
         units::plural,
         view::{Block, Finding, View},
     },
@@ -105,7 +105,7 @@ fn acl_row(visit: &Visit<'_>, rule: &AclBinding) -> Vec<Cell> {
         ("permission", "ALLOW") => Cell::badge(Tone::Good, "Allow"),
         ("permission", _) => Cell::badge(Tone::Bad, "Deny"),
         ("type" | "pattern", value) => Cell::text(value.to_lowercase().replace('_', " ")),
-        (_, value) => Cell::text(value),
+        (_, value) => Cell::text(value).noting_blanks(),
     });
     cells
         .into_iter()
@@ -143,7 +143,7 @@ pub(super) async fn users(visit: &Visit<'_>) -> Result<View, Problem> {
                 .with("q", format!("User:{name}"))
                 .url("/access");
             vec![
-                Cell::link(name, acls),
+                Cell::link(name, acls).noting_blanks(),
                 Cell::text(mechanism),
                 Cell::count(Some(iterations)),
                 Cell::links(actions.into_iter().flatten()),
@@ -169,7 +169,7 @@ pub(super) async fn quotas(visit: &Visit<'_>) -> Result<View, Problem> {
         .collect();
     let mut table = Table::new(
         plural(quotas.len(), "quota"),
-        &["User", "Client id", "Address", "Quota", "#Limit", "Actions"],
+        &["User", "Client ID", "IP", "Quota", "#Limit", "Actions"],
     )
     .when_empty("There are no quotas. Set one to limit a user, a client id or an address.");
     let rows = listing
@@ -185,9 +185,11 @@ pub(super) async fn quotas(visit: &Visit<'_>) -> Result<View, Problem> {
                 ("key", kind.key()),
                 ("value", &value),
             ];
-            let edit = Cell::links(visit.link("Edit", "/access/quotas/set", &params));
+            // The form reads an empty name as no name, which is another entity.
+            let edit = visit.link("Edit", "/access/quotas/set", &params);
+            let edit = Cell::links(edit.filter(|_| !names.contains(&Some(""))));
             names
-                .map(Cell::optional)
+                .map(|it| Cell::optional(it).noting_blanks())
                 .into_iter()
                 .chain([Cell::text(kind.key()), Cell::text(&value), edit])
                 .collect()
@@ -215,10 +217,10 @@ pub(super) async fn why_denied(visit: &Visit<'_>) -> Result<View, Problem> {
         Field::one_of("operation", "Operation", acls::names(&operations)),
         Field::one_of("type", "Type", acls::names(&types)),
         Field::line("name", "Name"),
-        Field::line("host", "Client's address").hint("Any"),
+        Field::line("host", "Host").hint("Any"),
     ];
     view.filter = Some(visit.form("Explain", fields));
-    let Some(principal) = params.optional("principal") else {
+    let Some(principal) = params.trimmed("principal") else {
         let advice = "Describe a request, and the broker names the ACL that allows or denies it.";
         view.add(Block::Note(advice.to_owned()));
         return Ok(view);
@@ -227,15 +229,16 @@ pub(super) async fn why_denied(visit: &Visit<'_>) -> Result<View, Problem> {
         params.choice("operation", &operations)?.0,
         params.choice("type", &types)?.0,
     );
+    let name = trim(params.text("name"));
     let request = [
         ("principal", principal),
         ("operation", operation),
         ("type", kind),
-        ("name", params.text("name")),
+        ("name", name),
     ];
     let question = Params::of(&request)
-        .with("resource", format!("{kind}:{}", params.text("name")))
-        .with("host", params.text("host"));
+        .with("resource", format!("{kind}:{name}"))
+        .with("host", trim(params.text("host")));
     let verdict = match visit.document(Document::WhyDenied(question.encode())).await {
         Ok(Explanation {
             allowed: true,
@@ -259,7 +262,7 @@ async fn acls_of_resource(visit: &Visit<'_>) -> Option<Table> {
     let (kind, resource_type) = visit.params.choice("type", &acls::types()).ok()?;
     let name = match kind {
         "CLUSTER" => CLUSTER_NAME,
-        _ => visit.params.optional("name")?,
+        _ => visit.params.trimmed("name")?,
     };
     let filter = AclFilter {
         resource_type,
@@ -268,7 +271,7 @@ async fn acls_of_resource(visit: &Visit<'_>) -> Option<Table> {
         ..AclFilter::default()
     };
     let mut rules = visit.admin.describe_acls(&filter).await.ok()?;
-    rules.sort_by_key(|it| it.principal != visit.params.text("principal"));
+    rules.sort_by_key(|it| it.principal != trim(visit.params.text("principal")));
     let mut table = Table::new("ACLs of this resource", &ACL_COLUMNS).when_empty("It has no ACL.");
     let rules = Listing::new(visit, "page").ok()?.page(&mut table, &rules);
     Some(table.rows(rules.iter().map(|it| acl_row(visit, it))))

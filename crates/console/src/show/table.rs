@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use super::{Link, Tone, units};
+use super::{Link, Tone, text::trim, units};
 
 const UNBROKEN_BYTES_MAX: usize = 28;
 
@@ -101,6 +101,13 @@ impl Cell {
             tone: Some(tone),
             ..Self::text(text)
         }
+    }
+
+    /// Tells "bob " from "bob", which look the same on a page.
+    pub(crate) fn noting_blanks(self) -> Self {
+        let text = self.links.first().map_or(&self.text, |it| &it.text);
+        let has_blank = trim(text) != text;
+        self.notes(has_blank.then_some("begins or ends with a blank"))
     }
 
     /// Only a long text wraps. So a wide column does not break the short names beside it.

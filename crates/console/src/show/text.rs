@@ -47,6 +47,11 @@ pub(crate) fn is_invisible(character: char) -> bool {
         )
 }
 
+/// Removes the whitespace and the invisible characters that a paste leaves around a text.
+pub(crate) fn trim(text: &str) -> &str {
+    text.trim_matches(|it: char| it.is_whitespace() || is_invisible(it))
+}
+
 /// The first characters of a text, with an ellipsis if there are more.
 pub(crate) fn shorten(text: &str, characters_max: usize) -> String {
     match text.char_indices().nth(characters_max) {

@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, str::FromStr};
 
 use super::problem::Problem;
 use crate::show::{
-    text::{as_shown, list},
+    text::{as_shown, list, trim},
     units,
 };
 
@@ -70,9 +70,18 @@ impl Params {
         self.optional(name).ok_or_else(|| missing(name))
     }
 
+    /// A typed or pasted name, without the blanks around it. A name from a link is exact instead.
+    pub(crate) fn trimmed(&self, name: &str) -> Option<&str> {
+        Some(trim(self.text(name))).filter(|text| !text.is_empty())
+    }
+
+    pub(crate) fn required_trimmed(&self, name: &str) -> Result<&str, Problem> {
+        self.trimmed(name).ok_or_else(|| missing(name))
+    }
+
     /// A number that is not negative.
     pub(crate) fn number<T: FromStr>(&self, name: &str) -> Result<Option<T>, Problem> {
-        let Some(text) = self.optional(name).map(str::trim) else {
+        let Some(text) = self.trimmed(name) else {
             return Ok(None);
         };
         match text.parse() {
@@ -90,7 +99,7 @@ impl Params {
     /// A time, in milliseconds since 1970.
     pub(crate) fn time(&self, name: &str) -> Result<i64, Problem> {
         let usage = "Write the time as 2026-01-31 14:00 (UTC), or in milliseconds since 1970.";
-        units::parse_time(self.text(name).trim()).ok_or_else(|| Problem::invalid(usage))
+        units::parse_time(trim(self.text(name))).ok_or_else(|| Problem::invalid(usage))
     }
 
     /// The option that the parameter names. The first option is the default.
