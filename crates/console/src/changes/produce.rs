@@ -1,19 +1,28 @@
 //! Produces one record.
 
+use std::{collections::BTreeSet, rc::Rc};
+
 use bytes::Bytes;
 use odradek_client::{
-    Producer,
+    ErrorCode, Producer,
     producer::{config::ProducerConfig, record::ProducerRecord},
+    uuid_text,
 };
+use odradek_protocol::records::Compression;
 
-use super::plan::Plan;
+use super::{
+    partitioning::{Choice, Partitioner, choose},
+    plan::{PINNED, Plan},
+};
 use crate::{
     kafka::topics,
+    records::{found::Limits, pace::Searches},
     show::{
         command::Command,
         form::{Control, Field},
         record::Shown,
         table::{Cell, Table},
+        text::list,
     },
     visit::Visit,
     web::{params::Params, problem::Problem},
@@ -29,65 +38,149 @@ const FORMATS: [(&str, &str); 4] = [
 /// Stands for a missing value on the command line.
 const NULL_MARKER: &str = "__null__";
 
+/// Nobody pastes a longer line into a shell.
+const LINE_BYTES_MAX: usize = 16 << 10;
+
+/// More than any record that the console can read, so that only the topic's limit counts.
+const RECORD_BYTES_MAX: usize = 64 << 20;
+
 pub(super) fn fields() -> Vec<Field> {
     vec![
         Field::line("key", "Key").hint("Leave it empty for a record without a key."),
         Field::new("value", "Value", Control::Lines),
         Field::choice("format", "Format", FORMATS),
         Field::new("headers", "Headers", Control::Lines).hint("One name=text on each line."),
-        Field::line("partition", "Partition").hint("Leave it empty to choose by the key."),
+        Field::line("partition", "Partition").hint("Leave it empty for the partition of the key."),
     ]
 }
 
-pub(super) async fn produce<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
-    let (name, record) = (visit.params.required("topic")?, record(&visit.params)?);
+pub(super) async fn produce<'a>(
+    visit: &'a Visit<'a>,
+    searches: &Rc<Searches>,
+) -> Result<Plan<'a>, Problem> {
+    plan(visit, searches, record(&visit.params)?, "").await
+}
+
+/// The preview pins the partitions, the id of the topic, and that of the source of a copy.
+pub(super) async fn plan<'a>(
+    visit: &'a Visit<'a>,
+    searches: &Rc<Searches>,
+    record: ProducerRecord,
+    source_id: &str,
+) -> Result<Plan<'a>, Problem> {
     // A producer would create a missing topic.
-    let topic = topics::find(&visit.admin, name).await?;
-    if let Some(index) = record.partition {
-        topic.require_partition(index)?;
+    let topic = topics::find(&visit.admin, &record.topic)
+        .await?
+        .unless_internal()?;
+    let (name, count) = (topic.name.as_str(), topic.partitions.len());
+    let (ids, is_tombstone) = (uuid_text(topic.id) + source_id, record.value.is_none());
+    let Choice {
+        partitions,
+        reasons: mut effects,
+    } = match (visit.params.optional(PINNED), record.partition, &record.key) {
+        (Some(pinned), ..) => unpin(pinned, &ids)?,
+        (None, None, Some(key)) => {
+            Box::pin(choose(visit, searches, &topic, key, is_tombstone)).await
+        }
+        (None, given, _) => Choice {
+            partitions: given.into_iter().collect(),
+            ..Choice::default()
+        },
+    };
+    partitions
+        .iter()
+        .try_for_each(|it| topic.require_partition(*it))?;
+    let numbers = list(&partitions);
+    effects.extend((!partitions.is_empty()).then(|| format!("It goes to partition {numbers}.")));
+    effects.push("Consumers get the record at once. It cannot be taken back.".to_owned());
+    if record.key.is_some() {
+        let verb = if is_tombstone { "deletes" } else { "replaces" };
+        effects.push(format!(
+            "In a compacted topic, it {verb} the records of its key there."
+        ));
     }
+    let by_tool = record
+        .key
+        .as_ref()
+        .map(|key| Partitioner::Murmur2.partition(key, count));
     let command = command(
         Command::new("console-producer").option("--topic", name),
         &record,
     );
-    let mut effects = vec!["Consumers get the record at once. It cannot be taken back.".to_owned()];
-    if record.value.is_none() {
-        effects.push("In a compacted topic, it deletes the older records of its key.".to_owned());
-    }
+    let command = command.filter(|_| count == 1 || partitions.iter().eq(&by_tool));
     if command.is_none() {
-        effects.push("No command can send this record: a line of input cannot hold it.".to_owned());
-    } else if let Some(index) = record.partition {
-        effects.push(format!(
-            "It goes to partition {index}. The command cannot choose a partition."
-        ));
+        effects.push("The console producer cannot send the same bytes to the same place.".into());
     }
     let preview = Some(preview(&record));
-    let action = async move {
+    let action = send_to_each(visit, record, partitions);
+    Ok(Plan {
+        effects,
+        preview,
+        is_dangerous: is_tombstone,
+        pinned: format!("{ids} {numbers}"),
+        next_url: visit
+            .link("", "/records", &[("topic", name)])
+            .map(|it| it.url),
+        ..Plan::new(format!("Produce a record to “{name}”"), command, action)
+    })
+}
+
+fn unpin(pinned: &str, ids: &str) -> Result<Choice, Problem> {
+    let replaced = || Problem::conflict("A topic of the preview was deleted. Nothing was sent.");
+    let numbers = pinned.strip_prefix(ids).ok_or_else(replaced)?.trim();
+    let partitions: Result<_, _> = numbers.split_terminator(", ").map(str::parse).collect();
+    Ok(Choice {
+        partitions: partitions.map_err(|_| Problem::invalid("The preview is invalid."))?,
+        ..Choice::default()
+    })
+}
+
+/// Without `partitions`, the producer chooses one.
+async fn send_to_each(
+    visit: &Visit<'_>,
+    record: ProducerRecord,
+    partitions: BTreeSet<i32>,
+) -> Result<String, Problem> {
+    let producer = |compression| {
         let client = visit.person.config(visit.settings, visit.broker);
-        let producer = Producer::new(ProducerConfig {
+        Producer::new(ProducerConfig {
+            compression,
             max_block: client.api_timeout,
             delivery_timeout: client.api_timeout * 2,
+            max_request_size: RECORD_BYTES_MAX,
+            buffer_memory: RECORD_BYTES_MAX,
             ..ProducerConfig::new(client)
-        });
-        let stored = producer.send(record).await?.wait().await?;
+        })
+    };
+    let (plain, mut notices) = (producer(Compression::None), Vec::new());
+    let any = partitions.is_empty().then_some(None);
+    for partition in partitions.into_iter().map(Some).chain(any) {
+        let record = ProducerRecord {
+            partition,
+            ..record.clone()
+        };
+        let send = async |producer: &Producer| producer.send(record.clone()).await?.wait().await;
+        let stored = match send(&plain).await {
+            // The source of a copy may have passed `max.message.bytes` only by compression.
+            Err(error) if error.code() == Some(ErrorCode::MessageTooLarge) => {
+                send(&producer(Compression::Gzip)).await
+            }
+            stored => stored,
+        };
+        let stored = stored.map_err(|error| match notices.join(" ").as_str() {
+            "" => error.into(),
+            done => Problem::conflict(format!("{done} The next partition failed: {error}")),
+        })?;
         let offset = stored
             .offset
             .map(|it| format!(" at offset {it}"))
             .unwrap_or_default();
-        Ok(format!(
+        notices.push(format!(
             "The record is in partition {}{offset}.",
             stored.partition
-        ))
-    };
-    let next_url = visit
-        .link("", "/records", &[("topic", name)])
-        .map(|it| it.url);
-    Ok(Plan {
-        effects,
-        preview,
-        next_url,
-        ..Plan::new(format!("Produce one record to “{name}”"), command, action)
-    })
+        ));
+    }
+    Ok(notices.join(" "))
 }
 
 fn record(params: &Params) -> Result<ProducerRecord, Problem> {
@@ -141,19 +234,22 @@ fn preview(record: &ProducerRecord) -> Table {
         ("Key".to_owned(), &record.key),
         ("Value".to_owned(), &record.value),
     ];
-    let rows = fields.into_iter().chain(headers).map(|(name, bytes)| {
-        let shown = bytes
-            .as_ref()
-            .map_or_else(Shown::null, |it| Shown::new(it, it.len()));
-        vec![
-            Cell::text(name),
-            Cell::text(shown.preview).notes([shown.about]),
-        ]
-    });
+    let rows = fields
+        .into_iter()
+        .chain(headers.take(Limits::PAGE.headers))
+        .map(|(name, bytes)| {
+            let shown = bytes.as_ref().map_or_else(Shown::null, |it| {
+                Shown::new(&it[..it.len().min(Limits::PAGE.header_bytes)], it.len())
+            });
+            vec![
+                Cell::text(name),
+                Cell::text(shown.preview).notes([shown.about]),
+            ]
+        });
     Table::new("Record", &["Field", "Content"]).rows(rows)
 }
 
-/// `None` if a field contains a line end, or a separator of the tool.
+/// `None` for a long record, or if a field contains a line end or a separator of the tool.
 fn command(mut command: Command, record: &ProducerRecord) -> Option<Command> {
     let field = |bytes: &[u8], separators: &[u8]| {
         let is_ambiguous =
@@ -184,7 +280,8 @@ fn command(mut command: Command, record: &ProducerRecord) -> Option<Command> {
         parts.push(NULL_MARKER.into());
         command = command.option("--reader-property", format!("null.marker={NULL_MARKER}"));
     }
-    Some(command.reading(&parts.join(&b'\t')))
+    let line = parts.join(&b'\t');
+    (line.len() <= LINE_BYTES_MAX).then(|| command.reading(&line))
 }
 
 #[cfg(test)]
