@@ -1,71 +1,26 @@
-//! Resets the offsets of groups, and deletes groups.
-//!
-//! **Invariant:** a confirmed reset writes the offsets of its preview, also if records have arrived
-//! since then. It is refused if a topic was replaced.
+//! Resets and deletes the offsets of groups, and deletes groups.
 
-use std::fmt;
-
-use odradek_client::{
-    TopicPartition,
-    admin::group_offsets::{ByPartition, CommittedOffset},
-    uuid_text,
-};
+use odradek_client::{TopicPartition, admin::group_offsets::CommittedOffset};
 use odradek_protocol::acl::{Operation, ResourceType};
 
-use super::plan::{PINNED, Plan, only};
+use super::{
+    offsets::{Offsets, TARGETS, Target, pinned_or, report, resolve},
+    plan::{Plan, only},
+};
 use crate::{
     kafka::{
         groups::{self, Group},
-        topics::{self, Figures, Place, Topic},
+        topics,
     },
     show::{
         command::Command,
         form::Field,
         table::{Cell, Table},
-        units::{self, count, plural},
+        units::{count, plural},
     },
     visit::Visit,
-    web::{params::Params, problem::Problem},
+    web::problem::Problem,
 };
-
-const TARGETS: [(&str, &str); 4] = [
-    ("earliest", "The oldest record"),
-    ("latest", "The end"),
-    ("time", "A time"),
-    ("offset", "An offset"),
-];
-
-#[derive(Debug, Clone, Copy)]
-enum Target {
-    Earliest,
-    Latest,
-    Time(i64),
-    Offset(i64),
-}
-
-type Offsets = ByPartition<i64>;
-
-impl Target {
-    fn parse(params: &Params) -> Result<Self, Problem> {
-        Ok(match params.choice("to", &TARGETS)?.0 {
-            "earliest" => Self::Earliest,
-            "latest" => Self::Latest,
-            "time" => Self::Time(params.time("at")?),
-            _ => Self::Offset(params.required_number("at")?),
-        })
-    }
-}
-
-impl fmt::Display for Target {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Earliest => f.write_str("the oldest record"),
-            Self::Latest => f.write_str("the end"),
-            Self::Time(ms) => write!(f, "{}Z", units::time(*ms).replace(' ', "T")),
-            Self::Offset(offset) => write!(f, "offset {offset}"),
-        }
-    }
-}
 
 pub(super) fn reset_fields() -> Vec<Field> {
     vec![
@@ -78,28 +33,18 @@ pub(super) fn reset_fields() -> Vec<Field> {
 
 pub(super) async fn reset<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
     let (params, group) = (&visit.params, idle_group(visit).await?);
-    let target = Target::parse(params)?;
-    let command = reset_command(&group, params.optional("topic"), target)?;
+    let target = Target::parse(params, &TARGETS)?;
+    let command = reset_command(&group, params.trimmed("topic"), target)?;
     let positions = groups::positions_of(&visit.admin, &group)
         .await?
         .into_iter();
     let current: Offsets = positions
         .map(|it| (TopicPartition::new(it.topic, it.partition), it.offset))
         .collect();
-    let seen = params.optional(PINNED);
-    let wanted = match seen {
-        Some(pinned) => unpin(pinned).ok_or_else(|| Problem::invalid("The preview is invalid."))?,
-        None => resolve(visit, &scope(visit, &current).await?, target).await?,
-    };
+    let fresh = async { resolve(visit, &scope(visit, &current).await?, target).await };
+    let (wanted, pinned) = pinned_or(visit, Box::pin(fresh)).await?;
     for partition in wanted.keys() {
         visit.require(Operation::Read, ResourceType::Topic, &partition.topic)?;
-    }
-    let names = wanted.keys().map(|it| &*it.topic).collect();
-    let pinned = pin(&topics::list(&visit.admin, Some(names)).await?, &wanted);
-    if seen.is_some_and(|seen| seen != pinned) {
-        return Err(Problem::conflict(
-            "A topic of the preview was deleted. Nothing was reset.",
-        ));
     }
     let summary = format!(
         "Reset “{}” to {target} in {}",
@@ -111,7 +56,7 @@ pub(super) async fn reset<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem>
     } else {
         "Its consumers continue at the new offsets. The old offsets are not kept."
     };
-    let preview = Some(preview(&current, &wanted));
+    let preview = Some(preview(&current, &wanted, target));
     let plan = Plan::new(summary, command, write(visit, group, wanted));
     Ok(Plan {
         preview,
@@ -122,10 +67,8 @@ pub(super) async fn reset<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem>
 
 /// Refuses the resets that the tool for share groups does not have.
 fn reset_command(group: &Group, scope: Option<&str>, target: Target) -> Result<Command, Problem> {
-    let has_partitions = scope.is_some_and(|it| it.contains(':'));
-    if group.is_share() && (has_partitions || matches!(target, Target::Offset(_))) {
-        let message = "A share group is reset only for whole topics, and not to an offset.";
-        return Err(Problem::invalid(message));
+    if group.is_share() && matches!(target, Target::Offset(_)) {
+        return Err(Problem::invalid("A share group is not reset to an offset."));
     }
     let command = command(group).word("--reset-offsets").word("--execute");
     let command = match scope {
@@ -142,7 +85,7 @@ fn reset_command(group: &Group, scope: Option<&str>, target: Target) -> Result<C
 
 /// The partitions that the form names.
 async fn scope(visit: &Visit<'_>, current: &Offsets) -> Result<Vec<TopicPartition>, Problem> {
-    let Some(scope) = visit.params.optional("topic") else {
+    let Some(scope) = visit.params.trimmed("topic") else {
         if current.is_empty() {
             return Err(Problem::invalid(
                 "The group has no offsets yet. Enter a topic.",
@@ -164,6 +107,7 @@ async fn scope(visit: &Visit<'_>, current: &Offsets) -> Result<Vec<TopicPartitio
     };
     let partitions = numbers.split(',').map(|number| {
         let index = number
+            .trim()
             .parse()
             .map_err(|_| Problem::invalid("Write partitions as orders:0,2."))?;
         topic
@@ -173,72 +117,31 @@ async fn scope(visit: &Visit<'_>, current: &Offsets) -> Result<Vec<TopicPartitio
     partitions.collect()
 }
 
-async fn resolve(
-    visit: &Visit<'_>,
-    partitions: &[TopicPartition],
-    target: Target,
-) -> Result<Offsets, Problem> {
-    let names = partitions.iter().map(|it| &*it.topic).collect();
-    let topics = topics::list(&visit.admin, Some(names)).await?;
-    let offsets = |place| topics::offsets(&visit.admin, &topics, place);
-    let (starts, ends) = tokio::join!(offsets(Place::Start), offsets(Place::End));
-    let by_time = match target {
-        Target::Time(ms) => offsets(Place::Time(ms)).await,
-        _ => Figures::default(),
-    };
-    let each = partitions.iter().map(|it| {
-        let silent = || Problem::unavailable(format!("The leader of {it} does not answer."));
-        let get = |figures: &Figures| figures.get(&it.topic, it.partition).ok_or_else(silent);
-        let offset = match target {
-            Target::Earliest => get(&starts)?,
-            Target::Offset(offset) => offset.max(get(&starts)?).min(get(&ends)?),
-            Target::Time(_) if 0 <= get(&by_time)? => get(&by_time)?,
-            Target::Latest | Target::Time(_) => get(&ends)?,
-        };
-        Ok((it.clone(), offset))
-    });
-    each.collect()
-}
-
-fn preview(current: &Offsets, wanted: &Offsets) -> Table {
+fn preview(current: &Offsets, wanted: &Offsets, target: Target) -> Table {
     let rows = wanted.iter().map(|(partition, new)| {
-        let now = current.get(partition);
+        let now = current.get(partition).filter(|it| 0 <= **it);
         let effect = now.map(|now| match new - now {
             0 => "no change".to_owned(),
             ahead @ 1.. => format!("skips {}", count(ahead)),
             back => format!("repeats {}", count(-back)),
         });
+        let limit = match target {
+            Target::Offset(asked) if asked < *new => Some("raised to the earliest offset"),
+            Target::Offset(asked) if *new < asked => Some("lowered to the latest offset"),
+            _ => None,
+        };
         vec![
             Cell::text(partition),
             Cell::optional(now),
-            Cell::text(new),
+            Cell::text(new).notes(limit),
             Cell::optional(effect),
         ]
     });
     Table::new(
         "Preview",
-        &["Partition", "#Offset now", "#New offset", "#Effect"],
+        &["Partition", "#Current offset", "#New offset", "#Effect"],
     )
     .rows(rows)
-}
-
-/// The ids of the topics as one word, and then a word for each partition.
-fn pin(topics: &[Topic], offsets: &Offsets) -> String {
-    let ids: String = topics.iter().map(|it| uuid_text(it.id)).collect();
-    let each = offsets
-        .iter()
-        .map(|(it, offset)| format!("{}*{}*{offset}", it.topic, it.partition));
-    format!("{ids} {}", each.collect::<Vec<_>>().join(" "))
-}
-
-fn unpin(pinned: &str) -> Option<Offsets> {
-    let each = pinned.split_once(' ')?.1.split(' ').map(|entry| {
-        let (topic, numbers) = entry.split_once('*')?;
-        let (partition, offset) = numbers.split_once('*')?;
-        let offset = offset.parse().ok().filter(|it| 0 <= *it)?;
-        Some((TopicPartition::new(topic, partition.parse().ok()?), offset))
-    });
-    each.collect()
 }
 
 async fn write(visit: &Visit<'_>, group: Group, offsets: Offsets) -> Result<String, Problem> {
@@ -259,11 +162,65 @@ async fn write(visit: &Visit<'_>, group: Group, offsets: Offsets) -> Result<Stri
             .collect();
         visit.admin.alter_group_offsets(&group.id, &offsets).await?
     };
-    let done = plural(results.values().flatten().count(), "partition");
-    match results.into_values().find_map(Result::err) {
-        Some(error) => Err(Problem::conflict(format!("Reset only {done}. {error}"))),
-        None => Ok(format!("Reset the offsets of {done}.")),
+    report("Reset the offsets of", results)
+}
+
+/// A consumer group may keep its members, if they do not subscribe to the topic.
+pub(super) async fn delete_offsets<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
+    let (admin, topic) = (&visit.admin, visit.params.required("topic")?);
+    visit.require(Operation::Read, ResourceType::Topic, topic)?;
+    let group = groups::find(admin, visit.params.required("group")?).await?;
+    let mut positions = groups::positions_of(admin, &group).await?;
+    positions.retain(|it| it.topic == topic);
+    if positions.is_empty() {
+        return Err(Problem::not_found(format!(
+            "The group has no offsets in “{topic}”."
+        )));
     }
+    let partitions: Vec<_> = positions
+        .iter()
+        .map(|it| TopicPartition::new(topic, it.partition))
+        .collect();
+    let rows = partitions.iter().zip(&positions).map(|(partition, it)| {
+        vec![
+            Cell::text(partition),
+            Cell::optional(it.known_offset()),
+            Cell::count(it.lag),
+        ]
+    });
+    let preview = Some(Table::new("Preview", &["Partition", "#Current offset", "#Lag"]).rows(rows));
+    let (key, condition) = if group.is_share() {
+        ("share.auto.offset.reset", "the group has members")
+    } else {
+        ("auto.offset.reset", "a member subscribes to the topic")
+    };
+    let mut effects = vec![format!(
+        "If the group reads the topic again, it starts by {key}."
+    )];
+    effects.extend((!group.is_idle()).then(|| format!("The broker refuses while {condition}.")));
+    let summary = format!("Delete the offsets of “{}” in “{topic}”", group.id);
+    let command = command(&group)
+        .word("--delete-offsets")
+        .option("--topic", topic);
+    let action = async move {
+        if group.is_share() {
+            only(
+                admin
+                    .delete_share_group_offsets(&group.id, &[topic.to_owned()])
+                    .await?,
+            )?;
+            return Ok(format!("Deleted the offsets in “{topic}”."));
+        }
+        report(
+            "Deleted the offsets of",
+            admin.delete_group_offsets(&group.id, &partitions).await?,
+        )
+    };
+    Ok(Plan {
+        effects,
+        preview,
+        ..Plan::new(summary, command, action).dangerous()
+    })
 }
 
 pub(super) async fn delete<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
@@ -287,7 +244,7 @@ pub(super) async fn delete<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem
 
 async fn idle_group(visit: &Visit<'_>) -> Result<Group, Problem> {
     let group = groups::find(&visit.admin, visit.params.required("group")?).await?;
-    if group.state != "Empty" {
+    if !group.is_idle() {
         return Err(Problem::conflict(
             "The group has members. Stop its consumers first.",
         ));
@@ -302,19 +259,4 @@ fn command(group: &Group) -> Command {
         "consumer-groups"
     };
     Command::new(tool).option("--group", &group.id)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_offsets_of_a_preview_come_back_exactly() {
-        let offsets = Offsets::from([
-            (TopicPartition::new("a-1", 2), 9_007_199_254_740_993),
-            (TopicPartition::new("b", 0), 0),
-        ]);
-        assert_eq!(unpin(&pin(&[], &offsets)), Some(offsets));
-        assert_eq!(unpin("id a*0*-1"), None);
-    }
 }

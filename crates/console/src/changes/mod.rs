@@ -1,24 +1,33 @@
 //! Changes of the cluster. Each has up to three stages: a form, a confirmation, and the change.
 //!
 //! - [`plan`]: the description of a change, with the action that makes it
-//! - [`duty`], [`topics`], [`restore`], [`produce`], [`groups`], [`acls`], [`users`]: the forms and
-//!   the plans
+//! - [`offsets`], [`partitioning`]: find the offsets and the partitions that a plan names
+//! - the other modules: the forms and the plans
+//! - [`redrive`]: the same for dead letters
 //!
 //! **Invariant:** making a plan changes nothing. Only [`carry_out`] runs an action, and logs it.
 
 mod acls;
 mod duty;
 mod groups;
+mod offsets;
+mod partitioning;
 mod plan;
 mod produce;
+mod purge;
+mod redrive;
+mod resend;
 mod restore;
 mod topics;
 mod users;
+
+use std::rc::Rc;
 
 use futures_util::FutureExt;
 
 use self::plan::Plan;
 use crate::{
+    records::pace::Searches,
     routes::Change,
     show::{
         Link, Tone,
@@ -50,13 +59,14 @@ struct Dialog {
 pub(crate) async fn handle(
     change: Change,
     visit: &Visit<'_>,
+    searches: &Rc<Searches>,
     is_post: bool,
 ) -> Result<Reply, Problem> {
     let dialog = Dialog::of(change, &visit.params);
     if !is_post && !dialog.fields.is_empty() {
         return Ok(Reply::page(dialog.form(visit, None)));
     }
-    let result = match plan(change, visit).await {
+    let result = match plan(change, visit, searches).await {
         Ok(plan) if is_post && visit.params.text("confirmed") == "yes" => {
             carry_out(plan, visit, &dialog.back).await
         }
@@ -77,22 +87,30 @@ pub(crate) async fn handle(
     })
 }
 
-async fn plan<'a>(change: Change, visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
+async fn plan<'a>(
+    change: Change,
+    visit: &'a Visit<'a>,
+    searches: &Rc<Searches>,
+) -> Result<Plan<'a>, Problem> {
     match change {
         Change::Duty => duty::change(visit).await,
-        Change::CreateTopic => topics::create(visit),
+        Change::CreateTopic => topics::create(visit).boxed_local().await,
         Change::Config => topics::configure(visit).boxed_local().await,
         Change::Partitions => topics::add_partitions(visit).await,
         Change::DeleteTopic => topics::delete(visit).await,
         Change::RestoreTopic => restore::restore(visit).boxed_local().await,
-        Change::Produce => produce::produce(visit).await,
+        Change::Produce => produce::produce(visit, searches).boxed_local().await,
+        Change::Resend => resend::resend(visit, searches).boxed_local().await,
+        Change::Purge => purge::purge(visit).boxed_local().await,
+        Change::DeleteOffsets => groups::delete_offsets(visit).boxed_local().await,
+        Change::Redrive => redrive::redrive(visit).boxed_local().await,
         Change::Reset => groups::reset(visit).await,
         Change::DeleteGroup => groups::delete(visit).await,
         Change::AddAcl => acls::add(visit),
         Change::DeleteAcl => acls::delete(visit),
         Change::SetUser => users::set_password(visit).await,
         Change::DeleteUser => users::delete_password(visit),
-        Change::Quota => users::set_quota(visit),
+        Change::Quota => users::set_quota(visit).boxed_local().await,
     }
 }
 
@@ -108,6 +126,16 @@ async fn carry_out(plan: Plan<'_>, visit: &Visit<'_>, back: &Link) -> Result<Rep
         url: plan.next_url.unwrap_or_else(|| back.url.clone()),
         notice: Some(notice),
     })
+}
+
+fn note(change: Change, back: &Link) -> Option<&'static str> {
+    match change {
+        Change::Config | Change::Partitions | Change::DeleteTopic => Some(TOPIC_OPERATOR),
+        Change::RestoreTopic => Some("For the topic of a KafkaTopic, use its spec.restore."),
+        Change::Duty => Some("The command uses the admin port, and may need --token-file."),
+        _ if back.url.starts_with("/access") => Some(USER_OPERATOR),
+        _ => None,
+    }
 }
 
 impl Dialog {
@@ -141,6 +169,10 @@ impl Dialog {
                 restore::fields(),
             ),
             Change::Produce => ("Produce a record", topic, produce::fields()),
+            Change::Resend => ("Send a record again", topic, resend::fields()),
+            Change::Purge => ("Purge the topic", topic, purge::fields()),
+            Change::DeleteOffsets => ("Delete offsets", group, vec![]),
+            Change::Redrive => ("Redrive dead letters", topic, redrive::fields()),
             Change::Reset => ("Reset offsets", group, groups::reset_fields()),
             Change::DeleteGroup => ("Delete the group", group, vec![]),
             Change::AddAcl => ("Add an ACL", acls, acls::fields()),
@@ -153,13 +185,7 @@ impl Dialog {
                 users::quota_fields(),
             ),
         };
-        let note = match change {
-            Change::Config | Change::Partitions | Change::DeleteTopic => Some(TOPIC_OPERATOR),
-            Change::RestoreTopic => Some("For the topic of a KafkaTopic, use its spec.restore."),
-            Change::Duty => Some("The command uses the admin port, and may need --token-file."),
-            _ if back.url.starts_with("/access") => Some(USER_OPERATOR),
-            _ => None,
-        };
+        let note = note(change, &back);
         Self {
             title,
             back,

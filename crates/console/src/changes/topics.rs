@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use odradek_client::{
     admin::{
-        configs::{ConfigChange, ConfigResource},
+        configs::{ConfigChange, ConfigResource, is_ignored_topic_config},
         topics::{NewPartitions, NewTopic},
     },
     uuid_text,
@@ -33,13 +33,13 @@ pub(super) fn create_fields() -> Vec<Field> {
             .hint("Letters, digits, dots, dashes and underscores.")
             .required(),
         Field::line("partitions", "Partitions").hint(DEFAULT_HINT),
-        Field::line("replicas", "Replicas").hint(DEFAULT_HINT),
+        Field::line("replicas", "Replication factor").hint(DEFAULT_HINT),
         Field::new("configs", "Configuration", Control::Lines)
             .hint("One key=value on each line, such as cleanup.policy=compact."),
     ]
 }
 
-pub(super) fn create<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
+pub(super) async fn create<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
     let (params, name) = (&visit.params, visit.params.required("topic")?);
     let configs = params.pairs("configs")?.into_iter();
     let topic = NewTopic {
@@ -50,6 +50,14 @@ pub(super) fn create<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
             .collect(),
         ..NewTopic::new(name)
     };
+    if topic
+        .configs
+        .iter()
+        .any(|(key, value)| key.is_empty() || value.is_empty())
+    {
+        return Err(Problem::invalid("Each config needs a key and a value."));
+    }
+    let checked = only(visit.admin.validate_topics(vec![topic.clone()]).await?)?;
     let mut command = Command::new("topics")
         .word("--create")
         .option("--topic", name)
@@ -61,14 +69,21 @@ pub(super) fn create<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
             |it| plural(it, noun),
         )
     };
-    let replicas = amount(topic.replication_factor.map(i32::from), "replica");
+    let replicas = amount(
+        checked
+            .replication_factor
+            .or(topic.replication_factor)
+            .map(i32::from),
+        "replica",
+    );
     let mut effects = vec![format!(
         "It gets {}, with {replicas}.",
-        amount(topic.partitions, "partition")
+        amount(checked.partitions.or(topic.partitions), "partition")
     )];
     for (key, value) in &topic.configs {
         command = command.option("--config", format!("{key}={value}"));
         effects.push(format!("{key} is {value}."));
+        effects.extend(ignored(key, value));
     }
     let action = async move {
         only(visit.admin.create_topics(vec![topic]).await?)?;
@@ -96,13 +111,14 @@ pub(super) fn config_fields() -> Vec<Field> {
 pub(super) async fn configure<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
     let (name, key) = (
         visit.params.required("topic")?,
-        visit.params.required("key")?.trim(),
+        visit.params.required_trimmed("key")?,
     );
     let command = Command::new("configs")
         .word("--alter")
         .option("--entity-type", "topics")
         .option("--entity-name", name);
-    let (summary, change, command) = match visit.params.text("value").trim() {
+    let value = visit.params.trimmed("value").unwrap_or_default();
+    let (summary, change, command) = match value {
         "" => (
             format!("Reset {key} of “{name}” to its default"),
             ConfigChange::Delete,
@@ -132,35 +148,49 @@ pub(super) async fn configure<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Prob
         Ok(format!("Changed {key}."))
     };
     let next = Params::of(&[("topic", name), ("tab", "configuration")]).url("/topic");
-    let plan = Plan::new(summary, command, action)
+    let mut plan = Plan::new(summary, command, action)
         .effect("The change applies at once.")
         .then_open(next);
-    let turns_on = visit
-        .params
-        .text("value")
-        .trim()
-        .eq_ignore_ascii_case("true");
-    Ok(match key {
-        "remote.storage.enable" if !turns_on => plan
-            .effect("The brokers delete the records that only the bucket has.")
-            .dangerous(),
-        "remote.log.copy.disable" if turns_on => plan
-            .effect("The topic is no longer backed up. Only its tiered records stay in the bucket.")
-            .dangerous(),
-        "unclean.leader.election.enable" => plan
-            .effect("If it is true, an outdated replica may lead, and committed records are lost.")
-            .dangerous(),
-        "min.insync.replicas" => plan
-            .effect("A lower value can lose records in a failure. A higher one can stop writes.")
-            .dangerous(),
+    plan.effects.extend(ignored(key, value));
+    let Some(risk) = risk(key, value) else {
+        return Ok(plan);
+    };
+    plan.effects.push(risk.to_owned());
+    if visit.sees_topic(name) && topics::find(&visit.admin, name).await?.is_internal {
+        plan = plan.effect("This topic is internal: groups or transactions can lose their state.");
+    }
+    Ok(plan.dangerous())
+}
+
+fn ignored(key: &str, value: &str) -> Option<String> {
+    (!value.is_empty() && is_ignored_topic_config(key, value))
+        .then(|| format!("{key} has no effect on Odradek's brokers."))
+}
+
+/// How a config can cost records.
+fn risk(key: &str, value: &str) -> Option<&'static str> {
+    let turns_on = value.eq_ignore_ascii_case("true");
+    Some(match key {
+        "remote.storage.enable" if !turns_on => {
+            "The brokers delete the records that only the bucket has."
+        }
+        "remote.log.copy.disable" if turns_on => {
+            "The topic is no longer backed up. Only its tiered records stay in the bucket."
+        }
+        "unclean.leader.election.enable" => {
+            "If it is true, an outdated replica may lead, and committed records are lost."
+        }
+        "min.insync.replicas" => {
+            "A lower value can lose records in a failure. A higher one can stop writes."
+        }
         "retention.ms"
         | "retention.bytes"
         | "cleanup.policy"
         | "delete.retention.ms"
-        | "min.compaction.lag.ms" => plan
-            .effect("The brokers delete the records that the new value does not keep.")
-            .dangerous(),
-        _ => plan,
+        | "min.compaction.lag.ms" => {
+            "The brokers delete the records that the new value does not keep."
+        }
+        _ => return None,
     })
 }
 
@@ -175,7 +205,11 @@ pub(super) fn partition_fields() -> Vec<Field> {
 pub(super) async fn add_partitions<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
     let name = visit.params.required("topic")?;
     let total: i32 = visit.params.required_number("total")?;
-    let now = topics::find(&visit.admin, name).await?.partitions.len();
+    let now = topics::find(&visit.admin, name)
+        .await?
+        .unless_internal()?
+        .partitions
+        .len();
     if total as usize <= now {
         return Err(Problem::invalid(format!(
             "The topic has {}. Enter a higher number.",
@@ -207,7 +241,7 @@ pub(super) async fn add_partitions<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>,
 
 pub(super) async fn delete<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
     let name = visit.params.required("topic")?;
-    let topic = topics::find(&visit.admin, name).await?;
+    let topic = topics::find(&visit.admin, name).await?.unless_internal()?;
     let (id, partitions) = (topic.id, plural(topic.partitions.len(), "partition"));
     let pinned = uuid_text(id);
     if visit
@@ -233,7 +267,8 @@ pub(super) async fn delete<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem
         "This cannot be undone."
     };
     let plan = Plan::new(format!("Delete the topic “{name}”"), command, action)
-        .effect(format!("All records in its {partitions} are lost. {undo}"));
+        .effect(format!("All records in its {partitions} are lost. {undo}"))
+        .effect("Each group loses its offsets in this topic.");
     Ok(Plan {
         pinned,
         ..plan.dangerous().then_open("/topics")

@@ -46,9 +46,13 @@ pub(crate) struct Listing {
 pub(crate) struct Position {
     pub(crate) topic: String,
     pub(crate) partition: i32,
+    /// -1 if the group has the partition, but no offset in it yet.
     pub(crate) offset: i64,
     pub(crate) end: Option<i64>,
+    /// Negative if the offset is beyond the end.
     pub(crate) lag: Option<i64>,
+    /// The records that a share group has rejected, or that reached its delivery limit.
+    pub(crate) given_up: Option<i64>,
 }
 
 /// The sorted positions of each group whose coordinator has answered.
@@ -57,6 +61,16 @@ pub(crate) type Positions = HashMap<String, Vec<Position>>;
 impl Group {
     pub(crate) fn is_share(&self) -> bool {
         self.kind == "share"
+    }
+
+    pub(crate) fn is_idle(&self) -> bool {
+        matches!(self.state.as_str(), "Empty" | "Dead")
+    }
+}
+
+impl Position {
+    pub(crate) fn known_offset(&self) -> Option<i64> {
+        (0 <= self.offset).then_some(self.offset)
     }
 }
 
@@ -121,7 +135,7 @@ pub(crate) async fn positions(
                 };
                 let Ok(answer) = answer else { break };
                 found.extend(answer.into_iter().map(|(id, mut positions)| {
-                    positions.retain(|it| 0 <= it.offset && is_wanted(&it.topic));
+                    positions.retain(|it| (is_share || 0 <= it.offset) && is_wanted(&it.topic));
                     positions.shrink_to_fit();
                     (id, is_share, positions)
                 }));
@@ -139,7 +153,7 @@ pub(crate) async fn positions(
         for it in &mut positions {
             it.end = ends.get(&it.topic, it.partition);
             if !is_share {
-                it.lag = it.end.map(|end| end.saturating_sub(it.offset).max(0));
+                it.lag = it.end.map(|end| end.saturating_sub(it.offset));
             }
         }
         positions.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
@@ -156,9 +170,38 @@ pub(crate) async fn positions_of(admin: &Admin, group: &Group) -> Result<Vec<Pos
     found.ok_or_else(|| Problem::unavailable("The coordinator did not send the group's offsets."))
 }
 
-/// The total lag. `None` without positions, or if the lag of one is unknown.
+/// Adds the assigned partitions that have no offset yet.
+pub(crate) async fn add_assigned(
+    admin: &Admin,
+    positions: &mut Vec<Position>,
+    assigned: impl Iterator<Item = (&str, i32)>,
+) -> Result<(), Problem> {
+    let is_missing = |at: &(&str, i32)| {
+        positions
+            .binary_search_by(|it| (it.topic.as_str(), it.partition).cmp(at))
+            .is_err()
+    };
+    let missing: Vec<_> = assigned.filter(is_missing).collect();
+    let topics = topics::list(admin, Some(missing.iter().map(|it| it.0).collect())).await?;
+    let ends = topics::offsets(admin, &topics, Place::End).await;
+    positions.extend(missing.into_iter().map(|(topic, partition)| Position {
+        topic: topic.to_owned(),
+        partition,
+        offset: -1,
+        end: ends.get(topic, partition),
+        lag: None,
+        given_up: None,
+    }));
+    positions.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
+    Ok(())
+}
+
+/// The total lag. `None` without offsets, or if the lag of one is unknown. A negative lag does not
+/// hide that of another partition.
 pub(crate) fn lag(positions: &[Position]) -> Option<i64> {
-    topics::total(positions.iter().map(|it| it.lag)).filter(|_| !positions.is_empty())
+    let mut known = positions.iter().filter(|it| 0 <= it.offset).peekable();
+    known.peek()?;
+    topics::total(known.map(|it| Some(it.lag?.max(0))))
 }
 
 async fn committed_offsets(
@@ -188,6 +231,7 @@ async fn committed_offsets(
                     offset: it.committed_offset,
                     end: None,
                     lag: None,
+                    given_up: None,
                 })
             });
             (group.group_id, positions.collect())
@@ -228,6 +272,7 @@ async fn start_offsets(
                         offset: it.start_offset,
                         end: None,
                         lag: (0 <= it.lag).then_some(it.lag),
+                        given_up: (0 <= it.given_up).then_some(it.given_up),
                     })
             });
             (group.group_id, positions.collect())

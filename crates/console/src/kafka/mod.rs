@@ -14,7 +14,10 @@ pub(crate) mod topics;
 
 use std::time::Duration;
 
-use odradek_client::{Admin, Error, ErrorCode};
+use odradek_client::{
+    Admin, Error, ErrorCode,
+    admin::configs::{ConfigDetail, ConfigResource, ConfigValue},
+};
 use odradek_protocol::request::Request;
 
 use crate::web::problem::Problem;
@@ -38,6 +41,17 @@ pub(crate) async fn ask<R: Request>(
 ) -> Result<R::Response, Problem> {
     let call = async { Ok::<_, Error>(admin.connection(broker).await?.call(request).await?) };
     Ok(within_limit(Box::pin(call)).await??)
+}
+
+/// All configs of a resource. The broker leaves the values of secrets out.
+pub(crate) async fn configs(
+    admin: &Admin,
+    resource: ConfigResource,
+) -> Result<Vec<ConfigValue>, Problem> {
+    let resources = [resource];
+    let described = Box::pin(admin.describe_configs(&resources, ConfigDetail::default()));
+    let found = within_limit(described).await?.into_values().next();
+    Ok(found.transpose()?.unwrap_or_default())
 }
 
 pub(crate) fn check(what: &str, code: ErrorCode) -> Result<(), Problem> {

@@ -56,6 +56,18 @@ impl Topic {
         )))
     }
 
+    /// Refuses a change of the records or partitions that a coordinator keeps its state in.
+    pub(crate) fn unless_internal(self) -> Result<Self, Problem> {
+        if !self.is_internal {
+            return Ok(self);
+        }
+        Err(Problem::invalid(format!(
+            "“{}” is an internal topic: the brokers keep the state of all groups or transactions \
+             in it. The console does not delete, purge, grow or write to it.",
+            self.name
+        )))
+    }
+
     /// Each partition with the name of the topic.
     pub(crate) fn named_partitions(&self) -> impl Iterator<Item = (&str, &Partition)> {
         self.partitions.iter().map(|it| (self.name.as_str(), it))
@@ -192,26 +204,32 @@ pub(crate) async fn offsets(
     figures
 }
 
-/// The size of the largest replica of each partition. It needs Describe on the cluster.
+/// The size of each partition at its leader. It needs Describe on the cluster.
 pub(crate) async fn sizes(admin: &Admin, topics: impl IntoIterator<Item = &Topic>) -> Figures {
-    let leaders = topics
-        .into_iter()
-        .flat_map(|it| &it.partitions)
-        .map(|it| it.leader_id);
-    let leaders: BTreeSet<_> = leaders.filter(|id| 0 <= *id).collect();
+    let partitions = topics.into_iter().flat_map(Topic::named_partitions);
+    let led: HashMap<_, _> = partitions
+        .map(|(topic, it)| ((topic, it.partition_index), it.leader_id))
+        .collect();
+    let leaders: BTreeSet<_> = led.values().filter(|id| 0 <= **id).collect();
     let request = DescribeLogDirsRequest { topics: None };
-    let answers = join_all(leaders.into_iter().map(|id| ask(admin, Some(id), &request))).await;
+    let answers = join_all(leaders.iter().map(|id| ask(admin, Some(**id), &request))).await;
     let mut figures = Figures::default();
-    for topic in answers
-        .into_iter()
-        .flatten()
-        .flat_map(|it| it.results)
-        .flat_map(|it| it.topics)
-    {
-        let sizes = figures.0.entry(topic.name).or_default();
-        for replica in topic.partitions {
-            let size = sizes.entry(replica.partition_index).or_default();
-            *size = replica.partition_size.max(*size);
+    for (broker, answer) in leaders.into_iter().zip(answers) {
+        for topic in answer
+            .iter()
+            .flat_map(|it| &it.results)
+            .flat_map(|it| &it.topics)
+        {
+            let sizes = topic
+                .partitions
+                .iter()
+                .map(|it| (it.partition_index, it.partition_size));
+            let sizes = sizes.filter(|it| led.get(&(topic.name.as_str(), it.0)) == Some(broker));
+            figures
+                .0
+                .entry(topic.name.clone())
+                .or_default()
+                .extend(sizes);
         }
     }
     figures

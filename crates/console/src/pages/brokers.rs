@@ -49,7 +49,7 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     view.add(Block::Findings(findings.collect()));
     let columns = [
         "Broker",
-        "Zone",
+        "Rack",
         "State",
         "#Replicas",
         "#Free disk",
@@ -122,6 +122,11 @@ impl<'a> Report<'a> {
                 ],
             )
         });
+        let configs = visit.link(
+            "Configs",
+            "/brokers/configs",
+            &[("broker", &id.to_string())],
+        );
         let unknown = || Cell::text("–");
         let is_stalled = self.status.as_ref().is_some_and(|it| !it.stalls.is_empty());
         let state = match duty {
@@ -144,7 +149,7 @@ impl<'a> Report<'a> {
             Cell::optional(self.status.as_ref().map(|it| bytes(it.storage.free_bytes))),
             self.recovery.as_ref().map_or_else(unknown, recovery),
             safety,
-            Cell::links(actions),
+            Cell::links(configs.into_iter().chain(actions)),
         ]
     }
 }

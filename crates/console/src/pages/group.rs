@@ -1,9 +1,11 @@
 //! One group of any kind: its members, its offsets, and why it rebalanced.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use super::{groups::state_badge, listing::Listing};
 use crate::{
     broker::Document,
-    documents::{self, Member, Rebalance},
+    documents::{self, Rebalance},
     kafka::groups::{self, Position},
     show::{
         Link, Tone,
@@ -49,36 +51,55 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
     };
     let finding =
         finding.map(|(title, why)| Finding::new(Tone::Warning, title).detail(sentence(&why)));
-    view.add(Block::Findings(Vec::from_iter(finding)));
+    view.add(Block::Findings(
+        finding.into_iter().chain(given_up(&positions)).collect(),
+    ));
     let report = report.ok();
+    let assignor = report
+        .iter()
+        .map(|it| &it.protocol)
+        .find(|it| !it.is_empty());
     view.add(Block::Facts(vec![
         ("State", state_badge(&group)),
-        ("Kind", Cell::text(&group.kind)),
+        ("Type", Cell::text(&group.kind)),
         (
             "Members",
             Cell::count(report.as_ref().map(|it| it.members_total)),
         ),
         ("Lag", Cell::count(groups::lag(&positions))),
-        (
-            "Assignor",
-            Cell::optional(
-                report
-                    .as_ref()
-                    .map(|it| &it.protocol)
-                    .filter(|it| !it.is_empty()),
-            ),
-        ),
+        ("Assignor", Cell::optional(assignor)),
         (
             "Coordinator",
             Cell::text(format!("Broker {}", group.coordinator)),
         ),
     ]));
-    view.add(Block::Table(offsets(visit, &positions, group.is_share())?));
+    let offsets = offsets(visit, &group, positions, report.as_ref());
+    view.add(Block::Table(Box::pin(offsets).await?));
     if let Some(report) = report {
-        view.add(Block::Table(members(visit, &report.members)?));
+        view.add(Block::Table(members(visit, &report)?));
         view.add(Block::Table(rebalances(visit, &report.rebalances)));
     }
     Ok(view)
+}
+
+/// The lag of a share group does not show these records.
+fn given_up(positions: &[Position]) -> Option<Finding> {
+    let mut by_topic = BTreeMap::<_, usize>::new();
+    for it in positions {
+        if let Some(count @ 1..) = it.given_up {
+            *by_topic.entry(&it.topic).or_default() += count as usize;
+        }
+    }
+    let total = by_topic.values().sum::<usize>();
+    let title = format!("The group has given up {}", units::plural(total, "record"));
+    let finding = Finding::new(Tone::Warning, title)
+        .detail("Rejected or at the delivery limit, since the last offset reset:")
+        .details(
+            by_topic
+                .iter()
+                .map(|(topic, count)| format!("{} in {topic}", units::count(count))),
+        );
+    (0 < total).then_some(finding)
 }
 
 /// Kafka describes a consumer group or a share group only to a person who may describe each
@@ -100,43 +121,72 @@ fn check_rights(
     ))
 }
 
-fn offsets(visit: &Visit<'_>, positions: &[Position], is_share: bool) -> Result<Table, Problem> {
-    let offset = if is_share {
+/// As in the tool, an assigned partition has a row before its first commit.
+async fn offsets(
+    visit: &Visit<'_>,
+    group: &groups::Group,
+    mut positions: Vec<Position>,
+    report: Option<&documents::Group>,
+) -> Result<Table, Problem> {
+    let mut deletable: BTreeSet<_> = positions.iter().map(|it| it.topic.clone()).collect();
+    let members = report.iter().flat_map(|it| &it.members);
+    let assigned: BTreeSet<_> = members
+        .flat_map(|it| it.assignment.iter().flatten())
+        .filter(|(topic, _)| visit.sees_topic(topic))
+        .flat_map(|(topic, partitions)| partitions.iter().map(|it| (topic.as_str(), *it)))
+        .collect();
+    groups::add_assigned(&visit.admin, &mut positions, assigned.into_iter()).await?;
+    let offset = if group.is_share() {
         "#Start offset"
     } else {
         "#Committed offset"
     };
-    let mut table = Table::new(
-        "Offsets",
-        &["Topic", "#Partition", offset, "#End offset", "#Lag"],
-    )
-    .when_empty("The group has no offsets in your topics.");
-    let rows = Listing::new(visit, "page")?
-        .page(&mut table, positions)
-        .iter()
-        .map(|it| {
-            let (partition, offset) = (it.partition.to_string(), it.offset.to_string());
-            let next = [
-                ("topic", it.topic.as_str()),
-                ("partition", &partition),
-                ("from", "offset"),
-                ("at", &offset),
-            ];
-            vec![
-                Cell::link(&it.topic, topic_url(&it.topic)),
-                Cell::text(&partition),
-                visit
-                    .link(&offset, "/records", &next)
-                    .map_or_else(|| Cell::text(&offset), |it| Cell::links([it])),
-                Cell::optional(it.end),
-                Cell::count(it.lag),
-            ]
-        });
+    let columns = [
+        "Topic",
+        "#Partition",
+        offset,
+        "#End offset",
+        "#Lag",
+        "Actions",
+    ];
+    let mut table =
+        Table::new("Offsets", &columns).when_empty("The group has no offsets in your topics.");
+    let page = Listing::new(visit, "page")?.page(&mut table, &positions);
+    let rows = page.iter().map(|it| {
+        let (partition, offset) = (it.partition.to_string(), it.offset.to_string());
+        let topic = ("topic", it.topic.as_str());
+        let next = [
+            topic,
+            ("partition", &partition),
+            ("from", "offset"),
+            ("at", &offset),
+        ];
+        let records = it
+            .known_offset()
+            .and_then(|_| visit.link(&offset, "/records", &next));
+        let subject = [topic, ("group", &group.id)];
+        let delete = visit.link("Delete topic's offsets", "/group/offsets/delete", &subject);
+        let is_beyond = it.lag.is_some_and(i64::is_negative);
+        vec![
+            Cell::link(&it.topic, topic_url(&it.topic)),
+            Cell::text(&partition),
+            records.map_or_else(|| Cell::optional(it.known_offset()), |it| Cell::links([it])),
+            Cell::optional(it.end),
+            Cell::count(it.lag).notes(is_beyond.then_some("offset out of range")),
+            Cell::links(delete.filter(|_| deletable.remove(&it.topic))),
+        ]
+    });
     Ok(table.rows(rows))
 }
 
-fn members(visit: &Visit<'_>, members: &[Member]) -> Result<Table, Problem> {
-    let mut table = Table::new("Members", &["Client", "Host", "Assignment"])
+fn members(visit: &Visit<'_>, report: &documents::Group) -> Result<Table, Problem> {
+    let members = &report.members;
+    let title = if members.len() < report.members_total {
+        format!("The first {}", units::plural(members.len(), "member"))
+    } else {
+        "Members".to_owned()
+    };
+    let mut table = Table::new(title, &["Client ID", "Host", "Assignment"])
         .when_empty("No consumer is in this group now.");
     let rows = Listing::new(visit, "members")?
         .page(&mut table, members)

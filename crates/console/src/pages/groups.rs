@@ -45,7 +45,7 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
 
     let columns = [
         "Group",
-        "Kind",
+        "Type",
         "State",
         "Coordinator",
         "#Partitions",

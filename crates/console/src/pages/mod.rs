@@ -13,6 +13,7 @@ mod brokers;
 mod bucket;
 mod bucket_health;
 mod busiest;
+mod configs;
 mod deleted_topics;
 mod group;
 mod groups;
@@ -41,6 +42,7 @@ pub(crate) async fn show(
     let view = match page {
         Page::Overview => overview::show(visit).await,
         Page::Brokers => brokers::show(visit).await,
+        Page::BrokerConfigs => configs::of_broker(visit).await,
         Page::Bucket => bucket::show(visit).await,
         Page::Topics => topics::show(visit).await,
         Page::DeletedTopics => Box::pin(deleted_topics::show(visit)).await,

@@ -2,10 +2,11 @@
 
 use std::{cmp::Reverse, slice};
 
-use odradek_client::admin::configs::{ConfigDetail, ConfigResource, ConfigSource, ConfigValue};
+use odradek_client::uuid_text;
 use odradek_protocol::acl::{Operation, ResourceType};
 
 use super::{
+    configs,
     groups::{missing_groups, state_badge, visible_groups},
     health,
     listing::Listing,
@@ -19,7 +20,7 @@ use crate::{
         topics::{self, Figures, Place, Topic},
     },
     show::{
-        Link, Tone,
+        Link,
         map::Map,
         table::{Cell, Table},
         text::list,
@@ -38,36 +39,31 @@ pub(super) fn heading(visit: &Visit<'_>, name: &str, current_tab: &str) -> View 
     let topic = [("topic", name)];
     let actions = [
         ("Produce", "/records/produce"),
+        ("Redrive", "/topic/redrive"),
         ("Add partitions", "/topic/partitions"),
+        ("Purge", "/topic/purge"),
         ("Delete topic", "/topic/delete"),
     ];
-    let tab = |text: &str| {
-        Link::new(
-            text,
-            Params::of(&topic)
-                .with("tab", text.to_lowercase())
-                .url("/topic"),
-        )
+    let tab = |text, tab: &str| {
+        Link::new(text, Params::of(&topic).with("tab", tab).url("/topic"))
+            .current_if(tab == current_tab)
     };
     let tabs = [
-        Some(Link::new("Partitions", topic_url(name))),
+        Some(Link::new("Partitions", topic_url(name)).current_if(current_tab == "partitions")),
         visit.link("Records", "/records", &topic),
-        Some(tab("Readers")),
+        Some(tab("Groups", "readers")),
         visit
             .may(Operation::DescribeConfigs, ResourceType::Topic, name)
-            .then(|| tab("Configuration")),
+            .then(|| tab("Configuration", "configuration")),
     ];
-    let mark = |tab: Link| Link {
-        is_current: tab.text.eq_ignore_ascii_case(current_tab),
-        ..tab
-    };
     View {
         parent: Some(Link::new("Topics", "/topics")),
         actions: actions
             .iter()
+            .filter(|it| it.1 != "/topic/redrive" || visit.broker.takes_dead_letters(name))
             .filter_map(|(text, path)| visit.link(text, path, &topic))
             .collect(),
-        tabs: tabs.into_iter().flatten().map(mark).collect(),
+        tabs: tabs.into_iter().flatten().collect(),
         ..View::new(name)
     }
 }
@@ -79,9 +75,12 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
         &[("partitions", ()), ("readers", ()), ("configuration", ())],
     )?;
     let mut view = heading(visit, &topic.name, tab);
+    if topic.is_internal {
+        view.actions.clear();
+    }
     match tab {
         "readers" => add_readers(visit, &topic.name, &mut view).await?,
-        "configuration" => view.add(Block::Table(configuration(visit, &topic.name).await?)),
+        "configuration" => view.add(Block::Table(configs::of_topic(visit, &topic.name).await?)),
         _ => Box::pin(add_partitions(visit, &topic, &mut view)).await?,
     }
     Ok(view)
@@ -149,6 +148,7 @@ async fn add_partitions(visit: &Visit<'_>, topic: &Topic, view: &mut View) -> Re
         &brokers,
         topic.named_partitions().collect(),
     )));
+    view.add(Block::Note(format!("Topic ID {}", uuid_text(topic.id))));
     Ok(())
 }
 
@@ -173,7 +173,7 @@ async fn add_readers(visit: &Visit<'_>, topic: &str, view: &mut View) -> Result<
     readers.sort_by_key(|(_, lag)| Reverse(*lag));
     let mut table = Table::new(
         units::plural(readers.len(), "group"),
-        &["Group", "Kind", "State", "#Lag"],
+        &["Group", "Type", "State", "#Lag"],
     )
     .when_empty("A group appears here when it has committed an offset in this topic.");
     let rows = Listing::new(visit, "page")?
@@ -190,56 +190,4 @@ async fn add_readers(visit: &Visit<'_>, topic: &str, view: &mut View) -> Result<
     view.add(missing_groups(&listed));
     view.add(Block::Table(table.rows(rows)));
     Ok(())
-}
-
-async fn configuration(visit: &Visit<'_>, topic: &str) -> Result<Table, Problem> {
-    visit.require(Operation::DescribeConfigs, ResourceType::Topic, topic)?;
-    let resource = [ConfigResource::Topic(topic.to_owned())];
-    let described = visit
-        .admin
-        .describe_configs(&resource, ConfigDetail::default())
-        .await;
-    let mut configs = described
-        .into_values()
-        .next()
-        .transpose()?
-        .unwrap_or_default();
-    configs.sort_by_cached_key(|it| (it.source != ConfigSource::Topic, it.name.clone()));
-    let rows = configs.iter().map(|it| {
-        let params = [
-            ("topic", topic),
-            ("key", &it.name),
-            ("value", it.value.as_deref().unwrap_or("")),
-        ];
-        let source = match it.source {
-            ConfigSource::Topic => Cell::badge(Tone::Neutral, "This topic"),
-            ConfigSource::DynamicBroker => Cell::text("Broker"),
-            ConfigSource::DynamicDefaultBroker => Cell::text("Cluster"),
-            ConfigSource::StaticBroker => Cell::text("Broker's file"),
-            ConfigSource::Default => Cell::text("Default"),
-            other => Cell::text(other.name()),
-        };
-        vec![
-            Cell::text(&it.name),
-            Cell::optional(it.value.as_ref()).notes(with_unit(it)),
-            source,
-            Cell::links(visit.link("Edit", "/topic/config", &params)),
-        ]
-    });
-    Ok(Table::new("Configuration", &["Key", "Value", "Source", "Actions"]).rows(rows))
-}
-
-/// "7 d" for `retention.ms=604800000`.
-fn with_unit(config: &ConfigValue) -> Option<String> {
-    let number: i64 = config
-        .value
-        .as_ref()?
-        .parse()
-        .ok()
-        .filter(|it| (1000..i64::MAX).contains(it))?;
-    match config.name.rsplit('.').next()? {
-        "ms" => Some(units::duration(number as f64)),
-        "bytes" => Some(units::bytes(number as f64)),
-        _ => None,
-    }
 }

@@ -60,7 +60,7 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
         "Topic",
         "State",
         "#Partitions",
-        "#Replicas",
+        "#Replication factor",
         "#Size",
         "#Lag",
     ];
@@ -81,7 +81,7 @@ pub(super) async fn show(visit: &Visit<'_>) -> Result<View, Problem> {
         ]
     });
     view.add(Block::Table(table.rows(rows)));
-    let note = "Size counts one replica on its disk, and needs DESCRIBE on the cluster. Lag is \
+    let note = "Size counts the leaders' local logs, and needs DESCRIBE on the cluster. Lag is \
         that of the slowest group.";
     view.add(Block::Note(note.to_owned()));
     Ok(view)
