@@ -102,11 +102,14 @@ fn run(began: Instant, flags: Flags) -> anyhow::Result<()> {
     }
     let load = if flags.check {
         config::load_strictly
+    } else if flags.ready {
+        config::load_admin_listener
     } else {
         config::load
     };
     let loaded = load(flags.file.as_deref(), &flags.overrides, &surroundings)?;
-    run_loaded(began, &flags, &loaded).map_err(|error| masked(&loaded.config, &error))
+    let is_image = config::is_image(&surroundings);
+    run_loaded(began, &flags, &loaded, is_image).map_err(|error| masked(&loaded.config, &error))
 }
 
 /// The error with its causes, without the addresses and paths from config providers.
@@ -115,7 +118,12 @@ fn masked(config: &Config, error: &anyhow::Error) -> anyhow::Error {
     anyhow::Error::msg(config.settings.mask().apply(&text).into_owned())
 }
 
-fn run_loaded(began: Instant, flags: &Flags, loaded: &Loaded) -> anyhow::Result<()> {
+fn run_loaded(
+    began: Instant,
+    flags: &Flags,
+    loaded: &Loaded,
+    is_image: bool,
+) -> anyhow::Result<()> {
     if flags.ready {
         return Ok(probe::ask(&loaded.config)?);
     }
@@ -131,12 +139,33 @@ fn run_loaded(began: Instant, flags: &Flags, loaded: &Loaded) -> anyhow::Result<
     if flags.check {
         return Ok(());
     }
+    announce_build();
     if let Some(wanted) = &loaded.first_start
         && let Some(done) = format::format_if_empty(&loaded.config, wanted)?
     {
         tracing::info!("{done}");
     }
-    serve(&loaded.config, began)
+    serve(&loaded.config, began, is_image)
+}
+
+fn announce_build() {
+    let build = match env!("ODRADEK_OPT_LEVEL") {
+        "0" | "1" => "unoptimized build: use a release build for benchmarks and production",
+        _ => "release build",
+    };
+    tracing::info!("Odradek {}, {build}", env!("CARGO_PKG_VERSION"));
+}
+
+/// Testcontainers and start scripts wait until the log has one of these phrases.
+fn announce_as_kafka(config: &Config) {
+    let id = config
+        .settings
+        .shown(&["node.id", "broker.id"], config.node_id.0);
+    tracing::info!(
+        "for tools that wait for Kafka's log: Transitioning from RECOVERY to RUNNING; \
+         [KafkaServer id={id}] started (kafka.server.KafkaServer); \
+         [KafkaRaftServer nodeId={id}] Kafka Server started (kafka.server.KafkaRaftServer)"
+    );
 }
 
 #[expect(clippy::print_stdout, reason = "commands that answer and end")]
@@ -161,10 +190,13 @@ fn run_command(command: Command, surroundings: &Surroundings) -> anyhow::Result<
 }
 
 /// Runs the broker until it is told to stop.
-fn serve(config: &Config, mut began: Instant) -> anyhow::Result<()> {
+fn serve(config: &Config, mut began: Instant, is_image: bool) -> anyhow::Result<()> {
     let mut pause = FIRST_PAUSE;
     loop {
         let mut broker = Broker::start(config.clone(), began)?;
+        if is_image {
+            announce_as_kafka(config);
+        }
         let end = broker.wait_for_end(pause);
         broker.stop();
         if end == End::Wanted {

@@ -1,4 +1,4 @@
-//! Asks a running broker whether it is ready, for the health check of a container without a shell.
+//! Asks a running broker whether it is ready, for the health check of a container.
 
 use std::{
     io::{self, Read, Write},

@@ -52,6 +52,7 @@ pub(super) fn is_own_variable(name: &str) -> bool {
         INITIAL_CONTROLLERS,
         CERTIFICATE_PASSWORD,
         "KAFKA_CLIENT_LISTENER_NAME",
+        "KAFKA_CONF_FILE",
         "KAFKA_ENABLE_KRAFT",
         "KAFKA_SKIP_KRAFT_STORAGE_INIT",
     ];

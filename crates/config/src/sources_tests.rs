@@ -111,6 +111,28 @@ fn a_file_switches_the_variables_off_with_a_warning() {
 }
 
 #[test]
+fn a_file_that_includes_the_variables_overrides_them() {
+    let variables = [("KAFKA_NUM_PARTITIONS", "3"), ("KAFKA_BROKER_RACK", "a")];
+    let text = "\u{feff}#include KAFKA_*\r\nbroker.rack=b\r\n";
+    let loaded = of_file(text, &variables).unwrap();
+    assert_eq!(loaded.warnings, []);
+    assert_eq!(loaded.config.topics.partitions, 3);
+    assert_eq!(loaded.config.rack.as_deref(), Some("b"));
+}
+
+#[test]
+fn a_health_check_needs_no_advertised_address() {
+    let partial = surroundings(&[
+        ("KAFKA_LISTENERS", "PLAINTEXT://0.0.0.0:9092"),
+        ("KAFKA_ADMIN_LISTENER", ":1"),
+    ]);
+    assert!(load(None, &[], &partial).is_err());
+    let config = load_admin_listener(None, &[], &partial).unwrap().config;
+    assert_eq!(config.admin_listener.unwrap().port, 1);
+    assert!(load_admin_listener(Some("missing".as_ref()), &[], &partial).is_err());
+}
+
+#[test]
 fn a_listener_without_a_host_advertises_a_name_that_others_can_reach() {
     for (text, expected) in [
         ("listeners=PLAINTEXT://:1", &[":1>this.example:1"][..]),

@@ -22,6 +22,10 @@ use crate::{
 /// The variable with which our image selects the defaults for a container.
 const IMAGE: &str = "ODRADEK_IMAGE";
 
+/// The first line of a file that includes the variables. Kafka's images generate a file from them,
+/// and start scripts append to that file and pass it to `kafka-storage`.
+pub(super) const INCLUDE: &str = "#include KAFKA_*";
+
 const CLUSTER_IDS: [&str; 3] = ["CLUSTER_ID", "KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"];
 
 /// Where the two images look for a mounted configuration.
@@ -52,6 +56,11 @@ pub struct FirstStart {
     pub cluster_id: Option<String>,
     /// Values of `--add-scram`.
     pub users: Vec<Secret>,
+}
+
+/// Whether this process runs in our container image.
+pub fn is_image(surroundings: &Surroundings) -> bool {
+    surroundings.variable(IMAGE).is_some()
 }
 
 /// The `server.properties` that is mounted into the image. Variables override its keys.
@@ -159,7 +168,7 @@ pub(super) fn defaults(
     written: &[Entry],
     problems: &mut Vec<Problem>,
 ) -> Vec<Entry> {
-    let is_image = surroundings.variable(IMAGE).is_some();
+    let is_image = is_image(surroundings);
     let is_bitnami = written.iter().any(|it| bitnami::is_origin(&it.origin));
     let mut defaults = Vec::new();
     let mut of_image = |key: &str, value: &str| {
