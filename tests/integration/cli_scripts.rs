@@ -2,7 +2,7 @@
 
 use std::{
     fs,
-    os::unix::fs::symlink,
+    os::unix::fs::{PermissionsExt as _, symlink},
     path::{Path, PathBuf},
     process::{Command, Output, Stdio},
 };
@@ -112,6 +112,36 @@ fn a_daemon_is_ready_when_its_script_ends_and_gone_when_it_was_stopped() {
 }
 
 #[test]
+fn the_start_script_and_the_log_say_which_build_runs() {
+    let desk = Desk::new();
+    let folder = desk.directory.path();
+    // In place of a build, this `cargo` links the programs into the folder of its --profile.
+    let cargo = r#"[ "$1" != build ] || ln -sfn programs "$CARGO_TARGET_DIR/$4""#;
+    fs::write(folder.join("cargo"), format!("#!/bin/sh\n{cargo}\n")).unwrap();
+    fs::set_permissions(folder.join("cargo"), fs::Permissions::from_mode(0o755)).unwrap();
+    let path = format!("{}:{}", folder.display(), std::env::var("PATH").unwrap());
+    let config = fs::read_to_string(folder.join("server.properties")).unwrap();
+    for (flag, profile, expected) in [
+        (None, "quick", "UNOPTIMIZED"),
+        (Some("--release"), "release", "a release build"),
+    ] {
+        let mut start = desk.command(&script("../scripts/start"));
+        start
+            .env_remove("ODRADEK_BIN_DIR")
+            .env("CARGO_TARGET_DIR", folder)
+            .env("PATH", &path);
+        start.args(config.lines().flat_map(|line| ["--override", line]));
+        let output = start.args(flag).output().unwrap();
+        let said = String::from_utf8_lossy(&output.stdout);
+        assert!(said.contains(expected), "{output:?}");
+        assert!(folder.join(profile).exists());
+        assert_eq!(desk.run(&script("kafka-server-stop.sh"), &[]).0, 0);
+    }
+    let log = fs::read_to_string(folder.join("logs/broker.log")).unwrap();
+    assert_eq!(log.contains(", unoptimized build"), cfg!(debug_assertions));
+}
+
+#[test]
 fn a_start_that_fails_says_why() {
     let desk = Desk::new();
     let arguments = [
@@ -145,7 +175,14 @@ fn there_is_a_script_for_every_tool() {
     let desk = Desk::new();
     let (_, help, _) = desk.run(program::cli(), &["--help"]);
     let tools = help.rsplit("tools: ").next().unwrap().trim().split(", ");
-    let own = ["backup", "broker", "completions", "leaderless", "rebalance"];
+    let own = [
+        "backup",
+        "broker",
+        "completions",
+        "leaderless",
+        "rebalance",
+        "redrive",
+    ];
     for tool in tools.filter(|tool| !own.contains(tool)) {
         let path = script(&format!("kafka-{tool}.sh"));
         let (code, out, error) = desk.run(&path, &["--version"]);
