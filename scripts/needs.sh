@@ -54,6 +54,13 @@ need_for_tests() {
     pkg-config --exists zlib 2>/dev/null || [ -e /usr/include/zlib.h ] || missing="$missing zlib1g-dev"
 }
 
+# The image gets these programs from this machine.
+need_for_image() {
+    need bash bash
+    need busybox busybox-static
+    need nc netcat-openbsd
+}
+
 # Incremental data and debug information are most of the size of a build. A panic names its line
 # without them.
 build_lean() {

@@ -1,7 +1,16 @@
-//! Builds the container image without a container engine, as a root folder and as an OCI archive.
+//! Builds the container images without a container engine, as folders and as OCI archives.
 //!
-//! The image has the broker, the operator, Kafka's tools, their shared libraries and the public
-//! certificate authorities, but no shell. `Dockerfile` makes the same image from the same folder.
+//! The first layer has the broker, the operator, Kafka's tools, their shared libraries and the
+//! public certificate authorities. Alone it is the distroless image. `Dockerfile` makes the same
+//! images from the same folders.
+//!
+//! - [`shell`]: the second layer, with a shell and the start scripts of Kafka's images.
+//! - [`system`]: copies libraries and licences from this machine.
+//! - [`oci`]: the format of the archives.
+
+mod oci;
+mod shell;
+mod system;
 
 use std::{
     fs,
@@ -13,6 +22,7 @@ use std::{
 use anyhow::Context;
 use serde_json::{Value, json};
 
+use self::{oci::Layout, system::add_libraries};
 use crate::{kubernetes, packing, peer::Peer, workspace};
 
 /// The programs in the image, in the order in which they are built.
@@ -26,7 +36,12 @@ pub(crate) const NAME: &str = concat!("localhost/odradek:", env!("CARGO_PKG_VERS
 
 /// The folders that any user may write to: the data folders of `apache/kafka`, of Bitnami's image
 /// and of Kafka's examples. A new volume takes the mode of its folder.
-const WRITABLE: [&str; 3] = ["var/lib/kafka/data", "bitnami/kafka", "tmp"];
+const WRITABLE: [&str; 4] = [
+    "var/lib/kafka",
+    "var/lib/kafka/data",
+    "bitnami/kafka",
+    "tmp",
+];
 
 /// The folders in which health checks of compose files look for Kafka's tools.
 const TOOL_FOLDERS: [&str; 3] = ["opt/kafka", "opt/bitnami/kafka", "usr"];
@@ -47,15 +62,22 @@ pub(crate) struct Arguments {
 
 pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let debug = arguments.debug || workspace::is_debug_wanted();
-    let archive = build(&arguments.name, debug)?;
+    let archives = build(&arguments.name, debug)?;
     if arguments.load {
-        kubernetes::load_image(&archive)?;
+        kubernetes::load_image(&archives.standard)?;
     }
     Ok(())
 }
 
-/// Builds the image of the product, and returns the archive.
-pub(crate) fn build(name: &str, debug: bool) -> anyhow::Result<PathBuf> {
+/// The images of the product.
+pub(crate) struct Archives {
+    pub(crate) standard: PathBuf,
+    /// Has no shell. Its name ends in `-distroless`.
+    pub(crate) distroless: PathBuf,
+}
+
+pub(crate) fn build(name: &str, debug: bool) -> anyhow::Result<Archives> {
+    let shell_programs = shell::programs()?;
     let build = if debug {
         workspace::build_debug
     } else {
@@ -70,14 +92,37 @@ pub(crate) fn build(name: &str, debug: bool) -> anyhow::Result<PathBuf> {
     }
     add_tools(&root)?;
     add_authorities(&root)?;
-    pack(&folder, name, debug)
+    let libraries = system::libraries(&root.join("bin/odradek-broker"))?;
+    system::add_licences(&root, &libraries)?;
+    system::copy(
+        &workspace::root().join("LICENSE"),
+        &root.join("usr/share/doc/odradek/copyright"),
+    )?;
+    settle(&root)?;
+    let second = packing::empty_folder(folder.join("shell"))?;
+    shell::fill(&second, &shell_programs, &libraries)?;
+
+    let (standard, distroless) = (folder.join("odradek.tar"), folder.join("distroless.tar"));
+    let mut layout = Layout::new(folder.join("oci"), debug)?;
+    layout.add_layer(&root)?;
+    layout.pack(
+        &format!("{name}-distroless"),
+        &distroless_config(),
+        &distroless,
+    )?;
+    layout.add_layer(&second)?;
+    layout.pack(name, &shell_config(), &standard)?;
+    Ok(Archives {
+        standard,
+        distroless,
+    })
 }
 
 /// An image of one program, for tests. Returns the archive.
 pub(crate) fn of_program(program: &Path, name: &str) -> anyhow::Result<PathBuf> {
     let folder = workspace::target_folder("test-image")?;
     add_program(&empty_root(&folder)?, program)?;
-    pack(&folder, name, true)
+    pack(&folder, name)
 }
 
 /// An image of one program in Go, for tests. Returns the archive.
@@ -87,7 +132,7 @@ pub(crate) fn of_go_program(program: &Path, name: &str) -> anyhow::Result<PathBu
     add_program(&root, program)?;
     // Such a program may need the loader and no library. Then `ldd` does not list the loader.
     add_libraries(&root, &std::env::current_exe()?)?;
-    pack(&folder, name, true)
+    pack(&folder, name)
 }
 
 /// An image with a Java runtime in `/java`, and Kafka's client with this program in `/classes`.
@@ -117,7 +162,7 @@ pub(crate) fn of_java_program(source: &Path, name: &str) -> anyhow::Result<PathB
     let mut javac = Command::new("javac");
     javac.arg("-cp").arg(classes.join("*"));
     workspace::run(javac.arg("-d").arg(&classes).arg(source))?;
-    pack(&folder, name, true)
+    pack(&folder, name)
 }
 
 /// Creates the root folder, with the files that every image has.
@@ -126,8 +171,12 @@ fn empty_root(folder: &Path) -> anyhow::Result<PathBuf> {
     let etc = root.join("etc");
     fs::create_dir_all(root.join("bin"))?;
     fs::create_dir_all(&etc)?;
-    fs::write(etc.join("passwd"), "odradek:x:10001:10001::/:/bin/false\n")?;
-    fs::write(etc.join("group"), "odradek:x:10001:\n")?;
+    // Compose files name the users of Kafka's images.
+    let users = [("root", 0), ("odradek", 10001), ("appuser", 10001)];
+    let passwd = users.map(|(name, id)| format!("{name}:x:{id}:{id}::/:/bin/false\n"));
+    let groups = users.map(|(name, id)| format!("{name}:x:{id}:\n"));
+    fs::write(etc.join("passwd"), passwd.concat())?;
+    fs::write(etc.join("group"), groups.concat())?;
     // Without this file, names would be looked up in DNS first, even localhost.
     fs::write(etc.join("nsswitch.conf"), "hosts: files dns\n")?;
     Ok(root)
@@ -138,19 +187,6 @@ fn add_program(root: &Path, program: &Path) -> anyhow::Result<()> {
     let name = program.file_name().context("a program has a name")?;
     packing::strip(program, &root.join("bin").join(name))?;
     add_libraries(root, program)
-}
-
-/// Adds the shared libraries of a program that are not in the image yet.
-fn add_libraries(root: &Path, program: &Path) -> anyhow::Result<()> {
-    for library in libraries(program)?
-        .into_iter()
-        .filter(|it| !it.starts_with(root))
-    {
-        let copy = root.join(library.strip_prefix("/")?);
-        fs::create_dir_all(copy.parent().context("a library is in a folder")?)?;
-        fs::copy(&library, copy)?;
-    }
-    Ok(())
 }
 
 /// Adds the names of Kafka's tools, also without `.sh` as in Confluent's images.
@@ -202,103 +238,74 @@ fn settle(root: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The shared libraries of a program, its loader included.
-fn libraries(program: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    let listing = workspace::output(Command::new("ldd").arg(program))?;
-    let paths = listing
-        .split_whitespace()
-        .filter(|word| word.starts_with('/'));
-    Ok(paths.map(PathBuf::from).collect())
-}
-
-/// Packs the folder `root` in `folder` into an archive, and returns its path. `hasty` compresses
-/// faster, for when size does not matter.
-fn pack(folder: &Path, name: &str, hasty: bool) -> anyhow::Result<PathBuf> {
-    settle(&folder.join("root"))?;
-    let layout = packing::empty_folder(folder.join("oci"))?;
-    fs::create_dir_all(layout.join("blobs/sha256"))?;
-    let layer = layout.join("layer.tar");
-    packing::tar(&folder.join("root"), &layer)?;
-    let uncompressed = digest(&layer)?;
-    packing::gzip(&layer, hasty)?;
-    write_layout(&layout, &uncompressed, name)?;
-    let archive = folder.join("odradek.tar");
-    packing::set_modes(&layout)?;
-    packing::tar(&layout, &archive)?;
-    println!(
-        "{name}: {:.1} MB, {}",
-        fs::metadata(&archive)?.len() as f64 / 1e6,
-        archive.display()
-    );
+/// Packs the folder `root` in `folder` as an image for tests, and returns the archive.
+fn pack(folder: &Path, name: &str) -> anyhow::Result<PathBuf> {
+    let (root, archive) = (folder.join("root"), folder.join("odradek.tar"));
+    settle(&root)?;
+    let mut layout = Layout::new(folder.join("oci"), true)?;
+    layout.add_layer(&root)?;
+    layout.pack(name, &distroless_config(), &archive)?;
     Ok(archive)
 }
 
-/// Writes the OCI image layout around its one layer. The same layer always gives the same files.
-fn write_layout(layout: &Path, uncompressed: &str, name: &str) -> anyhow::Result<()> {
-    let media = |kind: &str| format!("application/vnd.oci.image.{kind}");
-    let layer = blob(
-        layout,
-        &layout.join("layer.tar.gz"),
-        &media("layer.v1.tar+gzip"),
-    )?;
-    let config = json!({
-        "architecture": packing::architecture(),
-        "os": "linux",
-        "config": {
-            "User": USER,
-            "Env": ["PATH=/bin", "ODRADEK_IMAGE=true"],
-            "ExposedPorts": { "9092/tcp": {} },
-            "Entrypoint": ["/bin/odradek-broker"],
+fn distroless_config() -> Value {
+    config(
+        "/bin/odradek-broker",
+        &["CMD", "/bin/odradek-broker", "--ready"],
+    )
+}
+
+fn shell_config() -> Value {
+    config(
+        "/bin/odradek-entrypoint",
+        &["CMD", "/bin/odradek-healthcheck"],
+    )
+}
+
+fn config(entry_point: &str, health_check: &[&str]) -> Value {
+    const SECOND: u64 = 1_000_000_000;
+    json!({
+        "User": USER,
+        "Env": ["PATH=/bin:/usr/local/bin", "ODRADEK_IMAGE=true", "LOG_DIR=/tmp/logs"],
+        "ExposedPorts": { "9092/tcp": {} },
+        "Entrypoint": [entry_point],
+        // Docker Swarm kills an unhealthy container, so the start period covers a long recovery.
+        "Healthcheck": {
+            "Test": health_check,
+            "Interval": 2 * SECOND,
+            "StartPeriod": 600 * SECOND,
+            "Retries": 30,
         },
-        "rootfs": { "type": "layers", "diff_ids": [uncompressed] },
-    });
-    let config = document(layout, &config, &media("config.v1+json"))?;
-    let manifest = json!({
-        "schemaVersion": 2,
-        "mediaType": media("manifest.v1+json"),
-        "config": config,
-        "layers": [layer],
-    });
-    let mut manifest = document(layout, &manifest, &media("manifest.v1+json"))?;
-    manifest["annotations"] = json!({
-        "io.containerd.image.name": name,
-        "org.opencontainers.image.ref.name": name.rsplit(':').next(),
-    });
-    let index = json!({ "schemaVersion": 2, "manifests": [manifest] });
-    fs::write(layout.join("index.json"), index.to_string())?;
-    fs::write(
-        layout.join("oci-layout"),
-        r#"{"imageLayoutVersion":"1.0.0"}"#,
-    )?;
-    Ok(())
-}
-
-fn document(layout: &Path, document: &Value, media_type: &str) -> anyhow::Result<Value> {
-    let file = layout.join("document.json");
-    fs::write(&file, document.to_string())?;
-    blob(layout, &file, media_type)
-}
-
-/// Moves a file into the blobs of the layout, and returns its descriptor.
-fn blob(layout: &Path, file: &Path, media_type: &str) -> anyhow::Result<Value> {
-    let digest = digest(file)?;
-    let size = fs::metadata(file)?.len();
-    fs::rename(file, layout.join("blobs").join(digest.replace(':', "/")))?;
-    Ok(json!({ "mediaType": media_type, "digest": digest, "size": size }))
-}
-
-fn digest(file: &Path) -> anyhow::Result<String> {
-    let printed = workspace::output(Command::new("sha256sum").arg(file))?;
-    let sum = printed
-        .split_whitespace()
-        .next()
-        .context("read what sha256sum printed")?;
-    Ok(format!("sha256:{sum}"))
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_dockerfile_has_the_defaults_of_the_archives() -> anyhow::Result<()> {
+        let dockerfile = workspace::read("Dockerfile")?;
+        let words = |list: &Value| serde_json::from_value::<Vec<String>>(list.clone());
+        for config in [distroless_config(), shell_config()] {
+            let check = &config["Healthcheck"];
+            let seconds = |key: &str| check[key].as_u64().unwrap_or_default() / 1_000_000_000;
+            for line in [
+                format!("ENV {}", words(&config["Env"])?.join(" ")),
+                format!("ENTRYPOINT {}", config["Entrypoint"]),
+                format!(
+                    "HEALTHCHECK --interval={}s --start-period={}s --retries={} CMD {:?}",
+                    seconds("Interval"),
+                    seconds("StartPeriod"),
+                    check["Retries"],
+                    words(&check["Test"])?.split_off(1)
+                ),
+            ] {
+                assert!(dockerfile.lines().any(|it| it == line), "{line}");
+            }
+        }
+        Ok(())
+    }
 
     #[test]
     fn the_modes_of_the_image_do_not_depend_on_the_umask() -> anyhow::Result<()> {

@@ -44,9 +44,14 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         eprintln!("skipped: the Debian package needs dpkg-shlibdeps, from the package dpkg-dev");
     }
     chart(&arguments.repository, &out)?;
-    let image = image::build(&format!("{}:{VERSION}", arguments.repository), hasty)?;
-    let name = format!("odradek-{VERSION}-image-{}.tar", packing::architecture());
-    fs::copy(image, out.join(name))?;
+    let images = image::build(&format!("{}:{VERSION}", arguments.repository), hasty)?;
+    for (kind, image) in [
+        ("image", images.standard),
+        ("distroless", images.distroless),
+    ] {
+        let name = format!("odradek-{VERSION}-{kind}-{}.tar", packing::architecture());
+        fs::copy(image, out.join(name))?;
+    }
     print!("{}", write_checksums(&out)?);
     println!("the files are in {}", out.display());
     Ok(())
