@@ -26,9 +26,11 @@ jobs:
           # The tests of upgrades build earlier commits.
           fetch-depth: 0
       # `.ci/run` installs packages only as root.
-      - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends lua5.1 strace zlib1g-dev
+      - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends busybox-static netcat-openbsd lua5.1 strace zlib1g-dev
       - run: go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 && echo "$HOME/go/bin" >>"$GITHUB_PATH"
       - run: .ci/run --long
+      # The step `image` needs root. The step `kubernetes` has built the archives.
+      - run: sudo tests/image/run
 
   kubernetes:
     runs-on: ubuntu-24.04
@@ -39,7 +41,7 @@ jobs:
           persist-credentials: false
           # The tests of upgrades build earlier commits.
           fetch-depth: 0
-      - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends zlib1g-dev
+      - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends busybox-static netcat-openbsd zlib1g-dev
       # The four nodes of kind share these limits, and each followed log takes an instance.
       - run: sudo sysctl fs.inotify.max_user_instances=2048 fs.inotify.max_user_watches=1048576
       - name: Install the S3 server for the scenarios with a bucket

@@ -1,5 +1,5 @@
 # Publishes a release when a tag such as v0.1.0 is pushed: the files of `cargo xtask dist` for amd64
-# and arm64, one image for both, and the chart.
+# and arm64, the standard and the distroless image for both, and the chart.
 name: release
 
 on:
@@ -24,14 +24,20 @@ jobs:
       - name: Build on Debian 12
         run: |
           toolchain=$(sed -n 's/^channel = "\(.*\)"$/\1/p' rust-toolchain.toml)
+          docker build --tag builder - <<END
+          FROM rust:$toolchain-bookworm
+          RUN apt-get update && apt-get install --yes --no-install-recommends busybox netcat-openbsd
+          END
           docker run --rm --init --user "$(id -u):$(id -g)" --volume "$PWD:/source" --workdir /source \
-            --env "RUSTUP_TOOLCHAIN=$toolchain" "rust:$toolchain-bookworm" \
+            --env "RUSTUP_TOOLCHAIN=$toolchain" builder \
             cargo xtask dist --repository "ghcr.io/${GITHUB_REPOSITORY,,}"
       - name: Check that the programs need at most glibc 2.34, as in RHEL 9
         run: |
           needed=$(objdump -p target/release/{odradek-broker,odradek,kubectl-odradek} |
             grep -oP 'GLIBC_2\.\K[0-9]+' | sort -n | tail -n 1)
           test "$needed" -le 34
+      - name: Start the images as Testcontainers and Compose do
+        run: sudo apt-get install --yes busybox-static && sudo tests/image/run
       - name: Check that the tag is the version
         run: test -e "target/dist/odradek-operator-${GITHUB_REF_NAME#v}.tgz"
       - name: Install the Debian package, and ask its service
@@ -68,15 +74,19 @@ jobs:
           done
           (cd dist && sha256sum -- * >../SHA256SUMS) && mv SHA256SUMS dist
       # Buildah and Helm are preinstalled on this runner.
-      - name: Push the image and the chart
+      - name: Push the images and the chart
         run: |
           version=${GITHUB_REF_NAME#v} repository=ghcr.io/${GITHUB_REPOSITORY,,}
           echo "$GH_TOKEN" | buildah login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
-          buildah manifest create odradek
-          for image in dist/*-image-*.tar; do
-            buildah manifest add odradek "oci-archive:$image"
-          done
-          buildah manifest push --all odradek "docker://$repository:$version"
+          push() {
+            buildah manifest create "$1"
+            for image in dist/*-"$1"-*.tar; do
+              buildah manifest add "$1" "oci-archive:$image"
+            done
+            buildah manifest push --all "$1" "docker://$repository:$2"
+          }
+          push image "$version"
+          push distroless "$version-distroless"
           echo "$GH_TOKEN" | helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
           helm push "dist/odradek-operator-$version.tgz" "oci://${repository%/*}/charts"
       - run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes dist/*
