@@ -8,7 +8,7 @@
 //! - [`seat`]: one session's use of a [`queue`].
 //! - [`scan`]: finds batches in the log.
 //! - [`odradek_coordinator::share_partition`]: the state of each record, as a pure state machine.
-//! - [`task`]: the background work of a queue, with [`store`] and [`dead_letters`].
+//! - [`task`]: the background work of a queue, with [`store`], [`given_up`] and [`dead_letters`].
 //!
 //! Other modules: [`parts`], [`error`].
 //!
@@ -18,6 +18,7 @@
 
 mod dead_letters;
 pub(crate) mod error;
+mod given_up;
 mod parts;
 mod queue;
 pub(crate) mod requests;
@@ -32,7 +33,7 @@ use std::{
     collections::BTreeMap,
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
 };
 
@@ -52,6 +53,7 @@ use crate::{
     telemetry::{log_limiter::KeyedLogLimiter, metrics::Metrics},
     tier::Tier,
 };
+pub(crate) use dead_letters::create_dead_letter_topic;
 use error::ShareError;
 use parts::Parts;
 use queue::Queue;
@@ -94,7 +96,9 @@ impl Queues {
                 peer_hello::SHARE_GROUPS,
                 config.share_groups.write_timeout,
             ),
+            letter_builds: tokio::sync::Semaphore::new(dead_letters::BUILDS_MAX),
             warnings: KeyedLogLimiter::default(),
+            is_stopping: AtomicBool::new(false),
         };
         Self {
             sessions: Sessions::new(config.share_groups.sessions_max),
@@ -108,6 +112,11 @@ impl Queues {
     /// The current settings of a group.
     pub(crate) fn settings(&self, group: &str) -> QueueConfig {
         self.parts.settings(group)
+    }
+
+    /// From now on, the end of a session is no failure of its records.
+    pub(crate) fn prepare_to_stop(&self) {
+        self.parts.is_stopping.store(true, Ordering::Relaxed);
     }
 
     /// Ends all queues. Changes that are not stored were never confirmed to a member.

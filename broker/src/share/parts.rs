@@ -1,6 +1,9 @@
 //! The parts of the broker that all share partitions use, and the settings of their groups.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, atomic::AtomicBool},
+    time::Duration,
+};
 
 use odradek_config::{
     Config,
@@ -18,6 +21,10 @@ use crate::{
     tier::Tier,
 };
 
+/// The distance between the last attempts of two brokers, and the number of different waits.
+const STAGGER_STEP_MS: i64 = 500;
+const STAGGER_STEPS: usize = 8;
+
 /// See the module's documentation.
 #[derive(Debug)]
 pub(super) struct Parts {
@@ -29,8 +36,12 @@ pub(super) struct Parts {
     pub(super) metrics: Arc<Metrics>,
     /// Connections to the leaders of dead letter topics.
     pub(super) peers: BrokerConnections<()>,
+    /// One permit for each batch of dead letters that is being built.
+    pub(super) letter_builds: tokio::sync::Semaphore,
     /// Limits the log lines about each group.
     pub(super) warnings: KeyedLogLimiter,
+    /// Whether the broker closes all connections, because it stops.
+    pub(super) is_stopping: AtomicBool,
 }
 
 impl Parts {
@@ -51,18 +62,29 @@ impl Parts {
     pub(super) fn settings(&self, group: &str) -> QueueConfig {
         GroupConfig::of(&self.config(), &self.metadata.image(), group).queue
     }
-}
 
-/// The settings that the states of records need.
-pub(super) fn rules(settings: &QueueConfig) -> Rules {
-    Rules {
-        lock_ms: millis(settings.lock_duration),
-        locks_max: settings.record_locks_max as i64,
-        deliveries_max: settings.delivery_count_limit,
-        backoff_ms: millis(settings.retry_backoff),
-        backoff_ms_max: millis(settings.retry_backoff_max),
-        delay_ms: millis(settings.delivery_delay),
-        has_dead_letters: settings.dead_letter_topic.is_some(),
+    /// This broker's [`Rules::stagger_ms`], by its position among the brokers.
+    pub(super) fn stagger_ms(&self) -> i64 {
+        let (image, node_id) = (self.metadata.image(), self.config().node_id);
+        if image.brokers.len() <= 1 {
+            return 0;
+        }
+        let position = image.brokers.keys().filter(|id| **id < node_id).count();
+        STAGGER_STEP_MS * (1 + position % STAGGER_STEPS) as i64
+    }
+
+    /// The settings that the states of records need.
+    pub(super) fn rules(&self, settings: &QueueConfig) -> Rules {
+        Rules {
+            lock_ms: millis(settings.lock_duration),
+            locks_max: settings.record_locks_max as i64,
+            deliveries_max: settings.delivery_count_limit,
+            backoff_ms: millis(settings.retry_backoff),
+            backoff_ms_max: millis(settings.retry_backoff_max),
+            delay_ms: millis(settings.delivery_delay),
+            stagger_ms: self.stagger_ms(),
+            has_dead_letters: settings.dead_letter_topic.is_some(),
+        }
     }
 }
 

@@ -8,7 +8,6 @@
 
 use std::sync::Arc;
 
-use odradek_config::group::QueueConfig;
 use odradek_coordinator::{
     share_partition::{
         Records,
@@ -22,7 +21,8 @@ use tokio::sync::{Mutex as AsyncMutex, Notify, watch};
 
 use super::{
     error::ShareError,
-    parts::{Parts, rules},
+    given_up::GivenUpLog,
+    parts::Parts,
     scan::{Scan, readable_end},
     waiters::Waiters,
 };
@@ -48,6 +48,7 @@ pub(super) struct Queue {
     /// The last two scans: often one of new records, and one of returned records. Locked during a
     /// read, so that other fetches use its result.
     pub(super) scans: AsyncMutex<[Option<Arc<Scan>>; 2]>,
+    pub(super) given_up: Mutex<GivenUpLog>,
     pub(super) has_changes: Notify,
     pub(super) has_dead_letters: Notify,
     pub(super) has_earlier_alarm: Notify,
@@ -85,10 +86,11 @@ pub(super) struct Status {
 
 impl Inner {
     /// Applies the current settings of the group.
-    pub(super) fn configure(&mut self, settings: &QueueConfig) {
-        let before = std::mem::replace(&mut self.rules, rules(settings));
-        if self.rules.delay_ms < before.delay_ms {
-            self.records.forget_delays();
+    pub(super) fn configure(&mut self, parts: &Parts, group: &str) {
+        let settings = parts.settings(group);
+        let before = std::mem::replace(&mut self.rules, parts.rules(&settings));
+        if self.rules != before {
+            self.records.reschedule(&before, &self.rules);
         }
         self.hides_aborted = settings.read_committed;
     }
@@ -98,9 +100,10 @@ impl Queue {
     /// A queue whose task must still be started.
     pub(super) fn new(key: Key, partition: Arc<Partition>, parts: &Arc<Parts>) -> Arc<Self> {
         let settings = parts.settings(&key.group);
+        let rules = parts.rules(&settings);
         let inner = Inner {
-            records: Records::new(&Progress::new(0, &[])),
-            rules: rules(&settings),
+            records: Records::new(&Progress::new(0, &[]), &rules),
+            rules,
             hides_aborted: settings.read_committed,
             settings_index: 0,
             writes_begun: 0,
@@ -118,6 +121,7 @@ impl Queue {
             status: watch::Sender::default(),
             waiters: Arc::default(),
             scans: AsyncMutex::default(),
+            given_up: Mutex::default(),
             has_changes: Notify::new(),
             has_dead_letters: Notify::new(),
             has_earlier_alarm: Notify::new(),
@@ -145,7 +149,7 @@ impl Queue {
         let (mut inner, now) = (self.inner.lock(), self.parts.now());
         let index = self.parts.metadata.image().applied_index;
         if std::mem::replace(&mut inner.settings_index, index) != index {
-            inner.configure(&self.parts.settings(&self.key.group));
+            inner.configure(&self.parts, &self.key.group);
         }
         let result = change(&mut inner, now);
         if inner.records.has_changes() {
@@ -185,6 +189,12 @@ impl Queue {
     pub(super) fn first_available(&self, inner: &Inner, from: i64, now: Now) -> Option<i64> {
         let first = inner.records.first_available(from, &inner.rules, now)?;
         (first < readable_end(&self.partition, inner.hides_aborted)).then_some(first)
+    }
+
+    /// See [`GivenUpLog::write`].
+    pub(super) fn log_given_up(&self, now_ms: i64) {
+        let (group, partition) = (&self.key.group, self.partition.identity());
+        self.given_up.lock().write(group, &partition, now_ms);
     }
 
     /// Wakes a waiting fetch, if there may be records for it.

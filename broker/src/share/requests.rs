@@ -1,10 +1,14 @@
 //! The two things that a member asks of a session: acknowledge records, and fetch records.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
-use odradek_coordinator::share_partition::{acquire::Room, settle::Verdicts};
-use tokio::time::{Instant, timeout_at};
+use odradek_coordinator::share_partition::{
+    Attempt,
+    acquire::{Room, SessionState},
+    settle::Verdicts,
+};
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::{
     Queues,
@@ -14,6 +18,10 @@ use super::{
     waiters::Waiter,
 };
 use crate::coordinator::share_state::SharePartitionId;
+
+/// The longest wait of a fetch whose session must first settle its records. The acknowledgements
+/// may be queued behind that fetch.
+const BUSY_PAUSE: Duration = Duration::from_millis(50);
 
 /// A result for each partition.
 pub(crate) type Results<T> = BTreeMap<SharePartitionId, Result<T, ShareError>>;
@@ -76,6 +84,7 @@ impl Queues {
             seats: Vec::new(),
         };
         let mut checked_index = None;
+        let new_until = session.opened_at + Duration::from_millis(self.parts.stagger_ms() as u64);
         while !session.ended.is_cancelled() {
             // The rights may have changed during the wait.
             let index = self.parts.metadata.image().applied_index;
@@ -91,6 +100,15 @@ impl Queues {
                     }
                 }
             }
+            let mut wake_at = deadline;
+            match session.attempt() {
+                Some(Attempt::Last) => room.records = 0,
+                _ if Instant::now() < new_until => {
+                    (room.session, wake_at) = (SessionState::New, deadline.min(new_until));
+                }
+                Some(Attempt::Ordinary) => room.session = SessionState::Busy,
+                None => room.session = SessionState::Idle,
+            }
             let is_last = deadline <= Instant::now() || !results.is_empty() || ids.is_empty();
             if is_last || waiting.has_bytes(bytes_min) {
                 for (id, seat) in &waiting.seats {
@@ -104,7 +122,12 @@ impl Queues {
             if is_last || !results.is_empty() {
                 break;
             }
-            let news = timeout_at(deadline, waiting.waiter.bell.notified());
+            if room.is_full() {
+                waiting.leave();
+                sleep_until(deadline.min(Instant::now() + BUSY_PAUSE)).await;
+                break;
+            }
+            let news = timeout_at(wake_at, waiting.waiter.bell.notified());
             session.ended.run_until_cancelled(news).await;
         }
         results

@@ -4,12 +4,15 @@
 //! - A new seat gets records only after the coordinator has confirmed the state again. Offsets are
 //!   reset only in an empty group, so no later member sees the old state.
 //! - Records are locked after their batches were found, so a failed read locks nothing.
-//! - Dropping a seat releases its records.
+//! - Dropping a seat releases its records, unless the broker stops.
 
-use std::{ops::Range, sync::Arc};
+use std::{
+    ops::Range,
+    sync::{Arc, atomic::Ordering},
+};
 
 use odradek_coordinator::share_partition::{
-    Holder,
+    Attempt, Holder,
     acquire::{Claim, Room},
     settle::Verdict,
 };
@@ -56,8 +59,10 @@ impl Seat {
         })
     }
 
-    pub(super) fn has_locks(&self) -> bool {
-        self.queue.inner.lock().records.has_locks_of(self.holder)
+    /// `None` without locks. The locks of a queue end with it.
+    pub(super) fn attempt(&self) -> Option<Attempt> {
+        let attempt = self.queue.inner.lock().records.attempt_of(self.holder);
+        attempt.filter(|_| self.queue.check().is_ok())
     }
 
     /// Applies verdicts, and waits until they are stored. If the future is dropped, they may still
@@ -178,9 +183,11 @@ impl Seat {
 
 impl Drop for Seat {
     fn drop(&mut self) {
-        self.queue.change(|inner, _| {
+        self.queue.change(|inner, now| {
             inner.seats -= 1;
-            inner.records.release_all(self.holder, &inner.rules);
+            if !self.queue.parts.is_stopping.load(Ordering::Relaxed) {
+                inner.records.release_all(self.holder, &inner.rules, now);
+            }
         });
         self.queue.offer();
     }

@@ -8,8 +8,12 @@ use std::{
     sync::{Arc, Weak},
 };
 
+use odradek_coordinator::share_partition::Attempt;
 use parking_lot::Mutex;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore},
+    time::Instant,
+};
 use tokio_util::sync::CancellationToken;
 
 use super::{error::ShareError, seat::Seat};
@@ -53,6 +57,7 @@ pub(crate) struct Session {
     pub(super) entries: Mutex<BTreeMap<SharePartitionId, Entry>>,
     /// The partition that last delivered records. The next fetch begins after it.
     pub(super) last_served: Mutex<Option<SharePartitionId>>,
+    pub(super) opened_at: Instant,
     pub(super) ended: CancellationToken,
     partition_permits: Arc<Semaphore>,
 }
@@ -105,6 +110,7 @@ impl Sessions {
             group: Arc::clone(&member.group),
             entries: Mutex::default(),
             last_served: Mutex::default(),
+            opened_at: Instant::now(),
             ended: CancellationToken::new(),
             partition_permits: Arc::clone(&self.partition_permits),
         });
@@ -146,7 +152,7 @@ impl Session {
         forgotten: impl Iterator<Item = SharePartitionId>,
     ) -> Result<(), ShareError> {
         let mut entries = self.entries.lock();
-        entries.retain(|_, it| it.is_fetched || it.seat.as_ref().is_some_and(|it| it.has_locks()));
+        entries.retain(|_, it| it.is_fetched || it.attempt().is_some());
         for id in added {
             match entries.entry(id) {
                 btree_map::Entry::Occupied(known) => known.into_mut().is_fetched = true,
@@ -172,6 +178,15 @@ impl Session {
         self.entries.lock().get(&id)?.seat.clone()
     }
 
+    /// `None` if the session holds no record in any partition.
+    pub(super) fn attempt(&self) -> Option<Attempt> {
+        self.entries
+            .lock()
+            .values()
+            .filter_map(Entry::attempt)
+            .max()
+    }
+
     /// The partitions to read, in an order in which each gets its turn.
     pub(super) fn fetched(&self) -> Vec<SharePartitionId> {
         let (last, entries) = (*self.last_served.lock(), self.entries.lock());
@@ -180,6 +195,12 @@ impl Session {
         let served = ids.partition_point(|id| Some(*id) <= last);
         ids.rotate_left(served);
         ids
+    }
+}
+
+impl Entry {
+    fn attempt(&self) -> Option<Attempt> {
+        self.seat.as_ref()?.attempt()
     }
 }
 

@@ -29,14 +29,21 @@ const SEARCH_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// Runs until the queue must end.
 pub(super) async fn run(queue: &Queue) -> Result<Infallible, ShareError> {
-    let (state_epoch, leader_epoch) = (load(queue).await?, queue.epoch.0);
+    let ((state_epoch, mut given_up), leader_epoch) = (load(queue).await?, queue.epoch.0);
     loop {
         queue.has_changes.notified().await;
-        let (number, (start_offset, mut batches)) = {
+        let (number, (start_offset, mut batches), newly_given_up) = {
             let mut inner = queue.inner.lock();
             inner.writes_begun = inner.writes_needed;
-            (inner.writes_begun, inner.records.take_changes())
+            (
+                inner.writes_begun,
+                inner.records.take_changes(),
+                inner.records.take_given_up(),
+            )
         };
+        for (offsets, _) in &newly_given_up {
+            given_up += offsets.end - offsets.start;
+        }
         let sent_ms = queue.parts.now().monotonic_ms;
         loop {
             let state_batches = batches.split_off(batches.len().saturating_sub(BATCHES_MAX));
@@ -44,6 +51,7 @@ pub(super) async fn run(queue: &Queue) -> Result<Infallible, ShareError> {
                 state_epoch,
                 leader_epoch,
                 start_offset,
+                given_up,
                 state_batches,
                 ..State::default()
             };
@@ -52,6 +60,7 @@ pub(super) async fn run(queue: &Queue) -> Result<Infallible, ShareError> {
                 break;
             }
         }
+        queue.given_up.lock().add(newly_given_up);
         queue
             .status
             .send_modify(|it| (it.written, it.written_ms) = (number, sent_ms));
@@ -61,8 +70,8 @@ pub(super) async fn run(queue: &Queue) -> Result<Infallible, ShareError> {
     }
 }
 
-/// Returns the state epoch.
-async fn load(queue: &Queue) -> Result<i32, ShareError> {
+/// Returns the state epoch, and the number of records that were given up.
+async fn load(queue: &Queue) -> Result<(i32, i64), ShareError> {
     let partition = &queue.partition;
     if queue
         .parts
@@ -98,9 +107,9 @@ async fn load(queue: &Queue) -> Result<i32, ShareError> {
         let (group, partition, to) = (&*queue.key.group, partition.identity(), state.start_offset);
         tracing::warn!(group, %partition, to, "a share group goes back: the log lacks its offsets");
     }
-    let records = Records::new(&Progress::new(state.start_offset, &state.state_batches));
-    queue.change(|inner, _| inner.records = records);
-    Ok(state.state_epoch)
+    let progress = Progress::new(state.start_offset, &state.state_batches);
+    queue.change(|inner, _| inner.records = Records::new(&progress, &inner.rules));
+    Ok((state.state_epoch, state.given_up.max(0)))
 }
 
 /// Where a group begins, by `share.auto.offset.reset`.

@@ -28,6 +28,7 @@ pub(super) async fn run(queue: &Queue, stop: &CancellationToken) {
         Err(reason) = dead_letters::run(queue) => reason,
     };
     queue.end(reason);
+    queue.log_given_up(i64::MAX);
     queue.partition.unwatch(watching);
     *queue.scans.lock().await = Default::default();
 }
@@ -43,15 +44,16 @@ async fn tick(queue: &Queue) -> Result<Infallible, ShareError> {
                 queue.end(ShareError::Fenced);
             }
             // The broker's defaults change a moment after the metadata.
-            inner.configure(&queue.parts.settings(&queue.key.group));
+            inner.configure(&queue.parts, &queue.key.group);
             inner.records.tick(&inner.rules, now);
             let idle_ms = inner.records.idle_ms(now).min(TICK_MS_MAX);
             inner.alarm_ms = now.monotonic_ms + idle_ms;
             idle_ms
         });
         queue.offer();
-        // An old scan keeps a deleted file open, and its pages may have left the cache.
         let now_ms = queue.parts.now().monotonic_ms;
+        queue.log_given_up(now_ms);
+        // An old scan keeps a deleted file open, and its pages may have left the cache.
         if scans_dropped_ms + TICK_MS_MAX <= now_ms
             && let Ok(mut scans) = queue.scans.try_lock()
         {

@@ -16,8 +16,8 @@ const ARCHIVED: i8 = 4;
 /// The durable state of a record. The order of the values is the order in a record's life.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stage {
-    /// The record may be delivered again from `due_ms` on, which is -1 without a back-off.
-    Available { deliveries: i16, due_ms: i64 },
+    /// The record may be delivered again. Its back-off counts from `failed_ms`.
+    Available { deliveries: i16, failed_ms: i64 },
     /// The record must become a dead letter.
     Archiving { deliveries: i16 },
     /// Acknowledged or archived. One state for both lets neighbours merge into one range.
@@ -28,9 +28,12 @@ impl Stage {
     /// `None` if the batch is malformed.
     pub fn read(batch: &StateBatch) -> Option<(Range<i64>, Self)> {
         let offsets = batch.first_offset..batch.last_offset.checked_add(1)?;
-        let (deliveries, due_ms) = (batch.delivery_count, batch.due_ms);
+        let (deliveries, failed_ms) = (batch.delivery_count, batch.failed_ms);
         let stage = match batch.delivery_state {
-            AVAILABLE => Self::Available { deliveries, due_ms },
+            AVAILABLE => Self::Available {
+                deliveries,
+                failed_ms,
+            },
             ARCHIVING => Self::Archiving { deliveries },
             ACKNOWLEDGED | ARCHIVED => Self::Finished,
             _ => return None,
@@ -40,8 +43,11 @@ impl Stage {
 
     /// The stored form of records in this stage.
     pub const fn batch(self, offsets: &Range<i64>) -> StateBatch {
-        let (delivery_state, delivery_count, due_ms) = match self {
-            Self::Available { deliveries, due_ms } => (AVAILABLE, deliveries, due_ms),
+        let (delivery_state, delivery_count, failed_ms) = match self {
+            Self::Available {
+                deliveries,
+                failed_ms,
+            } => (AVAILABLE, deliveries, failed_ms),
             Self::Archiving { deliveries } => (ARCHIVING, deliveries, -1),
             Self::Finished => (ACKNOWLEDGED, 1, -1),
         };
@@ -50,7 +56,7 @@ impl Stage {
             last_offset: offsets.end - 1,
             delivery_state,
             delivery_count,
-            due_ms,
+            failed_ms,
         }
     }
 }

@@ -54,6 +54,9 @@ message! {
         pub state_batches: Vec<StateBatch>;
         /// The number of finished records from the start offset on, or -1 if it is unknown.
         pub delivery_complete_count: i32 = -1, tag 0 in 0..;
+        /// The records that were rejected or reached the delivery limit since the last reset, or
+        /// -1. Kafka does not have this field.
+        pub given_up: i64 = -1, tag 20001 in 0..;
     }
 
     /// A change since the last snapshot.
@@ -68,6 +71,9 @@ message! {
         pub state_batches: Vec<StateBatch>;
         /// The number of finished records from the start offset on, or -1 if it is unknown.
         pub delivery_complete_count: i32 = -1, tag 0 in 0..;
+        /// The records that were rejected or reached the delivery limit since the last reset, or
+        /// -1. Kafka does not have this field.
+        pub given_up: i64 = -1, tag 20001 in 0..;
     }
 
     /// A range of records in the same state.
@@ -80,9 +86,9 @@ message! {
         pub delivery_state: i8;
         /// How often the records were delivered.
         pub delivery_count: i16;
-        /// The earliest time of the next delivery, in ms since the Unix epoch, or -1. Kafka does
-        /// not have this field.
-        pub due_ms: i64 = -1, tag 20001 in 0..;
+        /// When the last delivery failed, in ms since the Unix epoch, or -1. Kafka does not have
+        /// this field.
+        pub failed_ms: i64 = -1, tag 20002 in 0..;
     }
 }
 

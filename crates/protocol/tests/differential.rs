@@ -48,10 +48,12 @@ use odradek_protocol::messages::delete_share_group_state::DeleteShareGroupStateR
 use odradek_protocol::messages::describe_cluster::{
     DescribeClusterRequest, DescribeClusterResponse,
 };
+use odradek_protocol::messages::describe_share_group_offsets::DescribeShareGroupOffsetsResponse;
 use odradek_protocol::messages::fetch::{Compacted, FetchResponse};
 use odradek_protocol::messages::read_share_group_state::{
     ReadShareGroupStateRequest, ReadShareGroupStateResponse,
 };
+use odradek_protocol::messages::read_share_group_state_summary::ReadShareGroupStateSummaryResponse;
 use odradek_protocol::messages::write_share_group_state::WriteShareGroupStateRequest;
 use odradek_protocol::messages::write_txn_markers::WriteTxnMarkersRequest;
 use odradek_protocol::primitives::{Sample, SampleSource};
@@ -113,13 +115,17 @@ const BEYOND_THEIRS: &[(ApiKey, &str)] = &[
     (ApiKey::ShareAcknowledge, ", is_renew_ack: false"),
     (ApiKey::ShareAcknowledge, ", acquisition_lock_timeout_ms: 0"),
     (ApiKey::DescribeShareGroupOffsets, ", lag: -1"),
+    (ApiKey::DescribeShareGroupOffsets, ", given_up: -1"),
+    (ApiKey::ReadShareGroupState, ", given_up: -1"),
+    (ApiKey::ReadShareGroupStateSummary, ", given_up: -1"),
+    (ApiKey::WriteShareGroupState, ", given_up: -1"),
     (ApiKey::DeleteShareGroupState, ", state_epoch: -1"),
     (
         ApiKey::ReadShareGroupState,
         ", last_leader_epoch: -1, end_offset: -1",
     ),
-    (ApiKey::ReadShareGroupState, ", due_ms: -1"),
-    (ApiKey::WriteShareGroupState, ", due_ms: -1"),
+    (ApiKey::ReadShareGroupState, ", failed_ms: -1"),
+    (ApiKey::WriteShareGroupState, ", failed_ms: -1"),
     (
         ApiKey::WriteShareGroupState,
         ", delivery_complete_count: -1",
@@ -239,6 +245,7 @@ where
             };
             let mut value = Ours::sample(&mut source, format);
             clear_own_fields(&mut value);
+            clear_own_share_fields(&mut value);
             check_value::<Ours, Theirs>(&value, version);
         }
     }
@@ -287,6 +294,18 @@ fn clear_own_fields(value: &mut dyn Any) {
         let partitions = alter.topics.iter_mut().flat_map(|it| &mut it.partitions);
         partitions.for_each(|it| it.log = LogSummary::default());
     }
+}
+
+fn clear_own_share_fields(value: &mut dyn Any) {
+    if let Some(described) = value.downcast_mut::<DescribeShareGroupOffsetsResponse>() {
+        let topics = described.groups.iter_mut().flat_map(|it| &mut it.topics);
+        let partitions = topics.flat_map(|it| &mut it.partitions);
+        partitions.for_each(|it| it.given_up = -1);
+    }
+    if let Some(read) = value.downcast_mut::<ReadShareGroupStateSummaryResponse>() {
+        let partitions = read.results.iter_mut().flat_map(|it| &mut it.partitions);
+        partitions.for_each(|it| it.given_up = -1);
+    }
     if let Some(delete) = value.downcast_mut::<DeleteShareGroupStateRequest>() {
         let partitions = delete.topics.iter_mut().flat_map(|it| &mut it.partitions);
         partitions.for_each(|it| it.state_epoch = -1);
@@ -297,13 +316,21 @@ fn clear_own_fields(value: &mut dyn Any) {
     }
     if let Some(read) = value.downcast_mut::<ReadShareGroupStateResponse>() {
         let partitions = read.results.iter_mut().flat_map(|it| &mut it.partitions);
-        let batches = partitions.flat_map(|it| &mut it.state_batches);
-        batches.for_each(|it| it.due_ms = -1);
+        for it in partitions {
+            it.given_up = -1;
+            for batch in &mut it.state_batches {
+                batch.failed_ms = -1;
+            }
+        }
     }
     if let Some(write) = value.downcast_mut::<WriteShareGroupStateRequest>() {
         let partitions = write.topics.iter_mut().flat_map(|it| &mut it.partitions);
-        let batches = partitions.flat_map(|it| &mut it.state_batches);
-        batches.for_each(|it| it.due_ms = -1);
+        for it in partitions {
+            it.given_up = -1;
+            for batch in &mut it.state_batches {
+                batch.failed_ms = -1;
+            }
+        }
     }
 }
 

@@ -7,6 +7,7 @@ use odradek_tests::wait;
 
 use super::{Cluster, NODES};
 use crate::{
+    admin::metric,
     client::{read_to_end, topic_id},
     produce_raw::{batch_of, now_ms, produce},
     queues::{
@@ -104,6 +105,40 @@ async fn a_batch_that_is_rejected_because_of_damage_comes_from_another_replica()
         acquired(&fetch_from_successor(&cluster, leader, id)),
         [(0..10, 1)]
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_session_waits_for_a_last_attempt_by_the_position_of_its_broker() {
+    let settings = NODES.map(|node| {
+        [
+            (node, "share.coordinator.state.topic.num.partitions", "1"),
+            (node, "group.share.delivery.count.limit", "2"),
+        ]
+    });
+    let cluster = Cluster::start_with(settings.as_flattened());
+    let keeper = coordinator(cluster.broker(1), uuid::Uuid::max());
+    let (topic, leader) = topic_apart_from(&cluster, [keeper, keeper]).await;
+    let mut wire = Wire::connect(cluster.broker(leader));
+    let id = wait::until("the topic", || {
+        Some(topic_id(&mut wire, &topic)).filter(|it| !it.is_nil())
+    });
+    initialize(cluster.broker(keeper), GROUP, id, 0);
+    wait::until("an append", || {
+        produce(&mut wire, id, 0, batch_of(2, 1)).ok()
+    });
+    let member = || Member::new(cluster.broker(leader), id, "ann");
+    member().take();
+    for offset in 0..2 {
+        let (mut ann, began_ms) = (member(), now_ms());
+        assert_eq!(ann.take(), [(offset..offset + 1, 2)]);
+        assert!(began_ms + 500 * i64::from(leader) <= now_ms());
+        ann.tell(offset..offset + 1, RELEASE);
+    }
+    let given_up = metric(
+        cluster.broker(keeper),
+        "odradek_share_group_given_up_records_total",
+    );
+    assert_eq!(given_up as i64, 2);
 }
 
 fn fetch_from_successor(cluster: &Cluster, leader: i32, id: uuid::Uuid) -> PartitionData {

@@ -3,7 +3,10 @@
 
 mod dead_letters;
 mod delivery;
+mod letter_configs;
 pub(crate) mod member;
+mod poison;
+pub(crate) mod redrive;
 mod sessions;
 mod state;
 mod tiered;

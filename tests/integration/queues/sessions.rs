@@ -4,22 +4,29 @@ use odradek_protocol::{ErrorCode, messages::share_fetch::ForgottenTopic};
 use uuid::Uuid;
 
 use super::{
-    Jobs,
+    Jobs, configure_group,
     member::{ACCEPT, Member},
 };
+use crate::produce_raw::now_ms;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_close_or_a_lost_connection_releases_records_without_a_back_off() {
+async fn a_close_or_a_lost_connection_releases_records_after_the_current_back_off() {
     let jobs = Jobs::start(&[("share.retry.backoff.ms", "600000")]).await;
     jobs.fill(1);
     let (mut ann, mut bob) = (jobs.member("ann"), jobs.member("bob"));
     ann.take();
     ann.request.share_session_epoch = -1;
     ann.tell(0..4, ACCEPT);
+    jobs.fill(1);
+    assert_eq!(bob.take(), [(10..20, 1)]);
+    bob.tell(10..20, ACCEPT);
+    configure_group(&jobs.broker, &[("share.retry.backoff.ms", "100")]);
     assert_eq!(bob.take(), [(4..10, 2)]);
     bob.begin_fetch();
+    let lost_ms = now_ms();
     drop(bob);
     assert_eq!(ann.take(), [(4..10, 3)]);
+    assert!(lost_ms + 200 <= now_ms());
     assert_eq!(jobs.metric("sessions"), 1);
 }
 

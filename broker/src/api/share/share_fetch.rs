@@ -150,12 +150,11 @@ fn wanted(ctx: &RequestContext, request: &ShareFetchRequest, deadline: Instant) 
     if request.max_records <= 0 || !throttle::may_fetch(ctx, &mut bytes) {
         return None;
     }
-    let room = Room {
-        records: request.max_records.into(),
-        bytes: u32::try_from(bytes).unwrap_or(0),
-        is_exact: request.share_acquire_mode == EXACT,
-        is_unused: true,
-    };
+    let room = Room::new(
+        request.max_records.into(),
+        u32::try_from(bytes).unwrap_or(0),
+        request.share_acquire_mode == EXACT,
+    );
     let bytes_min = u32::try_from(request.min_bytes)
         .unwrap_or(0)
         .min(room.bytes);

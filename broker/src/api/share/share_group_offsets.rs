@@ -115,6 +115,7 @@ async fn describe_topics(
                     start_offset: summary.start_offset.unwrap_or(NO_OFFSET),
                     leader_epoch: summary.leader_epoch.max(0),
                     lag: lag.as_ref().and_then(PartitionLag::records).unwrap_or(-1),
+                    given_up: summary.given_up,
                     ..unread
                 },
             }

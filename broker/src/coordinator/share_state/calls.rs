@@ -27,6 +27,8 @@ pub(crate) struct Summary {
     pub(crate) leader_epoch: i32,
     /// The number of finished offsets after the start offset.
     pub(crate) delivery_complete_count: Option<i32>,
+    /// The records that were rejected or reached the delivery limit since the last reset.
+    pub(crate) given_up: i64,
 }
 
 impl ShareStates {
@@ -80,6 +82,7 @@ impl ShareStates {
         let summary = |state: State| Summary {
             start_offset: Some(state.start_offset).filter(|it| 0 <= *it),
             leader_epoch: state.leader_epoch,
+            given_up: state.given_up,
             delivery_complete_count: Some(state.delivery_complete_count).filter(|it| 0 <= *it),
         };
         let asked = for_each(partitions, &State::default());

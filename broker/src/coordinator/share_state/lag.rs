@@ -1,12 +1,12 @@
-//! The lag of share groups, for Prometheus. The coordinator of the state reports it, so a group
-//! without members has a lag too.
+//! The lag and the given-up records of share groups, for Prometheus. The coordinator of the state
+//! reports them, so a group without members has them too.
 
 use std::{fmt, sync::Arc};
 
 use prometheus_client::{
     collector::Collector,
     encoding::{DescriptorEncoder, EncodeMetric},
-    metrics::{MetricType, gauge::ConstGauge},
+    metrics::{MetricType, counter::ConstCounter, gauge::ConstGauge},
 };
 
 use super::ShareStates;
@@ -18,7 +18,8 @@ use crate::{
 /// The lag of at most [`SERIES_MAX`] share partitions at one moment.
 #[derive(Debug, Default)]
 pub(crate) struct ShareLags {
-    shown: Vec<(Arc<str>, PartitionLag)>,
+    /// The group, its lag, and the records that it has given up.
+    shown: Vec<(Arc<str>, PartitionLag, u64)>,
     omitted: usize,
 }
 
@@ -46,7 +47,8 @@ impl ShareStates {
                     committed: start + stored.progress.finished(),
                     end: led.ok().and_then(|it| it.latest_offset()),
                 };
-                lags.shown.push((Arc::clone(&key.group), lag));
+                lags.shown
+                    .push((Arc::clone(&key.group), lag, stored.given_up as u64));
             }
         }
         lags
@@ -56,13 +58,13 @@ impl ShareStates {
 impl ShareLags {
     /// All partitions that are shown, so that the caller can fill in missing ends.
     pub(crate) fn partitions_mut(&mut self) -> impl Iterator<Item = &mut PartitionLag> {
-        self.shown.iter_mut().map(|(_, lag)| lag)
+        self.shown.iter_mut().map(|(_, lag, _)| lag)
     }
 }
 
 impl Collector for ShareLags {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let unknown = self.shown.iter().filter(|(_, lag)| lag.end.is_none());
+        let unknown = self.shown.iter().filter(|(_, lag, _)| lag.end.is_none());
         encode_gauge(
             &mut encoder,
             "odradek_share_group_lag_omitted",
@@ -78,17 +80,29 @@ impl Collector for ShareLags {
             None,
             MetricType::Gauge,
         )?;
-        for (group, lag) in &self.shown {
+        for (group, lag, _) in &self.shown {
             let Some(records) = lag.records() else {
                 continue;
             };
-            let labels = [
-                ("group", group.to_string()),
-                ("topic", lag.topic.to_string()),
-                ("partition", lag.partition.to_string()),
-            ];
-            ConstGauge::new(records).encode(family.encode_family(&labels)?)?;
+            ConstGauge::new(records).encode(family.encode_family(&labels(group, lag))?)?;
+        }
+        let mut family = encoder.encode_descriptor(
+            "odradek_share_group_given_up_records",
+            "Records that were rejected or reached the delivery limit, since the last offset reset",
+            None,
+            MetricType::Counter,
+        )?;
+        for (group, lag, given_up) in &self.shown {
+            ConstCounter::new(*given_up).encode(family.encode_family(&labels(group, lag))?)?;
         }
         Ok(())
     }
+}
+
+fn labels(group: &str, lag: &PartitionLag) -> [(&'static str, String); 3] {
+    [
+        ("group", group.to_owned()),
+        ("topic", lag.topic.to_string()),
+        ("partition", lag.partition.to_string()),
+    ]
 }

@@ -51,6 +51,8 @@ pub(crate) struct State {
     pub(crate) start_offset: i64,
     /// The number of finished offsets after the start offset.
     pub(crate) delivery_complete_count: i32,
+    /// The records that were rejected or reached the delivery limit since the last reset.
+    pub(crate) given_up: i64,
     pub(crate) state_batches: Vec<StateBatch>,
     /// For a read: the leader epoch that the new leader has seen in the summary.
     pub(crate) last_leader_epoch: i32,
@@ -65,6 +67,7 @@ impl Default for State {
             leader_epoch: -1,
             start_offset: -1,
             delivery_complete_count: -1,
+            given_up: -1,
             state_batches: Vec::new(),
             last_leader_epoch: -1,
             end_offset: -1,

@@ -39,6 +39,8 @@ pub(super) struct Stored {
     /// The committed offset of the snapshot in the state topic.
     pub(super) snapshot_offset: i64,
     pub(super) progress: Progress,
+    /// Leaders write their total, so a repeated or late write counts no record twice.
+    pub(super) given_up: i64,
 }
 
 /// The record that carries out an operation; `None` if it needs none.
@@ -122,6 +124,7 @@ impl Stored {
         if updates_max <= self.updates {
             let mut next = self.clone();
             next.progress.merge(asked.start_offset, &batches);
+            next.given_up = self.given_up.max(asked.given_up);
             return Ok(Some(Change::Snapshot(next.snapshot(now_ms))));
         }
         Ok(Some(Change::Update(ShareUpdate {
@@ -129,6 +132,7 @@ impl Stored {
             leader_epoch: self.leader_epoch,
             start_offset: asked.start_offset,
             state_batches: batches,
+            given_up: asked.given_up,
             ..ShareUpdate::default()
         })))
     }
@@ -140,6 +144,7 @@ impl Stored {
             state_epoch: self.state_epoch,
             leader_epoch: self.leader_epoch,
             start_offset: self.progress.start_offset(),
+            given_up: self.given_up,
             create_timestamp_ms: self.created_ms,
             write_timestamp_ms: now_ms,
             state_batches: self.progress.batches(),
@@ -160,6 +165,7 @@ impl Stored {
             state_epoch: self.state_epoch,
             leader_epoch: self.leader_epoch,
             start_offset: self.progress.start_offset(),
+            given_up: self.given_up,
             ..State::default()
         };
         match operation {
@@ -182,12 +188,14 @@ impl Change {
                 created_ms: snapshot.create_timestamp_ms,
                 updates: 0,
                 snapshot_offset: offset,
+                given_up: snapshot.given_up.max(0),
                 progress: Progress::new(snapshot.start_offset, &snapshot.state_batches),
             }),
             Self::Update(update) => {
                 // If the snapshot was pruned, a later snapshot follows in the log.
                 let mut known = known?;
                 known.updates += 1;
+                known.given_up = known.given_up.max(update.given_up);
                 known.leader_epoch = known.leader_epoch.max(update.leader_epoch);
                 known
                     .progress

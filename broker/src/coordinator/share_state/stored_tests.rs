@@ -68,7 +68,7 @@ fn a_late_write_does_not_bring_finished_records_back() {
     let mut log = Log::read();
     let released = Stage::Available {
         deliveries: 1,
-        due_ms: 77,
+        failed_ms: 77,
     };
     log.write(2, Stage::Finished.batch(&(4..6))).unwrap();
     log.write(0, released.batch(&(0..8))).unwrap();
@@ -173,4 +173,22 @@ fn a_new_leader_cuts_the_progress_once_and_only_if_it_knows_the_last_leader() {
     );
     log.run(Write, state(1, 6, 30)).unwrap();
     assert_eq!(log.run(Read, cut(5)), Ok(state(1, 6, 30)));
+}
+
+#[test]
+fn the_count_of_given_up_records_only_grows_until_a_reset() {
+    let mut log = Log::read();
+    for (given_up, total) in [(2, 2), (2, 2), (1, 2), (7, 7), (-1, 7)] {
+        log.run(
+            Write,
+            State {
+                given_up,
+                ..state(1, 5, 0)
+            },
+        )
+        .unwrap();
+        assert_eq!(log.replay().unwrap().given_up, total);
+    }
+    assert_eq!(log.run(Read, state(-1, 6, -1)).unwrap().given_up, 7);
+    assert_eq!(log.run(Initialize, state(2, -1, 0)).unwrap().given_up, 0);
 }

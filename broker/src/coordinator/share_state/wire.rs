@@ -108,11 +108,12 @@ state_requests! {
     Read in read_share_group_state:
         ReadShareGroupStateRequest, ReadStateData { leader_epoch, last_leader_epoch, end_offset }
         => ReadShareGroupStateResponse, ReadStateResult {
-            state_epoch, start_offset, state_batches
+            state_epoch, start_offset, state_batches, given_up
         };
     Write in write_share_group_state:
         WriteShareGroupStateRequest, WriteStateData {
-            state_epoch, leader_epoch, start_offset, delivery_complete_count, state_batches
+            state_epoch, leader_epoch, start_offset, delivery_complete_count, state_batches,
+            given_up
         }
         => WriteShareGroupStateResponse, WriteStateResult {};
     Delete in delete_share_group_state:
@@ -121,6 +122,6 @@ state_requests! {
     Summarize in read_share_group_state_summary:
         ReadShareGroupStateSummaryRequest, ReadStateSummaryData { leader_epoch }
         => ReadShareGroupStateSummaryResponse, ReadStateSummaryResult {
-            state_epoch, leader_epoch, start_offset, delivery_complete_count
+            state_epoch, leader_epoch, start_offset, delivery_complete_count, given_up
         };
 }

@@ -77,6 +77,9 @@ pub struct ShareOffset {
     pub leader_epoch: Option<LeaderEpoch>,
     /// The number of offsets that are not done, if known (KIP-1226).
     pub lag: Option<i64>,
+    /// The records that were rejected or reached the delivery limit since the last offset reset.
+    /// Apache Kafka does not report them.
+    pub given_up: Option<i64>,
 }
 
 impl Admin {
@@ -213,6 +216,7 @@ fn offsets(
                 start_offset: known(it.start_offset),
                 leader_epoch: LeaderEpoch::from_wire(it.leader_epoch),
                 lag: known(it.lag),
+                given_up: known(it.given_up),
             };
             offsets.insert(at, offset);
         }

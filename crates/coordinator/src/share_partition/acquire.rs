@@ -3,13 +3,16 @@
 //! **Invariant:** offsets are acquired only from batches that the caller has found in the log, and
 //! only if their batch fits into the response. Java's client reports an acquired offset without a
 //! batch as a gap, and the record would be lost.
+//!
+//! A record that needs a smaller response ends the current one. It is not passed over, so it comes
+//! first in a later response, however busy the partitions are.
 
 use std::ops::Range;
 
 use odradek_protocol::messages::share_fetch::AcquiredRecords;
 
 use super::{
-    Holder, RANGES_MAX, Records, State, UNFINISHED_MAX, len,
+    Attempt, Holder, Lock, RANGES_MAX, Records, State, UNFINISHED_MAX, len,
     rules::{Now, Rules},
 };
 
@@ -28,20 +31,45 @@ pub struct Batch {
     pub is_deliverable: bool,
 }
 
-/// The room that is left in a response.
+/// Decides whether a session may get an [`Attempt::Last`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SessionState {
+    /// Younger than [`Rules::stagger_ms`]. It gets other records instead.
+    New,
+    /// It must first settle the records that it holds, in all partitions.
+    Busy,
+    Idle,
+}
+
+/// The room that is left in a response, for all its partitions.
 #[derive(Debug, Clone, Copy)]
 pub struct Room {
     pub records: i64,
     pub bytes: u32,
     /// Whether `records` applies even within a batch. Otherwise a batch is acquired to its end.
     pub is_exact: bool,
-    /// The first batch of a response may have any size (KIP-74).
-    pub is_unused: bool,
+    pub session: SessionState,
+    /// The records in the response so far.
+    pub(super) taken: i64,
+    /// The lowest [`Rules::response_records_max`] of these records. It applies within a batch too.
+    pub(super) taken_max: i64,
 }
 
 impl Room {
+    /// An empty response.
+    pub const fn new(records: i64, bytes: u32, is_exact: bool) -> Self {
+        Self {
+            records,
+            bytes,
+            is_exact,
+            session: SessionState::Idle,
+            taken: 0,
+            taken_max: i64::MAX,
+        }
+    }
+
     pub const fn is_full(&self) -> bool {
-        self.records <= 0
+        self.records <= 0 || self.taken_max <= self.taken
     }
 }
 
@@ -68,6 +96,7 @@ impl Claim {
 
     fn add(&mut self, offsets: &Range<i64>, delivery_count: i16) {
         self.room.records -= len(offsets);
+        self.room.taken += len(offsets);
         let (first_offset, last_offset) = (offsets.start, offsets.end - 1);
         match self.acquired.last_mut() {
             Some(it)
@@ -129,7 +158,6 @@ impl Records {
                 self.skip(&batch.offsets);
             } else if self.acquire_batch(claim, batch, rules, now) {
                 claim.room.bytes = claim.room.bytes.saturating_sub(batch.bytes);
-                claim.room.is_unused = false;
                 sent.push(batch);
             }
         }
@@ -140,6 +168,8 @@ impl Records {
     fn acquire_batch(&mut self, claim: &mut Claim, batch: &Batch, rules: &Rules, now: Now) -> bool {
         let (mut rest, mut is_sent) = (batch.offsets.clone(), false);
         let (holder, until_ms) = (claim.holder, now.monotonic_ms + rules.lock_ms);
+        // The first batch of a response may have any size (KIP-74).
+        let fits = batch.bytes <= claim.room.bytes || claim.room.taken == 0;
         while let Some((offsets, state)) = self.available(&rest, now) {
             rest.start = offsets.end;
             let (deliveries, mut count) = if let State::Returned { deliveries, .. } = state {
@@ -150,7 +180,16 @@ impl Records {
             } else {
                 (1, len(&offsets).min(self.room_for_new()))
             };
-            if claim.room.bytes < batch.bytes && !claim.room.is_unused {
+            let allowed = rules.response_records_max(deliveries);
+            let (attempt, allowed) = match claim.room.session {
+                _ if deliveries < rules.deliveries_max => (Attempt::Ordinary, allowed),
+                SessionState::New => continue,
+                SessionState::Busy => (Attempt::Last, 0),
+                SessionState::Idle => (Attempt::Last, allowed),
+            };
+            claim.room.taken_max = claim.room.taken_max.min(allowed);
+            count = count.min(claim.room.taken_max - claim.room.taken);
+            if !fits {
                 claim.room.records = 0;
                 break;
             }
@@ -164,14 +203,13 @@ impl Records {
             }
             let offsets = offsets.start..offsets.start + count;
             claim.add(&offsets, deliveries);
-            self.set(
-                offsets,
-                State::Acquired {
-                    deliveries,
-                    holder,
-                    until_ms,
-                },
-            );
+            let lock = Lock {
+                holder,
+                deliveries,
+                attempt,
+                until_ms,
+            };
+            self.set(offsets, State::Acquired(lock));
             is_sent = true;
         }
         is_sent

@@ -9,6 +9,7 @@
 //! - A change takes effect at once and is never undone. The caller stores the changes, or else
 //!   drops the whole value and loads it again.
 //! - Only acquired records count as locks, so a waiting record holds up no other record.
+//! - A record is given up only if it is rejected, or fails as the only record of its session.
 
 pub mod acquire;
 pub mod rules;
@@ -18,13 +19,13 @@ mod simulation_tests;
 #[cfg(test)]
 mod tests;
 
-use std::ops::Range;
+use std::{collections::BTreeMap, ops::Range};
 
 use odradek_protocol::share_records::StateBatch;
 use rangemap::RangeMap;
 
 use crate::share_progress::{Progress, Stage};
-use rules::{AT_ONCE, Now};
+use rules::{AT_ONCE, Now, Rules};
 
 /// The most records that were delivered and are not finished. At this limit only they are
 /// delivered. Each may need a range of its own, in memory and in a snapshot.
@@ -34,8 +35,33 @@ const UNFINISHED_MAX: i64 = 20_000;
 const RANGES_MAX: usize = 50_000;
 
 /// The owner of locks: one session's use of the share partition.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Holder(pub u64);
+
+/// The kind of a delivery.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Attempt {
+    /// The record returns after a failure, even if the delivery limit was lowered meanwhile.
+    Ordinary,
+    /// The session holds no other record, and must get none until this attempt ends.
+    Last,
+}
+
+/// Why records were given up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Cause {
+    Rejected,
+    DeliveryLimit,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Lock {
+    holder: Holder,
+    deliveries: i16,
+    attempt: Attempt,
+    /// On the monotonic clock.
+    until_ms: i64,
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
@@ -43,17 +69,13 @@ enum State {
     New {
         look_ms: i64,
     },
-    /// Delivered before, and available again from `due_ms` on.
+    /// Delivered before. `due_ms` follows from the other fields and the current rules.
     Returned {
         deliveries: i16,
+        failed_ms: i64,
         due_ms: i64,
     },
-    /// `until_ms` is on the monotonic clock.
-    Acquired {
-        deliveries: i16,
-        holder: Holder,
-        until_ms: i64,
-    },
+    Acquired(Lock),
     /// Waits until its dead letter is written.
     Archiving {
         deliveries: i16,
@@ -69,6 +91,10 @@ pub struct Records {
     states: RangeMap<i64, State>,
     /// The changes since the last [`take_changes`](Self::take_changes).
     changes: RangeMap<i64, Stage>,
+    /// The records since the last [`take_given_up`](Self::take_given_up).
+    given_up: Vec<(Range<i64>, Cause)>,
+    /// The numbers of locks, without zeros.
+    held: BTreeMap<(Holder, Attempt), i64>,
     locked: i64,
     returned: i64,
     archiving: i64,
@@ -76,26 +102,34 @@ pub struct Records {
     next_expiry_ms: i64,
     /// No wait ends before this time on the wall clock, except those that a tick has seen end.
     next_due_ms: i64,
+    /// No waiting record has failed after this time on the wall clock.
+    last_failure_ms: i64,
 }
 
 impl Records {
     /// The states that a new leader begins with.
-    pub fn new(progress: &Progress) -> Self {
+    pub fn new(progress: &Progress, rules: &Rules) -> Self {
         let start_offset = progress.start_offset();
         let mut records = Self {
             start_offset,
             states: RangeMap::new(),
             changes: RangeMap::new(),
+            given_up: Vec::new(),
+            held: BTreeMap::new(),
             locked: 0,
             returned: 0,
             archiving: 0,
             next_expiry_ms: i64::MAX,
             next_due_ms: i64::MAX,
+            last_failure_ms: i64::MIN,
         };
         records.set(start_offset..i64::MAX, State::New { look_ms: AT_ONCE });
         for (offsets, stage) in progress.stages().iter() {
             let state = match *stage {
-                Stage::Available { deliveries, due_ms } => State::Returned { deliveries, due_ms },
+                Stage::Available {
+                    deliveries,
+                    failed_ms,
+                } => State::returned(deliveries, failed_ms, rules),
                 Stage::Archiving { deliveries } => State::Archiving { deliveries },
                 Stage::Finished => State::Finished,
             };
@@ -113,7 +147,15 @@ impl Records {
         let old = old.map(|(range, state)| (*state, -len(&common(range, &offsets))));
         for (state, count) in old.chain([(state, len(&offsets))]) {
             match state {
-                State::Acquired { .. } => self.locked += count,
+                State::Acquired(Lock {
+                    holder, attempt, ..
+                }) => {
+                    self.locked += count;
+                    let held = self.held.remove(&(holder, attempt)).unwrap_or(0) + count;
+                    if 0 < held {
+                        self.held.insert((holder, attempt), held);
+                    }
+                }
                 State::Returned { .. } => self.returned += count,
                 State::Archiving { .. } => self.archiving += count,
                 State::New { .. } | State::Finished => {}
@@ -125,6 +167,9 @@ impl Records {
         self.next_expiry_ms = self.next_expiry_ms.min(state.expiry_ms());
         if let Some(due_ms) = state.due_ms().filter(|it| *it != AT_ONCE) {
             self.next_due_ms = self.next_due_ms.min(due_ms);
+        }
+        if let State::Returned { failed_ms, .. } = state {
+            self.last_failure_ms = self.last_failure_ms.max(failed_ms);
         }
         self.states.insert(offsets, state);
         if let Some((first, State::Finished)) = self.states.first_range_value() {
@@ -156,11 +201,24 @@ impl Records {
         }
     }
 
-    /// Makes the next fetch look at all delayed batches, because the delay has changed.
-    pub fn forget_delays(&mut self) {
-        self.replace(&ALL, |state| {
-            matches!(state, State::New { .. }).then_some(State::New { look_ms: AT_ONCE })
+    /// Applies changed rules to the records that wait.
+    pub fn reschedule(&mut self, before: &Rules, rules: &Rules) {
+        self.replace(&ALL, |state| match state {
+            State::New { .. } if rules.delay_ms < before.delay_ms => {
+                Some(State::New { look_ms: AT_ONCE })
+            }
+            State::Returned {
+                deliveries,
+                failed_ms,
+                ..
+            } => Some(State::returned(deliveries, failed_ms, rules)).filter(|it| *it != state),
+            _ => None,
         });
+    }
+
+    /// Call this together with [`take_changes`](Self::take_changes), which has their new states.
+    pub fn take_given_up(&mut self) -> Vec<(Range<i64>, Cause)> {
+        std::mem::take(&mut self.given_up)
     }
 
     pub fn has_changes(&self) -> bool {
@@ -206,11 +264,26 @@ impl Records {
 }
 
 impl State {
+    fn returned(deliveries: i16, failed_ms: i64, rules: &Rules) -> Self {
+        Self::Returned {
+            deliveries,
+            failed_ms,
+            due_ms: rules.retry_ms(deliveries, failed_ms),
+        }
+    }
+
     /// `None` for the states that are only in memory.
     const fn stage(self) -> Option<Stage> {
         match self {
-            Self::New { .. } | Self::Acquired { .. } => None,
-            Self::Returned { deliveries, due_ms } => Some(Stage::Available { deliveries, due_ms }),
+            Self::New { .. } | Self::Acquired(_) => None,
+            Self::Returned {
+                deliveries,
+                failed_ms,
+                ..
+            } => Some(Stage::Available {
+                deliveries,
+                failed_ms,
+            }),
             Self::Archiving { deliveries } => Some(Stage::Archiving { deliveries }),
             Self::Finished => Some(Stage::Finished),
         }
@@ -226,7 +299,7 @@ impl State {
 
     const fn expiry_ms(self) -> i64 {
         match self {
-            Self::Acquired { until_ms, .. } => until_ms,
+            Self::Acquired(lock) => lock.until_ms,
             _ => i64::MAX,
         }
     }

@@ -11,6 +11,9 @@ pub struct Rules {
     pub backoff_ms_max: i64,
     /// The least age of a batch at its first delivery; 0 turns the delay off.
     pub delay_ms: i64,
+    /// The extra wait of a last attempt, after its back-off and after the start of a session. It
+    /// differs between brokers, so records that failed together in one member return apart.
+    pub stagger_ms: i64,
     pub has_dead_letters: bool,
 }
 
@@ -24,23 +27,40 @@ pub struct Now {
 /// The time of records that do not wait.
 pub(super) const AT_ONCE: i64 = -1;
 
+/// The size of the last response in which a failing record has neighbours.
+const SMALLEST_BATCH_RECORDS: i64 = 16;
+
 impl Rules {
-    /// When a record may return after its last delivery failed.
+    /// The most records in a response that has this delivery of a record.
+    ///
+    /// Two attempts are alone, because the member may lose one to a record of another broker.
+    pub(super) fn response_records_max(&self, delivery: i16) -> i64 {
+        match (delivery, self.deliveries_max - delivery) {
+            (2.., ..=1) => 1,
+            _ if delivery <= 2 => i64::MAX,
+            (_, left) => SMALLEST_BATCH_RECORDS << (left - 2).min(32),
+        }
+    }
+
+    /// When a record may return after so many deliveries, of which the last ended at `failed_ms`.
     ///
     /// The jitter adds up to a fifth. It depends only on the moment, so records that fail together
-    /// stay one range.
-    pub(super) fn retry_ms(&self, deliveries: i16, now: Now) -> i64 {
-        if self.backoff_ms == 0 {
-            return AT_ONCE;
-        }
+    /// stay one range, and every leader gets the same result.
+    pub(super) fn retry_ms(&self, deliveries: i16, failed_ms: i64) -> i64 {
         let wait_ms = self
             .backoff_ms
             .saturating_mul(1 << (deliveries - 1).clamp(0, 62));
-        let noise = now.monotonic_ms.wrapping_mul(0x2545_F491_4F6C_DD1D) >> 16;
+        let noise = failed_ms.wrapping_mul(0x2545_F491_4F6C_DD1D) >> 16;
         let wait_ms = wait_ms.saturating_add(noise.rem_euclid(wait_ms / 5 + 1));
-        let wait_ms = wait_ms.min(self.backoff_ms_max.max(self.backoff_ms));
-        // A part of the current millisecond is over already.
-        (now.wall_ms + 1).saturating_add(wait_ms)
+        let mut wait_ms = wait_ms.min(self.backoff_ms_max.max(self.backoff_ms));
+        if self.deliveries_max - deliveries <= 1 {
+            wait_ms = wait_ms.saturating_add(self.stagger_ms);
+        }
+        if wait_ms == 0 {
+            return AT_ONCE;
+        }
+        // A part of that millisecond was over already.
+        (failed_ms + 1).saturating_add(wait_ms)
     }
 
     /// When to look at a delayed batch again; `None` if the batch is due.

@@ -5,8 +5,8 @@ use std::ops::Range;
 use odradek_protocol::messages::share_acknowledge::AcknowledgementBatch;
 
 use super::{
-    ALL, Holder, Records, State,
-    rules::{AT_ONCE, Now, Rules},
+    ALL, Attempt, Cause, Holder, Lock, Records, State,
+    rules::{Now, Rules},
 };
 
 /// A member's verdict on records.
@@ -97,93 +97,106 @@ impl Records {
         {
             return Err(AcknowledgeError::NotHeld);
         }
-        let until_ms = now.monotonic_ms + rules.lock_ms;
         for (offsets, verdict) in verdicts {
-            self.replace(offsets, |state| {
-                let deliveries = state.deliveries_to(holder)?;
-                Some(match verdict {
-                    Verdict::Gap | Verdict::Accept => State::Finished,
-                    Verdict::Release => failed(deliveries, rules.retry_ms(deliveries, now), rules),
-                    Verdict::Reject => given_up(deliveries, rules),
-                    Verdict::Renew => State::Acquired {
-                        deliveries,
-                        holder,
-                        until_ms,
-                    },
-                })
-            });
+            for (offsets, lock) in self.locks(offsets, |_| true) {
+                self.settle(offsets, lock, *verdict, rules, now);
+            }
         }
         Ok(())
+    }
+
+    fn locks(
+        &self,
+        offsets: &Range<i64>,
+        is_wanted: impl Fn(Lock) -> bool,
+    ) -> Vec<(Range<i64>, Lock)> {
+        let locks = self.within(offsets).filter_map(|(it, state)| match state {
+            State::Acquired(lock) if is_wanted(lock) => Some((it, lock)),
+            _ => None,
+        });
+        locks.collect()
+    }
+
+    /// Every lock ends here. An expiry and the end of a session count as a release.
+    fn settle(
+        &mut self,
+        offsets: Range<i64>,
+        lock: Lock,
+        verdict: Verdict,
+        rules: &Rules,
+        now: Now,
+    ) {
+        let deliveries = lock.deliveries;
+        let is_exhausted = lock.attempt == Attempt::Last && rules.deliveries_max <= deliveries;
+        let mut give_up = |cause| {
+            self.given_up.push((offsets.clone(), cause));
+            if rules.has_dead_letters {
+                State::Archiving { deliveries }
+            } else {
+                State::Finished
+            }
+        };
+        let state = match verdict {
+            Verdict::Gap | Verdict::Accept => State::Finished,
+            Verdict::Reject => give_up(Cause::Rejected),
+            Verdict::Release if is_exhausted => give_up(Cause::DeliveryLimit),
+            Verdict::Release => State::returned(deliveries, now.wall_ms, rules),
+            Verdict::Renew => State::Acquired(Lock {
+                until_ms: now.monotonic_ms + rules.lock_ms,
+                ..lock
+            }),
+        };
+        self.set(offsets, state);
     }
 
     /// Whether `holder` has the lock of each of these offsets.
     pub fn is_held(&self, holder: Holder, offsets: &Range<i64>) -> bool {
         let mut ranges = self.within(offsets);
-        self.start_offset <= offsets.start && ranges.all(|it| it.1.deliveries_to(holder).is_some())
+        self.start_offset <= offsets.start
+            && ranges.all(|it| matches!(it.1, State::Acquired(lock) if lock.holder == holder))
     }
 
-    /// Whether `holder` has any lock.
-    pub fn has_locks_of(&self, holder: Holder) -> bool {
-        self.states
-            .iter()
-            .any(|(_, it)| it.deliveries_to(holder).is_some())
+    /// `None` if `holder` has no lock.
+    pub fn attempt_of(&self, holder: Holder) -> Option<Attempt> {
+        [Attempt::Last, Attempt::Ordinary]
+            .into_iter()
+            .find(|it| self.held.contains_key(&(holder, *it)))
     }
 
-    /// Releases the records of a member that has left. They get no back-off.
-    pub fn release_all(&mut self, holder: Holder, rules: &Rules) {
-        self.replace(&ALL, |it| {
-            Some(failed(it.deliveries_to(holder)?, AT_ONCE, rules))
-        });
+    /// Releases the records of a member that has left.
+    pub fn release_all(&mut self, holder: Holder, rules: &Rules, now: Now) {
+        for (offsets, lock) in self.locks(&ALL, |it| it.holder == holder) {
+            self.settle(offsets, lock, Verdict::Release, rules, now);
+        }
     }
 
     /// Releases the records whose lock has expired, and finds the time of the next tick.
     pub fn tick(&mut self, rules: &Rules, now: Now) {
+        // The clock was set back, or that of an earlier leader was ahead.
+        if now.wall_ms < self.last_failure_ms {
+            self.last_failure_ms = now.wall_ms;
+            self.replace(&ALL, |state| match state {
+                State::Returned {
+                    deliveries,
+                    failed_ms,
+                    ..
+                } if now.wall_ms < failed_ms => {
+                    Some(State::returned(deliveries, now.wall_ms, rules))
+                }
+                _ => None,
+            });
+        }
         if 0 < self.idle_ms(now) {
             return;
         }
-        self.replace(&ALL, |state| match state {
-            State::Acquired {
-                deliveries,
-                until_ms,
-                ..
-            } if until_ms < now.monotonic_ms => {
-                Some(failed(deliveries, rules.retry_ms(deliveries, now), rules))
-            }
-            _ => None,
-        });
+        for (offsets, lock) in self.locks(&ALL, |it| it.until_ms < now.monotonic_ms) {
+            self.settle(offsets, lock, Verdict::Release, rules, now);
+        }
         let expiries = self.states.iter().map(|(_, it)| it.expiry_ms());
         self.next_expiry_ms = expiries.fold(i64::MAX, i64::min);
         let waits = self.states.iter().filter_map(|(_, it)| it.due_ms());
         self.next_due_ms = waits
             .filter(|it| now.wall_ms < *it)
             .fold(i64::MAX, i64::min);
-    }
-}
-
-impl State {
-    /// The delivery count, if `asking` holds the records.
-    fn deliveries_to(self, asking: Holder) -> Option<i16> {
-        match self {
-            Self::Acquired {
-                deliveries, holder, ..
-            } if holder == asking => Some(deliveries),
-            _ => None,
-        }
-    }
-}
-
-const fn failed(deliveries: i16, due_ms: i64, rules: &Rules) -> State {
-    if deliveries < rules.deliveries_max {
-        State::Returned { deliveries, due_ms }
-    } else {
-        given_up(deliveries, rules)
-    }
-}
-
-const fn given_up(deliveries: i16, rules: &Rules) -> State {
-    if rules.has_dead_letters {
-        State::Archiving { deliveries }
-    } else {
-        State::Finished
     }
 }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use fastrand::Rng;
 
 use super::{
-    acquire::Room,
+    acquire::{Room, SessionState},
     settle::Verdict,
     tests::{ANY, World},
     *,
@@ -36,6 +36,8 @@ struct Run {
 impl Run {
     fn new(seed: u64) -> Self {
         let (mut world, mut random) = (World::new(BATCHES), Rng::with_seed(seed));
+        world.rules.deliveries_max = random.i16(2..6);
+        world.rules.stagger_ms = 50 * random.i64(0..2);
         world.rules.locks_max = random.i64(5..80);
         world.rules.backoff_ms = 100 * random.i64(0..2);
         world.rules.delay_ms = 500 * random.i64(0..2);
@@ -85,8 +87,11 @@ impl Run {
             80..92 => self.write(),
             92..95 => self.write_dead_letters(),
             95..97 => {
-                self.world.records.release_all(holder, &self.world.rules);
-                self.locks.retain(|_, lock| lock.0 != holder);
+                let World { now, rules, .. } = self.world;
+                self.world.records.release_all(holder, &rules, now);
+                for offset in self.held_by(holder) {
+                    self.settle(offset, Verdict::Release);
+                }
             }
             97 if 1 < self.world.log.len() => {
                 let index = self.random.usize(..self.world.log.len() - 1);
@@ -97,7 +102,7 @@ impl Run {
                 self.excused.extend(removed);
             }
             _ => {
-                self.world.records = Records::new(&self.world.stored);
+                self.world.records = Records::new(&self.world.stored, &self.world.rules);
                 self.promised.clone_from(&self.confirmed);
                 self.writing = None;
                 self.locks.clear();
@@ -107,12 +112,23 @@ impl Run {
         assert!(self.world.records.locked < self.world.rules.locks_max + 10);
     }
 
+    fn held_by(&self, holder: Holder) -> Vec<i64> {
+        let held = self.locks.iter().filter(|(_, lock)| lock.0 == holder);
+        held.map(|(offset, _)| *offset).collect()
+    }
+
     fn fetch(&mut self, holder: Holder) {
+        let session = match self.world.records.attempt_of(holder) {
+            Some(Attempt::Last) => return,
+            Some(Attempt::Ordinary) => SessionState::Busy,
+            None => SessionState::Idle,
+        };
         let (records, bytes) = (self.random.i64(1..40), self.random.u32(..500));
         let room = Room {
             records,
             bytes,
             is_exact: self.random.bool(),
+            session,
             ..ANY
         };
         let World { now, rules, .. } = self.world;
@@ -142,6 +158,7 @@ impl Run {
     fn settle(&mut self, offset: i64, verdict: Verdict) {
         let World { now, rules, .. } = self.world;
         let (holder, count, _) = self.locks.remove(&offset).expect("the record is held");
+        assert!(count < rules.deliveries_max || self.held_by(holder).is_empty());
         let due_ms = match verdict {
             Verdict::Renew => {
                 self.locks
@@ -149,7 +166,7 @@ impl Run {
                 return;
             }
             Verdict::Release if count < rules.deliveries_max => {
-                now.wall_ms + (rules.backoff_ms << (count - 1))
+                now.wall_ms + (rules.backoff_ms << (count - 1)).min(rules.backoff_ms_max)
             }
             _ => i64::MAX,
         };

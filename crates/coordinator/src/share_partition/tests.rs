@@ -3,7 +3,7 @@
 use odradek_protocol::messages::share_acknowledge::AcknowledgementBatch;
 
 use super::{
-    acquire::{Batch, Claim, Room},
+    acquire::{Batch, Claim, Room, SessionState},
     rules::Rules,
     settle::{
         AcknowledgeError,
@@ -16,12 +16,7 @@ use super::{
 const ANN: Holder = Holder(1);
 const BOB: Holder = Holder(2);
 
-pub(super) const ANY: Room = Room {
-    records: i64::MAX,
-    bytes: u32::MAX,
-    is_exact: false,
-    is_unused: true,
-};
+pub(super) const ANY: Room = Room::new(i64::MAX, u32::MAX, false);
 
 /// A log, its records' states, and their stored form.
 pub(super) struct World {
@@ -50,13 +45,17 @@ impl World {
         let rules = Rules {
             lock_ms: 1000,
             locks_max: 2000,
-            deliveries_max: 3,
+            deliveries_max: 5,
             backoff_ms: 0,
             backoff_ms_max: 300,
             delay_ms: 0,
+            stagger_ms: 0,
             has_dead_letters: true,
         };
-        let (log, records) = ((0..batches).map(batch).collect(), Records::new(&stored));
+        let (log, records) = (
+            (0..batches).map(batch).collect(),
+            Records::new(&stored, &rules),
+        );
         Self {
             log,
             records,
@@ -110,10 +109,16 @@ impl World {
         self.records.tick(&self.rules, self.now);
     }
 
+    fn configure(&mut self, change: impl FnOnce(&mut Rules)) {
+        let before = self.rules;
+        change(&mut self.rules);
+        self.records.reschedule(&before, &self.rules);
+    }
+
     fn fail_over(&mut self) {
         let (start_offset, batches) = self.records.take_changes();
         self.stored.merge(start_offset, &batches);
-        self.records = Records::new(&self.stored);
+        self.records = Records::new(&self.stored, &self.rules);
     }
 }
 
@@ -127,7 +132,7 @@ fn every_acquired_offset_has_its_batch_in_the_response() {
                 ANN,
                 Room {
                     bytes: 99,
-                    is_unused: false,
+                    taken: 1,
                     ..ANY
                 }
             ),
@@ -194,18 +199,18 @@ fn an_available_batch_that_compaction_removes_is_finished() {
 fn holes_and_overlaps_in_the_stored_ranges_lose_and_repeat_nothing() {
     let mut world = World::new(3);
     let released = Stage::Available {
-        deliveries: 2,
-        due_ms: -1,
+        deliveries: 1,
+        failed_ms: -1,
     };
     let batches = [
         Stage::Finished.batch(&(12..15)),
         released.batch(&(8..22)),
         Stage::Finished.batch(&(0..5)),
     ];
-    world.records = Records::new(&Progress::new(3, &batches));
+    world.records = Records::new(&Progress::new(3, &batches), &world.rules);
     assert_eq!(
         world.fetch(ANN, ANY),
-        [(5..8, 1), (8..12, 3), (15..22, 3), (22..30, 1)]
+        [(5..8, 1), (8..12, 2), (15..22, 2), (22..30, 1)]
     );
 }
 
@@ -239,7 +244,10 @@ fn the_back_off_doubles_up_to_its_limit_and_survives_a_new_leader() {
         world.wait(jitter_ms + 1);
         assert_eq!(world.fetch(ANN, ANY), [(0..10, delivery)]);
     }
-    world.records.release_all(ANN, &world.rules);
+    world.records.release_all(ANN, &world.rules, world.now);
+    world.wait(300);
+    assert_eq!(world.fetch(BOB, ANY), []);
+    world.wait(1);
     assert_eq!(world.fetch(BOB, ANY), [(0..10, 5)]);
 }
 
@@ -272,8 +280,7 @@ fn many_delayed_batches_need_few_ranges_and_hold_up_no_due_batch() {
     assert!(world.records.states.len() < 80);
     world.wait(1);
     assert_eq!(world.fetch(ANN, ANY), [(30..40, 1)]);
-    world.rules.delay_ms = 0;
-    world.records.forget_delays();
+    world.configure(|it| it.delay_ms = 0);
     assert_eq!(world.fetch(ANN, ANY)[0], (0..10, 1));
 }
 
@@ -323,4 +330,103 @@ fn acknowledgements_are_read_in_runs_and_malformed_ones_are_refused() {
         let read = verdicts(&[batch(0, 2, &[1]), second], false);
         assert!(matches!(read, Err(AcknowledgeError::Malformed(_))));
     }
+}
+
+#[test]
+fn only_the_poison_record_is_given_up_at_any_limit_and_however_the_attempts_end() {
+    let failures: [fn(&mut World); 3] = [
+        |it| it.wait(1001),
+        |it| it.records.release_all(ANN, &it.rules, it.now),
+        |it| {
+            it.wait(1001);
+            it.fail_over();
+        },
+    ];
+    for (limit, is_exact) in (2..=25).flat_map(|it| [(it, false), (it, true)]) {
+        for fail in failures {
+            let (mut world, mut sizes, mut done) = (World::new(10), Vec::new(), 0);
+            world.rules.deliveries_max = limit;
+            while let got @ [_, ..] = world.fetch(ANN, Room { is_exact, ..ANY }).as_slice() {
+                let size: i64 = got.iter().map(|it| len(&it.0)).sum();
+                if got.iter().any(|it| it.0.contains(&33)) {
+                    sizes.push(size);
+                    fail(&mut world);
+                } else {
+                    assert!(got.iter().all(|it| world.tell(ANN, it.0.clone(), Accept)));
+                    done += size;
+                }
+            }
+            assert_eq!((done, sizes.len()), (99, limit as usize));
+            assert!(world.records.dead_letters().eq([(33, limit)]));
+            assert!(limit != 5 || sizes == [100, 100, 16, 1, 1], "{sizes:?}");
+        }
+    }
+}
+
+#[test]
+fn a_changed_limit_gives_up_no_record_before_a_last_attempt() {
+    let mut world = World::new(1);
+    world.fetch(ANN, ANY);
+    world.tell(ANN, 0..10, Release);
+    assert_eq!(world.fetch(ANN, ANY), [(0..10, 2)]);
+    world.configure(|it| it.deliveries_max = 2);
+    world.tell(ANN, 0..9, Release);
+    world.tell(ANN, 9..10, Reject);
+    assert_eq!(world.fetch(ANN, ANY), [(0..1, 3)]);
+    world.tell(ANN, 0..1, Release);
+    assert_eq!(world.fetch(ANN, ANY), [(1..2, 3)]);
+    world.configure(|it| it.deliveries_max = 4);
+    world.tell(ANN, 1..2, Release);
+    let expected = [(9..10, Cause::Rejected), (0..1, Cause::DeliveryLimit)];
+    assert_eq!(world.records.take_given_up(), expected);
+}
+
+#[test]
+fn a_last_attempt_waits_for_the_stagger_an_idle_session_and_an_empty_response() {
+    let mut world = World::new(4);
+    world.configure(|it| (it.deliveries_max, it.stagger_ms) = (2, 500));
+    let room = |session| Room {
+        session,
+        records: 10,
+        ..ANY
+    };
+    world.fetch(ANN, room(SessionState::Idle));
+    world.tell(ANN, 0..10, Release);
+    world.wait(500);
+    assert_eq!(world.fetch(BOB, room(SessionState::Idle)), [(10..20, 1)]);
+    world.wait(1);
+    assert_eq!(world.fetch(BOB, room(SessionState::New)), [(20..30, 1)]);
+    assert_eq!(world.fetch(BOB, room(SessionState::Busy)), []);
+    assert_eq!(world.fetch(ANN, Room { taken: 1, ..ANY }), []);
+    assert_eq!(world.records.attempt_of(ANN), None);
+    assert_eq!(world.fetch(ANN, ANY), [(0..1, 2)]);
+    world.tell(ANN, 0..1, Renew);
+    assert_eq!(world.records.attempt_of(ANN), Some(Attempt::Last));
+}
+
+#[test]
+fn a_changed_back_off_applies_to_records_that_have_failed_already() {
+    let mut world = World::new(1);
+    world.fetch(ANN, ANY);
+    world.tell(ANN, 0..10, Release);
+    world.configure(|it| it.backoff_ms = 60_000);
+    assert_eq!(world.fetch(ANN, ANY), []);
+    world.wait(5000);
+    world.fail_over();
+    world.configure(|it| it.backoff_ms = 5000);
+    assert_eq!(world.fetch(ANN, ANY), []);
+    world.wait(1);
+    assert_eq!(world.fetch(ANN, ANY), [(0..10, 2)]);
+}
+
+#[test]
+fn a_clock_that_goes_back_does_not_prolong_a_back_off() {
+    let mut world = World::new(1);
+    world.rules.backoff_ms = 300;
+    world.fetch(ANN, ANY);
+    world.tell(ANN, 0..10, Release);
+    world.now.wall_ms -= 600_000;
+    world.wait(0);
+    world.wait(301);
+    assert_eq!(world.fetch(ANN, ANY), [(0..10, 2)]);
 }

@@ -75,5 +75,8 @@ message! {
         pub error_code: ErrorCode;
         /// The error message, or null.
         pub error_message: Option<String>;
+        /// The records that were rejected or reached the delivery limit since the last reset, or
+        /// -1. Kafka does not have this field.
+        pub given_up: i64 = -1, tag 20001 in 0..;
     }
 }

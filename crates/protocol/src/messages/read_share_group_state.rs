@@ -63,5 +63,8 @@ message! {
         pub start_offset: i64;
         /// The states of records from the start offset on.
         pub state_batches: Vec<StateBatch>;
+        /// The records that were rejected or reached the delivery limit since the last reset, or
+        /// -1. Kafka does not have this field.
+        pub given_up: i64 = -1, tag 20001 in 0..;
     }
 }

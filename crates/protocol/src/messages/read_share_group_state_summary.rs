@@ -63,5 +63,8 @@ message! {
         pub start_offset: i64;
         /// The number of finished records from the start offset on, or -1 if it is unknown.
         pub delivery_complete_count: i32 = -1, in 1..;
+        /// The records that were rejected or reached the delivery limit since the last reset, or
+        /// -1. Kafka does not have this field.
+        pub given_up: i64 = -1, tag 20001 in 0..;
     }
 }

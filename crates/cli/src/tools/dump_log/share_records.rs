@@ -1,4 +1,5 @@
-//! The records of `__share_group_state`, with Kafka's names. Only `dueTimestamp` is our own field.
+//! The records of `__share_group_state`, with Kafka's names. Only `failureTimestamp` and
+//! `givenUpCount` are our own fields.
 
 use bytes::Bytes;
 use odradek_protocol::{
@@ -34,6 +35,7 @@ fn snapshot(value: &Bytes) -> Result<Object, DecodeError> {
         .with("leaderEpoch", it.leader_epoch)
         .with("startOffset", it.start_offset)
         .with_if(complete != -1, "deliveryCompleteCount", complete)
+        .with_if(0 < it.given_up, "givenUpCount", it.given_up)
         .with("createTimestamp", it.create_timestamp_ms)
         .with("writeTimestamp", it.write_timestamp_ms)
         .with_list("stateBatches", &it.state_batches, batch))
@@ -46,6 +48,7 @@ fn update(value: &Bytes) -> Result<Object, DecodeError> {
         .with("leaderEpoch", it.leader_epoch)
         .with("startOffset", it.start_offset)
         .with_if(complete != -1, "deliveryCompleteCount", complete)
+        .with_if(0 < it.given_up, "givenUpCount", it.given_up)
         .with_list("stateBatches", &it.state_batches, batch))
 }
 
@@ -54,5 +57,5 @@ fn batch(it: &StateBatch) -> Object {
         .with("lastOffset", it.last_offset)
         .with("deliveryState", it.delivery_state)
         .with("deliveryCount", it.delivery_count)
-        .with_if(it.due_ms != -1, "dueTimestamp", it.due_ms)
+        .with_if(it.failed_ms != -1, "failureTimestamp", it.failed_ms)
 }
