@@ -1,5 +1,7 @@
 //! This project's own share consumer (KIP-932).
 
+use std::time::{Duration, Instant};
+
 use odradek_client::{
     Admin, ErrorCode, ShareConsumer, TopicPartition,
     admin::topics::NewPartitions,
@@ -29,10 +31,15 @@ async fn queue(count: usize) -> Broker {
     let broker = broker_with_quick_heartbeats();
     create_topic(&broker, "jobs", 1, &[]).await;
     fill(&broker, "jobs", "job", count).await;
-    let (admin, start) = (Admin::new(cluster(&broker)), [(jobs(), 0)].into());
+    start_at_zero(&broker).await;
+    broker
+}
+
+/// Resets only partition 0.
+async fn start_at_zero(broker: &Broker) {
+    let (admin, start) = (Admin::new(cluster(broker)), [(jobs(), 0)].into());
     let results = admin.alter_share_group_offsets("workers", &start).await;
     results.unwrap()[&jobs()].as_ref().unwrap();
-    broker
 }
 
 /// A member that gets one job from each poll.
@@ -124,6 +131,24 @@ async fn an_added_partition_is_delivered_from_its_first_record() {
         .create_partitions(vec![more])
         .await;
     added.unwrap().remove(0).1.unwrap();
+    start_at_zero(&broker).await;
     send_all(&producer(&broker, &[]), "jobs", Some(1), &values("job", 1)).await;
     expect_job(&mut worker(&broker, AcknowledgementMode::Explicit), 0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_partition_that_a_reset_does_not_name_starts_by_the_config_of_the_group() {
+    let broker = broker_with_quick_heartbeats();
+    create_topic(&broker, "jobs", 2, &[]).await;
+    send_all(&producer(&broker, &[]), "jobs", Some(1), &values("old", 3)).await;
+    start_at_zero(&broker).await;
+    let mut worker = worker(&broker, AcknowledgementMode::Explicit);
+    let (admin, began) = (Admin::new(cluster(&broker)), Instant::now());
+    let mut start = None;
+    while start.is_none() && began.elapsed() < PATIENCE {
+        worker.poll(Duration::from_millis(50)).await.unwrap();
+        let offsets = admin.share_group_offsets("workers").await.unwrap();
+        start = offsets[&TopicPartition::new("jobs", 1)].start_offset;
+    }
+    assert_eq!(start, Some(3));
 }

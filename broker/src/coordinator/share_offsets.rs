@@ -29,7 +29,7 @@ enum Change {
     Create,
     /// They get a state if they have lost it, and then start by `share.auto.offset.reset`.
     Repair,
-    /// They start anew, each at its offset.
+    /// The first ones start anew, each at its offset. The others get a state if they have none.
     Reset(Vec<i64>),
     Delete,
 }
@@ -138,7 +138,7 @@ impl ShareOffsets<'_> {
     fn administer(
         self,
         group: &str,
-        partitions: Vec<Partition>,
+        mut partitions: Vec<Partition>,
         change: Change,
     ) -> Result<impl Future<Output = Result<(Claimed, Outcomes), GroupError>> + use<>, GroupError>
     {
@@ -149,6 +149,9 @@ impl ShareOffsets<'_> {
         }
         state.of_kind(group, Kind::Share)?;
         let claimed = shard.on_consumer_group(&mut state, group, |it, cx| {
+            if matches!(change, Change::Reset(_)) {
+                partitions.extend(it.unread_siblings(&partitions, cx.image));
+            }
             it.claim_to_change(partitions, cx)
         })??;
         Ok(self.start(&shard, &mut state, group, claimed, change))
@@ -218,8 +221,8 @@ impl Change {
         if let Self::Reset(offsets) = self {
             starts = ids
                 .iter()
-                .zip(offsets)
-                .map(|(id, it)| (*id, Some(*it)))
+                .enumerate()
+                .map(|(index, id)| (*id, offsets.get(index).copied()))
                 .collect();
         }
         let results = match self {

@@ -109,6 +109,26 @@ impl ConsumerGroup {
         self.may_lack_states = false;
     }
 
+    /// The other partitions of those topics in `named` that have no ready partition. A reset must
+    /// create their states too. Otherwise they would seem added, and start at their beginning.
+    pub fn unread_siblings(&self, named: &[Partition], image: &MetadataImage) -> Vec<Partition> {
+        let topics: BTreeSet<_> = named.iter().map(|(id, _)| *id).collect();
+        let mut siblings = BTreeSet::new();
+        for topic in topics.into_iter().filter_map(|id| image.topic_by_id(id)) {
+            match self.state.queues.get(&topic.id).map(|it| &it.partitions) {
+                Some(listed) if listed.values().any(|is_ready| *is_ready) => {}
+                Some(listed) => siblings.extend(listed.keys().map(|it| (topic.id, *it))),
+                None => {
+                    siblings.extend((0..topic.partitions.len() as i32).map(|it| (topic.id, it)));
+                }
+            }
+        }
+        for partition in named {
+            siblings.remove(partition);
+        }
+        Vec::from_iter(siblings)
+    }
+
     /// Lets the caller replace or delete the states of these partitions, if the group is empty.
     pub fn claim_to_change(
         &mut self,
