@@ -128,6 +128,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The lag of the group {{ $labels.group }} in {{ $labels.topic }} keeps growing."
+      - alert: OdradekShareRecordsGivenUp
+        expr: sum by (namespace, kafka_odradek_io_cluster, group, topic) (increase(odradek_share_group_given_up_records_total{container="broker"}[15m])) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The share group {{ $labels.group }} has given up records of {{ $labels.topic }}."
       - alert: OdradekBrokerMetricsMissing
         expr: max by (namespace) (odradek_operator_cluster_condition{condition="Ready"}) == 1 unless (max by (namespace) (odradek_build_info{container="broker"}) unless min by (namespace) (up{container="broker"}) == 0)
         for: 15m

@@ -38,6 +38,10 @@ fn a_queue_is_started_read_described_and_deleted() {
         "GROUP TOPIC PARTITION START-OFFSET LAG q t 0 2 1"
     );
     assert_eq!(
+        group("--describe --given-up"),
+        "GROUP TOPIC PARTITION START-OFFSET GIVEN-UP LAG q t 0 2 1 1"
+    );
+    assert_eq!(
         words(&broker, "share-groups --list --state"),
         "GROUP STATE q Empty"
     );

@@ -263,6 +263,18 @@ tests:
               summary: The lag of the group billing in orders keeps growing.
   - interval: 1m
     input_series:
+      - series: odradek_share_group_given_up_records_total{namespace="kafka",pod="demo-broker-0",container="broker",kafka_odradek_io_cluster="demo",group="workers",topic="jobs"}
+        values: 7+0x89 8+0x90
+    alert_rule_test:
+      - {alertname: OdradekShareRecordsGivenUp, eval_time: 90m, exp_alerts: []}
+      - alertname: OdradekShareRecordsGivenUp
+        eval_time: 91m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: kafka, kafka_odradek_io_cluster: demo, group: workers, topic: jobs}
+            exp_annotations:
+              summary: The share group workers has given up records of jobs.
+  - interval: 1m
+    input_series:
       - series: odradek_operator_cluster_condition{namespace="kafka",name="demo",condition="Ready"}
         values: 1+0x180
       - series: odradek_build_info{namespace="kafka",pod="demo-broker-0",container="broker"}

@@ -1,10 +1,10 @@
 //! A confirmation says what will happen, and only that happens.
 
 use super::{fill, open, tool, visitor::Visitor};
-use crate::cli::said;
+use crate::{cli::said, queues::redrive::write_letters};
 
 /// Asks for a change, and returns the fields that its button "Confirm" sends.
-fn preview(visitor: &mut Visitor, path: &str, fields: &str) -> String {
+pub(super) fn preview(visitor: &mut Visitor, path: &str, fields: &str) -> String {
     visitor.get(&format!("{path}?{fields}"));
     let page = visitor.post(path, fields).expect(200);
     let carried = page.attribute(r#"name="carried""#, "value").unwrap();
@@ -45,6 +45,8 @@ fn a_confirmation_does_not_reach_a_new_topic_with_the_same_name() {
     let changes = [
         ("/group/reset", "group=billing&to=earliest"),
         ("/topic/delete", "topic=orders"),
+        ("/topic/purge", "topic=orders"),
+        ("/records/resend", "topic=orders&partition=0&offset=1"),
     ];
     let changes = changes.map(|(path, fields)| (path, preview(&mut visitor, path, fields)));
     tool(&broker, "topics --delete --topic orders");
@@ -76,4 +78,65 @@ fn a_key_that_can_cost_records_has_a_warning() {
             .expect(200)
             .shows(warning);
     }
+}
+
+#[test]
+fn a_share_group_shows_its_given_up_records_until_a_reset() {
+    let broker = open()
+        .set("group.share.min.heartbeat.interval.ms", "100")
+        .set("group.share.heartbeat.interval.ms", "100")
+        .start();
+    fill(&broker, "jobs", "other");
+    tool(
+        &broker,
+        "share-groups --group q --reset-offsets --to-earliest --execute --topic jobs",
+    );
+    tool(
+        &broker,
+        "console-share-consumer --group q --topic jobs --max-messages 2 --reject",
+    );
+    let mut visitor = Visitor::new(&broker);
+    visitor
+        .get("/group?group=q")
+        .expect(200)
+        .shows("has given up 2 records");
+    let confirmed = preview(&mut visitor, "/group/reset", "group=q&to=latest");
+    visitor.post("/group/reset", &confirmed).expect(303);
+    visitor
+        .get("/group?group=q")
+        .expect(200)
+        .hides("has given up");
+}
+
+#[test]
+fn a_redrive_sends_the_letters_of_its_preview_once() {
+    let broker = open().start();
+    let enabled = "--config errors.deadletterqueue.group.enable=true";
+    tool(
+        &broker,
+        &format!("topics --create --topic dlq.jobs {enabled}"),
+    );
+    tool(&broker, "topics --create --topic jobs");
+    write_letters(&broker, &[("jobs", 0, Some("seen")), ("jobs", 1, None)]);
+    let (path, fields) = ("/topic/redrive", "topic=dlq.jobs&source=jobs");
+    let mut visitor = Visitor::new(&broker);
+    visitor.get("/topic?topic=dlq.jobs").shows(path);
+    visitor.get("/topic?topic=jobs").hides(path);
+    let confirmed = preview(&mut visitor, path, fields);
+    visitor
+        .post(path, fields)
+        .shows("1 letter to send, 1 to skip")
+        .shows("no copy");
+    write_letters(&broker, &[("jobs", 2, Some("unseen"))]);
+    std::thread::scope(|clicks| {
+        for _ in 0..2 {
+            clicks.spawn(|| visitor.clone().post(path, &confirmed).expect(303));
+        }
+    });
+    assert_eq!(tool(&broker, "get-offsets --topic jobs"), "jobs:0:1\n");
+
+    let confirmed = preview(&mut visitor, path, fields);
+    tool(&broker, "topics --delete --topic jobs");
+    tool(&broker, "topics --create --topic jobs");
+    visitor.post(path, &confirmed).expect(409).shows("Sent 0");
 }

@@ -32,9 +32,10 @@ const KIND: &str = "share";
 
 pub(crate) async fn run(options: Options) -> Outcome {
     let admin = &group_admin::admin(KIND, &options.connection, options.timeout);
+    let given_up = options.given_up;
     let performed = match options.action() {
         Ok(Action::List(states)) => list(admin, states).await,
-        Ok(Action::Describe(groups, view)) => describe(admin, &groups, view).await,
+        Ok(Action::Describe(groups, view)) => describe(admin, &groups, view, given_up).await,
         Ok(Action::Reset(wanted)) => reset(admin, &wanted).await,
         Ok(Action::Delete(groups)) => delete(admin, groups).await,
         Ok(Action::DeleteOffsets { group, topics }) => delete_offsets(admin, &group, topics).await,
@@ -63,7 +64,12 @@ async fn list(admin: &Admin, states: Option<Vec<GroupState>>) -> Result<Outcome,
     Ok(Outcome::Done)
 }
 
-async fn describe(admin: &Admin, groups: &Groups, view: View) -> Result<Outcome, Failure> {
+async fn describe(
+    admin: &Admin,
+    groups: &Groups,
+    view: View,
+    given_up: bool,
+) -> Result<Outcome, Failure> {
     let ids = match groups {
         Groups::Named(ids) => ids.clone(),
         Groups::All => listed(admin, Vec::new()).await?.into_keys().collect(),
@@ -82,7 +88,7 @@ async fn describe(admin: &Admin, groups: &Groups, view: View) -> Result<Outcome,
                 if offsets.is_empty() {
                     output::line(&format!("\nShare group '{id}' has no offset information."));
                 } else {
-                    print_table(&tables::offsets(id, &offsets, view.verbose));
+                    print_table(&tables::offsets(id, &offsets, view.verbose, given_up));
                 }
             }
         }

@@ -68,6 +68,10 @@ pub(crate) struct Options {
     /// With --describe: also the epochs.
     #[arg(long, requires = "describe")]
     verbose: bool,
+    /// With --describe: also the number of records that were rejected or reached the delivery
+    /// limit. Kafka's tool does not have this option.
+    #[arg(long, requires = "describe", conflicts_with_all = ["members", "state"])]
+    pub(super) given_up: bool,
     /// Reset to the earliest offset.
     #[arg(long, group = "spec")]
     to_earliest: bool,

@@ -30,10 +30,17 @@ pub(super) fn states(groups: impl Iterator<Item = GroupListing>) -> Table {
     table
 }
 
-pub(super) fn offsets(group: &str, offsets: &ByPartition<ShareOffset>, verbose: bool) -> Table {
+pub(super) fn offsets(
+    group: &str,
+    offsets: &ByPartition<ShareOffset>,
+    verbose: bool,
+    given_up: bool,
+) -> Table {
     let mut columns = vec![GROUP, TOPIC, Column::fixed("PARTITION", 10)];
     columns.extend(verbose.then(|| Column::fixed("LEADER-EPOCH", 13)));
-    columns.extend([Column::fixed("START-OFFSET", 13), Column::fixed("LAG", 0)]);
+    columns.push(Column::fixed("START-OFFSET", 13));
+    columns.extend(given_up.then(|| Column::fixed("GIVEN-UP", 10)));
+    columns.push(Column::fixed("LAG", 0));
     let mut table = Table::new(columns);
     for (at, offset) in offsets {
         // Without a start offset, the other numbers have no meaning.
@@ -44,7 +51,9 @@ pub(super) fn offsets(group: &str, offsets: &ByPartition<ShareOffset>, verbose: 
             at.partition.to_string(),
         ];
         cells.extend(verbose.then(|| or_dash(start.and(offset.leader_epoch))));
-        cells.extend([or_dash(start), or_dash(start.and(offset.lag))]);
+        cells.push(or_dash(start));
+        cells.extend(given_up.then(|| or_dash(offset.given_up)));
+        cells.push(or_dash(start.and(offset.lag)));
         table.push(cells);
     }
     table
