@@ -38,6 +38,7 @@ const CRATES: &[(&str, &[&str])] = &[
         "odradek-connection",
         &["odradek-protocol", "odradek-security", "odradek-text"],
     ),
+    ("odradek-schemas", &["odradek-connection"]),
     (
         "odradek-cli",
         &[
@@ -46,6 +47,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "odradek-features",
             "odradek-placement",
             "odradek-protocol",
+            "odradek-schemas",
             "odradek-storage",
             "odradek-text",
             "odradek-tier",
@@ -57,7 +59,12 @@ const CRATES: &[(&str, &[&str])] = &[
     ),
     (
         "odradek-console",
-        &["odradek-client", "odradek-connection", "odradek-protocol"],
+        &[
+            "odradek-client",
+            "odradek-connection",
+            "odradek-protocol",
+            "odradek-schemas",
+        ],
     ),
     ("odradek-quorum", &["odradek-disk", "odradek-logged-errors"]),
     (
