@@ -52,6 +52,11 @@ struct Fates {
     exhausted: u64,
     released: u64,
     abandoned: u64,
+    /// Records in a poll that crashed its worker, or that outlasted the locks.
+    crashed: u64,
+    stalled: u64,
+    /// Sound records whose last attempt was alone on its broker, in a worker that failed.
+    bystanders: u64,
 }
 
 pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
@@ -70,6 +75,9 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         exhausted,
         released,
         abandoned,
+        crashed,
+        stalled,
+        bystanders,
     } = play(&mut nemesis, &mut cluster, clients, arguments.kills)
         .with_context(|| format!("with --seed {seed}; data and logs are in {folder}"))?;
     println!(
@@ -81,8 +89,15 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         nemesis.kills,
         nemesis.begin.elapsed().as_secs_f64()
     );
+    println!(
+        "{crashed} records were in a worker that crashed, and {stalled} in one that was too slow; \
+         {bystanders} sound ones lost their last attempt, although their broker sent it alone"
+    );
     ensure!(
-        ![accepted, rejected, exhausted, released, abandoned].contains(&0),
+        ![
+            accepted, rejected, exhausted, released, abandoned, crashed, stalled
+        ]
+        .contains(&0),
         "one kind of event never happened, so the run proves too little"
     );
     cluster.check_logs()

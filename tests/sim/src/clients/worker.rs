@@ -64,10 +64,12 @@ impl Worker {
         self.verdicts.clear();
     }
 
-    /// Stays with a partition for some requests, because a change ends the session.
+    /// Stays with a partition for some requests, because a change ends the session. A new session
+    /// gets no last attempts, so it stays longer after the faults.
     fn choose_place(&mut self, world: &mut World) -> Option<Place> {
         let assigned = &world.queue.assignments[self.number];
-        if !assigned.contains(&self.partition) || world.random.u32(..20) == 0 {
+        let requests = if world.is_healing { 200 } else { 20 };
+        if !assigned.contains(&self.partition) || world.random.u32(..requests) == 0 {
             let next = *world.random.choice(assigned)?;
             if std::mem::replace(&mut self.partition, next) != next {
                 self.end_session();
@@ -171,6 +173,9 @@ impl Worker {
                 world.queue.check(delivery, sent_ms)?;
                 if delivery.count == DELIVERIES_MAX {
                     world.count(Event::LastDelivery);
+                    if 1 < data.acquired_records.len() || range.first_offset < range.last_offset {
+                        return Err(format!("the last attempt {delivery:?} is not alone"));
+                    }
                 }
                 let verdict = if batches.iter().any(|it| it.contains(&offset)) {
                     any_verdict(offset, world)
@@ -199,7 +204,9 @@ fn any_verdict(offset: i64, world: &mut World) -> Option<Verdict> {
 
 impl Client for Worker {
     fn next_request(&mut self, world: &mut World) -> Option<Bytes> {
-        let pause_ms = if world.unread.is_some() { 5 } else { 80 };
+        // Records that have failed often come one by one.
+        let is_in_a_hurry = world.unread.is_some() || self.verdicts.iter().any(|it| 2 < it.0.count);
+        let pause_ms = if is_in_a_hurry { 5 } else { 80 };
         if self.asked.is_some() || world.random.u32(..pause_ms) > 0 {
             return None;
         }

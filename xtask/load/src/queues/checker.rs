@@ -9,9 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The group's `share.delivery.delay.ms`.
 pub(super) const DELAY_MS: i64 = 500;
 /// The group's `share.retry.backoff.ms`. The wait doubles with each delivery.
-pub(super) const BACKOFF_MS: i64 = 400;
+pub(super) const BACKOFF_MS: i64 = 200;
 /// The group's `share.delivery.count.limit`.
-pub(super) const DELIVERIES_MAX: i16 = 4;
+pub(super) const DELIVERIES_MAX: i16 = 5;
 
 /// A partition and an offset of the queue.
 pub(super) type Place = (i32, i64);
@@ -23,6 +23,10 @@ pub(super) enum Verdict {
     Reject,
     /// The consumer sends no acknowledgement.
     Abandon,
+    /// A record of the same poll crashed the consumer.
+    Crash,
+    /// A record of the same poll took longer than the locks.
+    Stall,
 }
 
 /// One arrival of a record at a consumer.
@@ -30,6 +34,8 @@ pub(super) enum Verdict {
 pub(super) struct Delivery {
     pub(super) value: u64,
     pub(super) count: i16,
+    /// Whether the poll had no other record of this partition.
+    pub(super) is_alone: bool,
     /// The broker acquired the record after this time.
     pub(super) asked_ms: i64,
     /// The broker acquired the record before this time, and got the verdict after it.
@@ -53,6 +59,8 @@ pub(super) struct Life {
     pub(super) deliveries: Vec<Delivery>,
     /// The values of its dead letters. A new leader may write a dead letter again.
     pub(super) dead_letters: Vec<u64>,
+    /// The delivery count in its dead letter.
+    pub(super) final_count: i16,
 }
 
 pub(super) type History = BTreeMap<Place, Life>;
@@ -65,6 +73,10 @@ pub(super) enum Anomaly {
     Returned,
     /// Two accepts or rejects were confirmed, or an accepted record is a dead letter.
     EndedTwice,
+    /// The record is a dead letter without a reject, and before the delivery limit.
+    GivenUpEarly,
+    /// One of the last two attempts came with other records.
+    NotAlone,
     BeforeItsDelay,
     BeforeItsBackoff,
     /// A delivery count is above the limit, or did not rise after a confirmed release.
@@ -93,6 +105,15 @@ impl Delivery {
 }
 
 impl Life {
+    pub(super) fn has(&self, verdict: Verdict) -> bool {
+        self.deliveries.iter().any(|it| it.verdict == verdict)
+    }
+
+    /// Whether the record is a dead letter that nobody has rejected.
+    pub(super) fn is_exhausted(&self) -> bool {
+        !self.dead_letters.is_empty() && !self.has(Verdict::Reject)
+    }
+
     pub(super) fn has_confirmed(&self, verdict: Verdict) -> bool {
         self.deliveries.iter().any(|it| it.is_confirmed(verdict))
     }
@@ -122,11 +143,19 @@ impl Life {
             Anomaly::EndedTwice,
             is_dead && self.has_confirmed(Verdict::Accept),
         );
+        note(
+            Anomaly::GivenUpEarly,
+            self.is_exhausted() && self.final_count < DELIVERIES_MAX,
+        );
         for &value in &self.dead_letters {
             note(Anomaly::Phantom, value != written.value);
         }
         for it in &self.deliveries {
             note(Anomaly::Phantom, it.value != written.value);
+            note(
+                Anomaly::NotAlone,
+                DELIVERIES_MAX - 1 <= it.count && !it.is_alone,
+            );
             note(
                 Anomaly::BeforeItsDelay,
                 it.arrived_ms < written.timestamp_ms + DELAY_MS,
@@ -165,6 +194,7 @@ mod tests {
         Delivery {
             value: VALUE,
             count,
+            is_alone: true,
             asked_ms: arrived_ms - 10,
             arrived_ms,
             verdict,
@@ -180,6 +210,7 @@ mod tests {
             }),
             deliveries: deliveries.to_vec(),
             dead_letters: dead_letters.to_vec(),
+            final_count: deliveries.last().map_or(DELIVERIES_MAX, |it| it.count),
         };
         life.anomalies().into_iter().collect()
     }
@@ -209,7 +240,7 @@ mod tests {
             [Returned]
         );
         assert_eq!(check(&[accept, accept], &[]), [EndedTwice]);
-        assert_eq!(check(&[accept], &[VALUE]), [EndedTwice]);
+        assert_eq!(check(&[accept], &[VALUE]), [EndedTwice, GivenUpEarly]);
     }
 
     #[test]
@@ -240,6 +271,23 @@ mod tests {
             check(&[confirmed(1, 1000, Release), again], &[]),
             [BeforeItsBackoff, WrongCount]
         );
+    }
+
+    #[test]
+    fn a_record_is_given_up_only_after_it_has_failed_alone() {
+        let last = doubtful(DELIVERIES_MAX, 1000, Crash);
+        assert_eq!(check(&[last], &[VALUE]), []);
+        assert_eq!(
+            check(
+                &[Delivery {
+                    is_alone: false,
+                    ..last
+                }],
+                &[VALUE]
+            ),
+            [NotAlone]
+        );
+        assert_eq!(check(&[doubtful(2, 1000, Stall)], &[VALUE]), [GivenUpEarly]);
     }
 
     #[test]

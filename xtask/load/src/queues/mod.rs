@@ -1,6 +1,6 @@
 //! Records and checks the history of a share group while another process kills brokers.
 //!
-//! - [`worker`]: consumers that accept, release, reject and abandon records.
+//! - [`worker`]: consumers that accept, release, reject and abandon records, crash and stall.
 //! - [`checker`]: finds anomalies in the history, without I/O.
 //!
 //! Each line of input is answered when every partition has made progress. At the end of the input
@@ -37,10 +37,13 @@ use tokio::{
     time::{MissedTickBehavior, sleep},
 };
 
-use self::checker::{BACKOFF_MS, DELAY_MS, DELIVERIES_MAX, History, Life, Verdict, Written};
+use self::checker::{
+    BACKOFF_MS, DELAY_MS, DELIVERIES_MAX, Delivery, History, Life, Verdict, Written,
+};
 
 const GROUP: &str = "workers";
 const WORKERS: usize = 6;
+const LOCK: Duration = Duration::from_secs(2);
 const WRITES_PER_SECOND: u32 = 20;
 /// The time limit of each wait for the group.
 const PATIENCE: Duration = Duration::from_mins(2);
@@ -113,7 +116,18 @@ async fn record(cluster: &Properties, arguments: &Arguments) -> anyhow::Result<H
     };
     tokio::try_join!(working, Box::pin(writing), run.answer_input())?;
     Box::pin(run.read_dead_letters(cluster)).await?;
-    Ok(std::mem::take(&mut run.history()))
+    let offsets = run.admin.share_group_offsets(GROUP).await?;
+    let counted: i64 = offsets.values().filter_map(|it| it.given_up).sum();
+    let history = std::mem::take(&mut *run.history());
+    let dead = history
+        .values()
+        .filter(|it| !it.dead_letters.is_empty())
+        .count();
+    ensure!(
+        counted == dead as i64,
+        "{dead} records were given up, but {counted} counted"
+    );
+    Ok(history)
 }
 
 impl Run {
@@ -124,7 +138,10 @@ impl Run {
     async fn configure_group(&self) -> anyhow::Result<()> {
         let settings = [
             ("share.auto.offset.reset", "earliest"),
-            ("share.record.lock.duration.ms", "2000"),
+            (
+                "share.record.lock.duration.ms",
+                &LOCK.as_millis().to_string(),
+            ),
             ("share.delivery.count.limit", &DELIVERIES_MAX.to_string()),
             ("share.delivery.delay.ms", &DELAY_MS.to_string()),
             ("share.retry.backoff.ms", &BACKOFF_MS.to_string()),
@@ -239,11 +256,10 @@ impl Run {
                 let partition = number(header("__dlq.errors.partition"))?;
                 let place = (partition, number(header("__dlq.errors.offset"))?);
                 let value = number(letter.value.as_ref())?;
-                self.history()
-                    .entry(place)
-                    .or_default()
-                    .dead_letters
-                    .push(value);
+                let mut history = self.history();
+                let life = history.entry(place).or_default();
+                life.dead_letters.push(value);
+                life.final_count = number(header("__dlq.errors.delivery.count"))?;
                 left -= 1;
             }
         }
@@ -264,14 +280,27 @@ fn judge(history: &History) -> anyhow::Result<Value> {
     }
     ensure!(anomalies.is_empty(), "anomalies: {anomalies:?}");
     let count = |has: &dyn Fn(&Life) -> bool| history.values().filter(|it| has(it)).count();
-    let got = |life: &Life, verdict| life.deliveries.iter().any(|it| it.verdict == verdict);
+    // Its last attempt was alone on its broker, but the worker failed for another reason.
+    let is_bystander = |life: &Life| {
+        let has_failed = |it: &Delivery| {
+            it.count == DELIVERIES_MAX && matches!(it.verdict, Verdict::Release | Verdict::Abandon)
+        };
+        life.is_exhausted()
+            && life
+                .written
+                .is_some_and(|it| worker::poison(it.value).is_none())
+            && !life.deliveries.iter().any(has_failed)
+    };
     Ok(json!({
         "written": history.len(),
         "accepted": count(&|it| it.has_confirmed(Verdict::Accept)),
-        "rejected": count(&|it| !it.dead_letters.is_empty() && got(it, Verdict::Reject)),
-        "exhausted": count(&|it| !it.dead_letters.is_empty() && !got(it, Verdict::Reject)),
+        "rejected": count(&|it| !it.dead_letters.is_empty() && it.has(Verdict::Reject)),
+        "exhausted": count(&Life::is_exhausted),
+        "bystanders": count(&is_bystander),
+        "crashed": count(&|it| it.has(Verdict::Crash)),
+        "stalled": count(&|it| it.has(Verdict::Stall)),
         "released": count(&|it| it.has_confirmed(Verdict::Release)),
-        "abandoned": count(&|it| got(it, Verdict::Abandon)),
+        "abandoned": count(&|it| it.has(Verdict::Abandon)),
     }))
 }
 

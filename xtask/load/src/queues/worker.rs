@@ -16,13 +16,10 @@ use odradek_client::{
 };
 
 use super::{
-    GROUP, Run,
+    GROUP, LOCK, Run,
     checker::{Delivery, Verdict},
     now_ms, number,
 };
-
-/// One of so many records always fails, so that it reaches the delivery limit.
-const RECORDS_PER_POISON: u64 = 100;
 
 /// A consumer is replaced after so many polls on average.
 const POLLS_PER_LIFE: u32 = 1000;
@@ -37,7 +34,11 @@ pub(super) async fn work(run: Arc<Run>, mut random: fastrand::Rng) -> anyhow::Re
         let mut consumer = ShareConsumer::new(config);
         consumer.subscribe(std::slice::from_ref(&run.topic));
         while !run.is_drained.load(Ordering::Relaxed) && 0 < random.u32(..POLLS_PER_LIFE) {
-            poll(&run, &mut consumer, &mut served_ms, &mut random).await?;
+            match poll(&run, &mut consumer, &mut served_ms, &mut random).await? {
+                Some(Verdict::Stall) => tokio::time::sleep(LOCK + LOCK / 10).await,
+                Some(_) => break,
+                None => {}
+            }
         }
         // The other consumers vanish without a word. A close may fail, because brokers die.
         if random.bool() {
@@ -49,19 +50,29 @@ pub(super) async fn work(run: Arc<Run>, mut random: fastrand::Rng) -> anyhow::Re
 
 /// `served_ms` has, for each partition, the beginning of the last poll that returned its records. A
 /// fetch can outlast its poll, but it is never older than that time.
+///
+/// Returns the crash or the stall that a record causes. No record of that poll is acknowledged.
 async fn poll(
     run: &Run,
     consumer: &mut ShareConsumer,
     served_ms: &mut BTreeMap<i32, i64>,
     random: &mut fastrand::Rng,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<Option<Verdict>> {
     let polled_ms = now_ms();
     let records = consumer.poll(Duration::from_millis(200)).await?;
     let arrived_ms = now_ms();
-    let mut judged = Vec::new();
-    for it in &records {
-        let value = number(it.record.value.as_ref())?;
-        let verdict = choose(value, random);
+    let values = records.iter().map(|it| number(it.record.value.as_ref()));
+    let values = values.collect::<anyhow::Result<Vec<u64>>>()?;
+    let failure = values
+        .iter()
+        .filter_map(|it| poison(*it))
+        .find(|it| *it != Verdict::Release);
+    let (mut judged, mut sizes) = (Vec::new(), BTreeMap::<_, usize>::new());
+    for (it, value) in records.iter().zip(values) {
+        let verdict = failure
+            .or_else(|| poison(value))
+            .unwrap_or_else(|| choose(random));
+        *sizes.entry(it.record.partition).or_default() += 1;
         acknowledge(consumer, it, verdict);
         judged.push((it, value, verdict));
     }
@@ -70,12 +81,14 @@ async fn poll(
     let mut history = run.history();
     for (it, value, verdict) in judged {
         let partition = TopicPartition::new(run.topic.as_str(), it.record.partition);
-        let is_confirmed =
-            verdict != Verdict::Abandon && matches!(outcomes.get(&partition), Some(Ok(())));
+        let is_confirmed = failure.is_none()
+            && verdict != Verdict::Abandon
+            && matches!(outcomes.get(&partition), Some(Ok(())));
         let life = history.entry((it.record.partition, it.record.offset));
         life.or_default().deliveries.push(Delivery {
             value,
             count: it.delivery_count,
+            is_alone: sizes[&it.record.partition] == 1,
             asked_ms: served_ms.get(&it.record.partition).copied().unwrap_or(0),
             arrived_ms,
             verdict,
@@ -83,15 +96,24 @@ async fn poll(
         });
     }
     served_ms.extend(records.iter().map(|it| (it.record.partition, polled_ms)));
-    Ok(())
+    Ok(failure)
 }
 
-fn choose(value: u64, random: &mut fastrand::Rng) -> Verdict {
-    match random.u8(..100) {
+/// How a record fails at each delivery; `None` for a sound one.
+pub(super) const fn poison(value: u64) -> Option<Verdict> {
+    match (value % 10_000, value % 500) {
+        (701 | 5701, _) => Some(Verdict::Crash),
+        (1501, _) => Some(Verdict::Stall),
+        (_, 0) => Some(Verdict::Release),
+        _ => None,
+    }
+}
+
+fn choose(random: &mut fastrand::Rng) -> Verdict {
+    match random.u16(..1000) {
         0..2 => Verdict::Abandon,
-        _ if value.is_multiple_of(RECORDS_PER_POISON) => Verdict::Release,
-        2..5 => Verdict::Reject,
-        5..15 => Verdict::Release,
+        2..30 => Verdict::Reject,
+        30..130 => Verdict::Release,
         _ => Verdict::Accept,
     }
 }
@@ -101,6 +123,6 @@ fn acknowledge(consumer: &mut ShareConsumer, record: &ShareRecord, verdict: Verd
         Verdict::Accept => consumer.acknowledge(record, Acknowledgement::Accept),
         Verdict::Release => consumer.acknowledge(record, Acknowledgement::Release),
         Verdict::Reject => consumer.acknowledge(record, Acknowledgement::Reject),
-        Verdict::Abandon => {}
+        Verdict::Abandon | Verdict::Crash | Verdict::Stall => {}
     }
 }
