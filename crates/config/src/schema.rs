@@ -50,6 +50,8 @@ impl ConfigSchema for Schema {
                 Err(Refusal::new(ErrorCode::InvalidRequest, message))
             }
             ResourceKind::Broker => check_broker_key(key, value),
+            // The handler adds this key, and refuses it from clients.
+            ResourceKind::Group if key == group::dead_letters::OWNER_KEY => Ok(value.to_owned()),
             ResourceKind::Group => group::keys::check(key, value)
                 .map_err(|error| Refusal::new(ErrorCode::InvalidConfig, error.to_string())),
         }

@@ -2,7 +2,9 @@
 
 use std::{slice, sync::Arc, time::Duration};
 
-use odradek_config::{Config, dynamic::is_of_listeners, group, schema::Schema};
+use odradek_config::{
+    Config, dynamic::is_of_listeners, group, schema::Schema, topic::takes_dead_letters,
+};
 use odradek_metadata::{
     ConfigResource, ConfigsImage, MetadataImage, ResourceKind,
     decide::{
@@ -18,7 +20,7 @@ use odradek_protocol::{
     },
 };
 
-use super::config_resource;
+use super::{config_resource, dead_letters};
 use crate::{
     api::{context::RequestContext, error_code, topic_log},
     diagnostics::error_chain::ErrorChain,
@@ -93,13 +95,32 @@ pub(in crate::api) async fn check_listeners(
     checked.map_err(|problem| Refusal::new(ErrorCode::InvalidRequest, problem))
 }
 
-/// Refuses values of a group that are outside the bounds in this broker's configuration.
-fn check_group(ctx: &RequestContext, alteration: &Alteration) -> Result<(), Refusal> {
+/// Makes the checks that need this broker's configuration, or the client's identity.
+async fn admit(ctx: &RequestContext, mut alteration: Alteration) -> Result<Alteration, Refusal> {
     let image = ctx.services.metadata.image();
-    let before = image.configs.of(&alteration.resource);
-    let after = altered(&image, alteration).configs.of(&alteration.resource);
-    group::keys::check_change(&ctx.services.config.settings, &before, &after)
-        .map_err(|error| Refusal::new(ErrorCode::InvalidConfig, error.to_string()))
+    match alteration.resource.kind {
+        ResourceKind::Topic => {
+            let name = &alteration.resource.name;
+            let takes_letters = |it: &MetadataImage| takes_dead_letters(&it.configs.of_topic(name));
+            if takes_letters(&image) && !takes_letters(&altered(&image, &alteration)) {
+                dead_letters::check_opt_out(ctx, &image, name)?;
+            }
+        }
+        ResourceKind::Broker => {
+            dead_letters::check_prefix(ctx, &alteration, [&image, &altered(&image, &alteration)])?;
+            check_listeners(ctx, &alteration).await?;
+        }
+        ResourceKind::Group => {
+            let before = image.configs.of(&alteration.resource);
+            let after = altered(&image, &alteration)
+                .configs
+                .of(&alteration.resource);
+            group::keys::check_change(&ctx.services.config.settings, &before, &after)
+                .map_err(|error| Refusal::new(ErrorCode::InvalidConfig, error.to_string()))?;
+            dead_letters::admit(ctx, &mut alteration).await?;
+        }
+    }
+    Ok(alteration)
 }
 
 /// The metadata after a change. It is unchanged if the controller will refuse the change.
@@ -185,13 +206,8 @@ pub(in crate::api) async fn alter(
     for (resource, changes) in asked {
         outcomes.push(match resource {
             Ok(resource) => {
-                let alteration = Alteration { resource, changes };
-                let checked = match alteration.resource.kind {
-                    ResourceKind::Topic => Ok(()),
-                    ResourceKind::Broker => check_listeners(ctx, &alteration).await,
-                    ResourceKind::Group => check_group(ctx, &alteration),
-                };
-                checked.map(|()| alterations.push(alteration))
+                let admitted = admit(ctx, Alteration { resource, changes }).await;
+                admitted.map(|it| alterations.push(it))
             }
             Err(refusal) => Err(refusal),
         });

@@ -1,11 +1,19 @@
 //! Builds a batch of dead letters. A letter's headers name its record.
 //!
-//! A record that cannot be copied, because it is deleted, damaged or too large, still gets a
-//! letter. Its message then says that the copy is missing.
+//! A letter above the topic's size limit goes alone, and compressed. A record that is deleted,
+//! corrupt or still too large gets a letter without a copy, whose message has the reason.
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use odradek_protocol::records::{BatchBuilder, BatchRecords, Batches, Record};
+use odradek_protocol::{
+    Uuid, dead_letter,
+    records::{
+        BatchBuilder, BatchRecords, Batches, Record, RecordBatch,
+        compression::decompress::DECOMPRESSED_BYTES_MAX,
+        recompress::{TargetCompression, recompress},
+    },
+    uuid_text,
+};
 use odradek_storage::read::ReadRequest;
 
 use super::LetterError;
@@ -21,9 +29,34 @@ const HEADER_OVERHEAD: usize = 10;
 /// A batch takes no more letters at this size, even if the topic allows more.
 const BATCH_BYTES_ENOUGH: usize = 1 << 20;
 
-/// The limit for a decompressed source batch, unless the topic takes larger letters. It is above
-/// the usual size of a letter, because one batch has many records.
-const DECOMPRESSED_BYTES_MAX: usize = 16 << 20;
+/// The record to copy, or the end of the message of a letter without a copy.
+type Original<'a> = Result<&'a Record<'a>, &'static str>;
+
+const GONE: &str = " It is not copied: it is deleted or corrupt.";
+const TOO_LARGE: &str = " It is not copied: it exceeds max.message.bytes of this topic.";
+
+/// The configs of the dead-letter topic that shape a batch.
+#[derive(Clone, Copy)]
+pub(super) struct Format {
+    pub(super) bytes_max: u32,
+    pub(super) compression: Option<TargetCompression>,
+    /// A compacted topic refuses a letter without a key, and deletes a letter without a value.
+    pub(super) is_compacted: bool,
+}
+
+impl Format {
+    /// The batch in a form that the topic stores unchanged. `None` if each form is too large.
+    fn fit(self, batch: RecordBatch) -> Option<RecordBatch> {
+        if self.compression.is_none() && batch.header().total_len() <= self.bytes_max as usize {
+            return Some(batch);
+        }
+        let allowed = dead_letter::CODECS
+            .into_iter()
+            .filter(|it| self.compression.is_none_or(|own| own.codec == it.codec));
+        let mut codecs = self.compression.into_iter().chain(allowed);
+        codecs.find_map(|it| recompress(&batch, it, self.bytes_max).ok())
+    }
+}
 
 /// The input for one batch.
 pub(super) struct Letters {
@@ -33,19 +66,21 @@ pub(super) struct Letters {
     pub(super) due: Vec<(i64, i16)>,
     pub(super) deliveries_max: i16,
     pub(super) has_copies: bool,
-    /// A compacted topic refuses a letter without a key, and deletes a letter without a value.
-    pub(super) is_compacted: bool,
+    pub(super) source_id: Uuid,
+    pub(super) format: Format,
     pub(super) now_ms: i64,
 }
 
 impl Letters {
-    /// Returns the batch, which has the first of the due letters. Blocks.
-    pub(super) fn build(&self, bytes_max: usize) -> Result<BatchBuilder, LetterError> {
+    /// Returns a batch with the first of the due letters, and the number of copies that it should
+    /// have but lacks. Blocks.
+    pub(super) fn build(&self) -> Result<(RecordBatch, u64), LetterError> {
+        let (mut missing, remark) = (0, if self.has_copies { GONE } else { "" });
         let (mut batch, mut due) = (BatchBuilder::new(), self.due.iter().copied().peekable());
         // Leaves room for a codec of the topic that makes the batch larger.
-        let bytes_max = bytes_max - bytes_max / 128;
+        let bytes_max = (self.format.bytes_max - self.format.bytes_max / 128) as usize;
         while let Some(&(first, _)) = due.peek() {
-            let (records, end) = match self.read(first, bytes_max.max(DECOMPRESSED_BYTES_MAX)) {
+            let (records, end) = match self.read(first) {
                 Err(LetterError::Tiered) if 0 < batch.record_count() => break,
                 read => read?,
             };
@@ -55,30 +90,42 @@ impl Letters {
             let records: BTreeMap<_, _> =
                 records.filter(is_due).map(|it| (it.offset, it)).collect();
             while let Some(letter) = due.next_if(|it| it.0 < end) {
-                let is_first = batch.record_count() == 0;
-                let fits = self.add(&mut batch, letter, records.get(&letter.0), bytes_max);
-                if !fits && is_first {
-                    self.add(&mut batch, letter, None, usize::MAX);
+                let copy = records.get(&letter.0).ok_or(remark);
+                let fits = self.add(&mut batch, letter, copy, bytes_max);
+                missing += u64::from(fits && self.has_copies && copy.is_err());
+                if batch.record_count() == 0 {
+                    return Ok(self.build_alone(letter, copy));
                 } else if !fits || BATCH_BYTES_ENOUGH <= batch.total_len() {
-                    return Ok(batch);
+                    return Ok((batch.build(), missing));
                 }
             }
         }
-        Ok(batch)
+        Ok((batch.build(), missing))
+    }
+
+    fn build_alone(&self, letter: (i64, i16), copy: Original<'_>) -> (RecordBatch, u64) {
+        let batch_of = |copy| {
+            let mut batch = BatchBuilder::new();
+            self.add(&mut batch, letter, copy, usize::MAX);
+            batch.build()
+        };
+        // No reader would decompress more.
+        let whole = Some(batch_of(copy))
+            .filter(|it| copy.is_ok() && it.body().len() as u64 <= DECOMPRESSED_BYTES_MAX);
+        match whole.and_then(|it| self.format.fit(it)) {
+            Some(batch) => (batch, 0),
+            None => (batch_of(copy.and(Err(TOO_LARGE))), self.has_copies.into()),
+        }
     }
 
     /// The records to copy from the batch at `offset`, and the offset that needs the next read.
-    fn read(
-        &self,
-        offset: i64,
-        bytes_max: usize,
-    ) -> Result<(Option<BatchRecords>, i64), LetterError> {
+    fn read(&self, offset: i64) -> Result<(Option<BatchRecords>, i64), LetterError> {
         if !self.has_copies || offset < self.source.log_start() {
             return Ok((None, offset + 1));
         }
         let chunk = self.source.view().read_verified(&(offset..offset + 1), 1);
         if self.source.is_cold(offset) {
-            return self.read_history(offset, bytes_max);
+            return self.read_history(offset);
         }
         let chunk = chunk.map_err(|_| LetterError::Unreadable)?;
         if let Some(batch) = chunk
@@ -86,10 +133,7 @@ impl Letters {
             .last()
             .filter(|it| offset < it.header().next_offset())
         {
-            return Ok((
-                BatchRecords::read_within(batch, bytes_max as u64).ok(),
-                batch.header().next_offset(),
-            ));
+            return Ok((BatchRecords::read(batch).ok(), batch.header().next_offset()));
         }
         match chunk.damaged.map(|it| self.source.settle_damage(&it)) {
             None | Some(Fate::Lost) => Ok((None, offset + 1)),
@@ -97,11 +141,7 @@ impl Letters {
         }
     }
 
-    fn read_history(
-        &self,
-        offset: i64,
-        bytes_max: usize,
-    ) -> Result<(Option<BatchRecords>, i64), LetterError> {
+    fn read_history(&self, offset: i64) -> Result<(Option<BatchRecords>, i64), LetterError> {
         let request = ReadRequest {
             offset,
             upper_offset: i64::MAX,
@@ -115,7 +155,7 @@ impl Letters {
         };
         let bytes = cold_cache::bytes_of(&slice).map_err(|_| LetterError::Unreadable)?;
         let batch = Batches::new(bytes).find_map(Result::ok);
-        let records = batch.and_then(|it| BatchRecords::read_within(&it, bytes_max as u64).ok());
+        let records = batch.and_then(|it| BatchRecords::read(&it).ok());
         Ok((records, slice.end_offset.unwrap_or(offset + 1)))
     }
 
@@ -124,7 +164,7 @@ impl Letters {
         &self,
         batch: &mut BatchBuilder,
         (offset, deliveries): (i64, i16),
-        copy: Option<&Record<'_>>,
+        copy: Original<'_>,
         bytes_max: usize,
     ) -> bool {
         let cause = if deliveries < self.deliveries_max {
@@ -132,17 +172,26 @@ impl Letters {
         } else {
             "The record reached the delivery count limit."
         };
-        let remark = match copy {
-            None if self.has_copies => " It is not copied: it is deleted, damaged or too large.",
-            _ => "",
+        let (remark, copy) = (copy.err().unwrap_or_default(), copy.ok());
+        let (topic, index) = (self.source.topic(), self.source.index());
+        let is_compacted = self.format.is_compacted;
+        let is_kept = |field: Option<&[u8]>| field.is_some() || !is_compacted;
+        let copied = match copy.map(|it| (is_kept(it.key), is_kept(it.value))) {
+            None => "none",
+            Some((true, true)) => "key,value,headers",
+            Some((true, false)) => "key,headers",
+            Some((false, true)) => "value,headers",
+            Some((false, false)) => "headers",
         };
         let own = [
-            ("__dlq.errors.topic", self.source.topic().to_string()),
-            ("__dlq.errors.partition", self.source.index().to_string()),
-            ("__dlq.errors.offset", offset.to_string()),
-            ("__dlq.errors.group", self.group.to_string()),
-            ("__dlq.errors.delivery.count", deliveries.to_string()),
-            ("__dlq.errors.message", format!("{cause}{remark}")),
+            (dead_letter::TOPIC, topic.to_string()),
+            (dead_letter::PARTITION, index.to_string()),
+            (dead_letter::OFFSET, offset.to_string()),
+            (dead_letter::GROUP, self.group.to_string()),
+            (dead_letter::DELIVERY_COUNT, deliveries.to_string()),
+            (dead_letter::MESSAGE, format!("{cause}{remark}")),
+            (dead_letter::TOPIC_ID, uuid_text::encode(self.source_id)),
+            (dead_letter::COPIED, copied.to_owned()),
         ];
         let own = own
             .iter()
@@ -150,13 +199,13 @@ impl Letters {
         let copied = copy.into_iter().flat_map(|it| it.headers.clone());
         // A producer must not be able to forge the origin of a letter.
         let headers = copied
-            .filter(|it| !it.0.starts_with(b"__dlq.errors."))
+            .filter(|it| !it.0.starts_with(dead_letter::HEADER_PREFIX.as_bytes()))
             .chain(own);
         let (key, value) = copy.map_or((None, None), |it| (it.key, it.value));
-        let name = || format!("{}:{}:{offset}", self.group, self.source.identity());
-        let name = self.is_compacted.then(name);
+        let name = || dead_letter::placeholder_key(&self.group, topic, index, offset);
+        let name = is_compacted.then(name);
         let key = key.or_else(|| name.as_deref().map(str::as_bytes));
-        let value = value.or_else(|| self.is_compacted.then_some(&[]));
+        let value = value.or_else(|| is_compacted.then_some(&[]));
         let len = |field: Option<&[u8]>| field.map_or(0, <[u8]>::len);
         let header_bytes = headers
             .clone()

@@ -11,7 +11,11 @@ mod target;
 
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
-use odradek_config::group::QueueConfig;
+use odradek_config::group::{
+    GroupConfig, QueueConfig,
+    dead_letters::{Denied, TargetError},
+};
+use odradek_metadata::MetadataImage;
 use odradek_protocol::ErrorCode;
 use tokio::time::sleep;
 
@@ -19,9 +23,13 @@ use super::{error::ShareError, queue::Queue};
 use crate::{diagnostics::error_chain::ErrorChain, replica::AppendError};
 use letters::Letters;
 use target::Target;
+pub(crate) use target::create_dead_letter_topic;
 
 /// The most letters in one batch.
 const LETTERS_MAX: usize = 1000;
+
+/// The most batches that a broker builds at once. Each may decompress a batch of 256 MiB.
+pub(super) const BUILDS_MAX: usize = 2;
 
 /// The pause after a failure.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -29,16 +37,12 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// Why no letter was written.
 #[derive(Debug, thiserror::Error)]
 enum LetterError {
-    #[error("the topic is internal, or is the source of the records")]
-    Forbidden,
-    #[error("the name does not begin with errors.deadletterqueue.topic.name.prefix")]
-    Prefix,
-    #[error("the topic does not exist")]
-    Missing,
+    #[error(transparent)]
+    Target(#[from] TargetError),
+    #[error(transparent)]
+    Denied(#[from] Denied),
     #[error("the topic cannot be created: {0}")]
     NotCreated(String),
-    #[error("the topic does not have errors.deadletterqueue.group.enable=true")]
-    NotEnabled,
     #[error("the topic's partition has no leader that answers")]
     NoLeader,
     #[error("the topic's leader refused the letters: {0}")]
@@ -66,9 +70,13 @@ pub(super) async fn run(queue: &Queue) -> Result<Infallible, ShareError> {
         };
         // After this write, no later leader delivers these records.
         queue.written(number).await?;
-        let settings = parts.settings(group);
-        if let Some(topic) = settings.dead_letter_topic.as_deref() {
-            match Box::pin(write(queue, topic, &settings, due.clone())).await {
+        // One image gives the settings and their owner.
+        let image = parts.metadata.image();
+        let settings = GroupConfig::of(&parts.config(), &image, group).queue;
+        // A record of the dead-letter topic itself is already where it belongs.
+        let topic = settings.dead_letter_topic.as_deref();
+        if let Some(topic) = topic.filter(|it| **it != **queue.partition.topic()) {
+            match Box::pin(write(queue, &image, topic, &settings, due.clone())).await {
                 Ok(count) => due.truncate(count),
                 // The status of the bucket shows a download that fails.
                 Err(LetterError::Tiered) => {
@@ -98,26 +106,44 @@ pub(super) async fn run(queue: &Queue) -> Result<Infallible, ShareError> {
 /// Writes one batch. Returns the number of its letters.
 async fn write(
     queue: &Queue,
+    image: &MetadataImage,
     topic: &str,
     settings: &QueueConfig,
     due: Vec<(i64, i16)>,
 ) -> Result<usize, LetterError> {
     let parts = &queue.parts;
-    let target = Target::find(parts, topic, queue.key.id).await?;
+    let target = Target::find(queue, image, topic, settings.dead_letter_copies_record).await?;
     let letters = Letters {
         group: Arc::clone(&queue.key.group),
         source: Arc::clone(&queue.partition),
         due,
         deliveries_max: settings.delivery_count_limit,
         has_copies: settings.dead_letter_copies_record,
-        is_compacted: target.is_compacted,
+        source_id: queue.key.id.topic_id,
+        format: target.format,
         now_ms: parts.now().wall_ms,
     };
-    let bytes_max = target.batch_bytes_max;
-    let built = parts.disk.run(move || letters.build(bytes_max)).await;
-    let batch = built.map_err(|_| LetterError::Unreadable)??;
-    let count = batch.record_count() as usize;
-    target.append(parts, batch.build().to_bytes()).await?;
+    let permit = parts.letter_builds.acquire().await;
+    let built = parts.disk.run(move || letters.build()).await;
+    drop(permit);
+    let (batch, without_copy) = built.map_err(|_| LetterError::Unreadable)??;
+    let count = batch.header().record_count as usize;
+    target.append(parts, batch.to_bytes()).await?;
     parts.metrics.share_dead_letters.inc_by(count as u64);
+    parts
+        .metrics
+        .share_dead_letters_without_copy
+        .inc_by(without_copy);
+    let group = &*queue.key.group;
+    if 0 < without_copy
+        && let Some(left_out) = parts.warnings.permit((group, topic))
+    {
+        tracing::warn!(
+            group,
+            topic,
+            count = without_copy,
+            "dead letters have no copy; their header __dlq.errors.message says why{left_out}"
+        );
+    }
     Ok(count)
 }

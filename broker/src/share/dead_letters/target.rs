@@ -1,73 +1,88 @@
 //! The partition that takes the dead letters of a queue.
 //!
-//! The broker writes with its own rights. So the topic must agree to dead letters, and that is
-//! checked before every write: a group's configuration alone cannot send records anywhere.
+//! **Invariant:** before every write, the topic still takes dead letters, and the ACLs still allow
+//! the owner of the group's configs to read the source and to write there.
 
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use odradek_config::topic::{TAKES_DEAD_LETTERS, takes_dead_letters};
-use odradek_metadata::{TopicImage, decide::create_topics::NewTopic};
+use odradek_config::{
+    Config,
+    group::dead_letters::{Owner, TargetError, target},
+    topic::TAKES_DEAD_LETTERS,
+};
+use odradek_metadata::{ConfigMap, MetadataImage, TopicImage, decide::create_topics::NewTopic};
 use odradek_protocol::{
     ErrorCode,
+    acl::Operation,
     messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData},
 };
 use odradek_storage::append::AppendRequest;
 
-use super::LetterError;
+use super::{LetterError, letters::Format};
 use crate::{
-    coordinator::share_state::SharePartitionId,
-    metadata::request::TopicSettings,
+    metadata::{MetadataHandle, request::TopicSettings},
     replica::{AppendError, RequiredAcks},
-    share::parts::Parts,
+    share::{parts::Parts, queue::Queue},
 };
 
 /// How long the controller or another leader may take.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The room for a letter's own headers. A group id has up to 32 KiB.
+const HEADER_BYTES_MAX: u32 = 64 << 10;
+
 /// See the module's documentation.
 pub(super) struct Target {
     topic: Arc<TopicImage>,
     index: i32,
-    pub(super) batch_bytes_max: usize,
-    pub(super) is_compacted: bool,
+    pub(super) format: Format,
 }
 
 impl Target {
     /// Checks the topic, and creates it if the broker's configuration says so.
     pub(super) async fn find(
-        parts: &Parts,
+        queue: &Queue,
+        image: &MetadataImage,
         name: &str,
-        source: SharePartitionId,
+        has_copies: bool,
     ) -> Result<Self, LetterError> {
-        let config = parts.config();
-        if name.starts_with("__") {
-            return Err(LetterError::Forbidden);
-        }
-        if !name.starts_with(&*config.share_groups.dead_letter_prefix) {
-            return Err(LetterError::Prefix);
-        }
-        if config.share_groups.dead_letter_auto_create
-            && parts.metadata.image().topic(name).is_none()
+        let (parts, config) = (&queue.parts, queue.parts.config());
+        let source: &str = queue.partition.topic();
+        let is_missing = target(&config.share_groups, image, name)?.is_none();
+        if let Some(acls) = &config.authorization
+            && let Some(owner) = Owner::of(image, &queue.key.group)
         {
-            create(parts, name).await?;
+            let access = if has_copies {
+                Operation::Read
+            } else {
+                Operation::Describe
+            };
+            owner.authorize(acls, image, name, Some((access, source)))?;
+        }
+        if is_missing {
+            let source = image.configs.of_topic(source);
+            let created = create_dead_letter_topic(&parts.metadata, &config, name, Some(&source));
+            created.await.map_err(LetterError::NotCreated)?;
         }
         let image = parts.metadata.image();
-        let topic = image.topic(name).ok_or(LetterError::Missing)?;
-        let configs = image.configs.of_topic(name);
-        if topic.id == source.topic_id {
-            return Err(LetterError::Forbidden);
-        }
-        if !takes_dead_letters(&configs) {
-            return Err(LetterError::NotEnabled);
-        }
-        let index = source.partition.checked_rem(topic.partitions.len() as i32);
-        let log = config.topic_defaults.log_config(&configs);
+        let topic = target(&config.share_groups, &image, name)?.ok_or(TargetError::Missing)?;
+        let index = queue
+            .key
+            .id
+            .partition
+            .checked_rem(topic.partitions.len() as i32);
+        let log = config
+            .topic_defaults
+            .log_config(&image.configs.of_topic(name));
         Ok(Self {
             topic: Arc::clone(topic),
-            index: index.ok_or(LetterError::Missing)?,
-            is_compacted: log.cleanup_compact,
-            batch_bytes_max: log.max_message_bytes.min(log.segment_bytes) as usize,
+            index: index.ok_or(TargetError::Missing)?,
+            format: Format {
+                bytes_max: log.max_message_bytes.min(log.segment_bytes),
+                compression: log.compression,
+                is_compacted: log.cleanup_compact,
+            },
         })
     }
 
@@ -117,31 +132,43 @@ impl Target {
     }
 }
 
-async fn create(parts: &Parts, name: &str) -> Result<(), LetterError> {
-    let defaults = &parts.config().topics;
+/// Creates a topic that can keep any record of a topic with the configs `source`. Without a
+/// source, only checks that the controller would create it.
+pub(crate) async fn create_dead_letter_topic(
+    metadata: &MetadataHandle,
+    config: &Config,
+    name: &str,
+    source: Option<&ConfigMap>,
+) -> Result<(), String> {
     let settings = TopicSettings {
-        default_partitions: defaults.partitions,
-        default_replication_factor: defaults.replication_factor,
-        validate_only: false,
+        default_partitions: config.topics.partitions,
+        default_replication_factor: config.topics.replication_factor,
+        validate_only: source.is_none(),
     };
+    let limit = |configs| config.topic_defaults.log_config(configs).max_message_bytes;
+    let no_configs = ConfigMap::new();
+    let bytes_max = limit(&no_configs).max(source.map_or(0, limit)) + HEADER_BYTES_MAX;
+    let configs = [
+        (TAKES_DEAD_LETTERS, "true"),
+        ("cleanup.policy", "delete"),
+        ("compression.type", "producer"),
+        (
+            "max.message.bytes",
+            &bytes_max.min(i32::MAX as u32).to_string(),
+        ),
+    ];
     let topic = NewTopic {
         name: name.to_owned(),
         partitions: -1,
         replication_factor: -1,
-        configs: vec![(TAKES_DEAD_LETTERS.to_owned(), Some("true".to_owned()))],
+        configs: configs
+            .map(|(key, value)| (key.to_owned(), Some(value.to_owned())))
+            .into(),
         ..NewTopic::default()
     };
-    let created = parts
-        .metadata
-        .create_topics(vec![topic], settings, TIMEOUT)
-        .await;
-    match created
-        .map_err(|it| LetterError::NotCreated(it.to_string()))?
-        .pop()
-    {
-        Some(Err(refusal)) if refusal.code != ErrorCode::TopicAlreadyExists => {
-            Err(LetterError::NotCreated(refusal.to_string()))
-        }
+    let created = metadata.create_topics(vec![topic], settings, TIMEOUT).await;
+    match created.map_err(|it| it.to_string())?.pop() {
+        Some(Err(refusal)) if refusal.code != ErrorCode::TopicAlreadyExists => Err(refusal.message),
         _ => Ok(()),
     }
 }
