@@ -300,6 +300,81 @@ async fn a_restore_needs_alter_on_the_cluster_and_a_bucket() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_restore_and_the_backup_obey_the_acls_of_topics_and_groups() {
+    let (bucket, class) = (
+        Bucket::new(),
+        "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    );
+    let mut broker = bucket.setup().start();
+    for topic in ["open", "secret"] {
+        tool(
+            &broker,
+            &format!("topics --create --topic {topic} --config retention.ms=-1"),
+        );
+        let reset = "consumer-groups --reset-offsets --to-latest --execute --topic open";
+        tool(&broker, &format!("{reset} --group {topic}"));
+    }
+    wait_for_backup(&broker);
+    tool(&broker, "topics --delete --topic secret");
+    assert!(tool(&broker, "backup deleted-topics").contains("secret"));
+    broker.stop();
+    broker.set("authorizer.class.name", class);
+    broker.set("allow.everyone.if.no.acl.found", "true");
+    broker.start_again();
+    for rule in [
+        "allow-principal User:* --operation All --cluster --topic * --group *",
+        "deny-principal User:* --operation All --topic secret --group secret",
+        "deny-principal User:* --operation Write --topic unwritable",
+        "deny-principal User:* --operation Create --cluster --topic uncreatable",
+        "deny-principal User:* --operation DescribeConfigs --topic open",
+    ] {
+        tool(&broker, &format!("acls --add --{rule}"));
+    }
+    let (admin, no_configs) = (admin(&broker), BTreeMap::new());
+    let source = |name: &str| RestoreSource {
+        name: name.to_owned(),
+        ..Default::default()
+    };
+    for (from, to) in [
+        ("secret", "copy"),
+        ("open", "unwritable"),
+        ("open", "uncreatable"),
+    ] {
+        let error = admin
+            .restore_topic(&source(from), to, &no_configs)
+            .await
+            .unwrap_err();
+        assert_eq!(error.code(), Some(ErrorCode::TopicAuthorizationFailed));
+    }
+    fails(
+        &broker,
+        "backup restore-topic --topic secret --dry-run",
+        "authorization",
+    );
+    assert!(!tool(&broker, "backup deleted-topics").contains("secret"));
+    assert!(
+        admin
+            .find_backup_topic(&source("open"))
+            .await
+            .unwrap()
+            .configs
+            .is_empty()
+    );
+    assert!(
+        admin
+            .backup_group_offsets("open", None)
+            .await
+            .unwrap()
+            .keys()
+            .eq(["open"])
+    );
+    admin
+        .restore_topic(&source("open"), "copy", &no_configs)
+        .await
+        .unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_reset_is_undone_in_partitions_that_had_no_offset() {
     let bucket = Bucket::new();
     let broker = bucket.setup().start();

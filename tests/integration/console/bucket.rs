@@ -221,11 +221,16 @@ fn a_deleted_topic_is_offered_and_restored_with_the_rights_of_the_person() {
     admin.post(form, "topic=orders&confirmed=yes").expect(409);
 
     // Alter on the cluster does not allow commits for a group.
-    tool(&broker, &format!("{allow} Alter --cluster"));
+    let on_copy = "Write --operation Create --topic copy";
+    for right in ["Alter --cluster", "Read --topic orders", on_copy] {
+        alice.post(form, "topic=orders&name=copy").expect(403);
+        tool(&broker, &format!("{allow} {right}"));
+    }
     alice
         .post(form, "topic=orders&name=copy&offsets=yes&confirmed=yes")
         .expect(303);
     alice.get(list).shows("Restored the offsets of 0 groups.");
+    tool(&broker, "acls --remove --force --topic copy");
     tool(&broker, "backup pause-deletion");
     let page = wait_for_text(&mut alice, "/bucket", "Deletion in the bucket is paused");
     assert!(

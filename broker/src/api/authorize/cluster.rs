@@ -37,7 +37,6 @@ use odradek_protocol::{
         remove_raft_voter::{RemoveRaftVoterRequest, RemoveRaftVoterResponse},
         sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse},
         sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse},
-        topic_restore::{BackupAnswer, DELETED_TOPICS, RESTORES},
         unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse},
         update_features::{UpdateFeaturesRequest, UpdateFeaturesResponse},
     },
@@ -47,10 +46,6 @@ use super::{Guarded, Judge, Verdict};
 
 /// The error message that Kafka's tools print.
 const NOT_ALLOWED: &str = "Cluster authorization failed.";
-
-pub(super) fn backup_denied() -> BackupAnswer {
-    BackupAnswer::refused(ErrorCode::ClusterAuthorizationFailed, NOT_ALLOWED)
-}
 
 /// APIs that need no authorization. A client needs them to learn the API versions and to log in.
 macro_rules! for_everybody {
@@ -243,14 +238,9 @@ impl Guarded for DeleteAclsRequest {
 /// Every client may see the brokers, because it needs their addresses for all other requests.
 impl Guarded for DescribeClusterRequest {
     fn guard(&mut self, judge: &Judge) -> Verdict<DescribeClusterResponse> {
-        // The other answers have configs and offsets of any topic.
-        let needed = self.backup.as_ref().map(|query| match query.kind {
-            RESTORES | DELETED_TOPICS => Operation::Describe,
-            _ => Operation::Alter,
-        });
-        if needed.is_some_and(|it| !judge.may_to_cluster(it)) {
+        if let Some(refusal) = self.backup.as_ref().and_then(|it| judge.refuse_query(it)) {
             return Verdict::Refuse(DescribeClusterResponse {
-                backup: Some(backup_denied()),
+                backup: Some(refusal),
                 ..Default::default()
             });
         }
@@ -258,6 +248,9 @@ impl Guarded for DescribeClusterRequest {
         Verdict::Amend(Box::new(move |response| {
             let operations = &mut response.cluster_authorized_operations;
             *operations = judge.cluster_operations(*operations);
+            if let Some(answer) = &mut response.backup {
+                judge.filter_backup(answer);
+            }
         }))
     }
 }

@@ -250,10 +250,13 @@ impl Guarded for DescribeTopicPartitionsRequest {
 /// topic's configuration only if the client has DescribeConfigs on the topic.
 impl Guarded for CreateTopicsRequest {
     fn guard(&mut self, judge: &Judge) -> Verdict<CreateTopicsResponse> {
-        // A restore can copy any topic to a name that the client may read.
-        if self.restore.is_some() && !judge.may_to_cluster(Operation::Alter) {
+        if let Some(refusal) = self
+            .restore
+            .as_ref()
+            .and_then(|it| judge.refuse_restore(it))
+        {
             return Verdict::Refuse(CreateTopicsResponse {
-                restore: Some(super::cluster::backup_denied()),
+                restore: Some(refusal),
                 ..Default::default()
             });
         }

@@ -10,6 +10,7 @@ use odradek_client::{
     admin::restores::{GroupRestore, RestoreSource},
     parse_uuid, uuid_text,
 };
+use odradek_protocol::acl::{CLUSTER_NAME, Operation, ResourceType};
 
 use super::{
     plan::{PINNED, Plan},
@@ -46,9 +47,14 @@ pub(super) fn fields() -> Vec<Field> {
 
 pub(super) async fn restore<'a>(visit: &'a Visit<'a>) -> Result<Plan<'a>, Problem> {
     let params = &visit.params;
-    let (wanted, topic) = (source(params)?, params.required("topic")?.trim());
-    let name = params.optional("name").map_or(topic, str::trim);
+    let (wanted, topic) = (source(params)?, params.required_trimmed("topic")?);
+    let name = params.trimmed("name").unwrap_or(topic);
     let (_, with_offsets) = params.choice("offsets", &[("no", false), ("yes", true)])?;
+    visit.require(Operation::Read, ResourceType::Topic, topic)?;
+    visit.require(Operation::Write, ResourceType::Topic, name)?;
+    if !visit.may(Operation::Create, ResourceType::Cluster, CLUSTER_NAME) {
+        visit.require(Operation::Create, ResourceType::Topic, name)?;
+    }
     if visit.broker.has_topic(name) {
         return Err(Problem::conflict(format!(
             "The topic “{name}” exists, and a restore never overwrites a topic. Enter a new name."
@@ -109,13 +115,13 @@ fn source(params: &Params) -> Result<RestoreSource, Problem> {
     let selector = pinned.as_ref().unwrap_or(params);
     let invalid = || Problem::invalid("A topic id has 22 letters, digits, dashes or underscores.");
     let id = selector
-        .optional("id")
-        .map(|it| parse_uuid(it.trim()).ok_or_else(invalid));
+        .trimmed("id")
+        .map(|it| parse_uuid(it).ok_or_else(invalid));
     Ok(RestoreSource {
-        name: params.required("topic")?.trim().to_owned(),
+        name: params.required_trimmed("topic")?.to_owned(),
         id: id.transpose()?,
         time_ms: selector
-            .optional("at")
+            .trimmed("at")
             .map(|_| selector.time("at"))
             .transpose()?,
     })
