@@ -248,6 +248,13 @@ const TOOLS: &[Tool] = &[
         no_topic: Some(("--topic nope", "no topic matches nope", 1)),
     },
     Tool {
+        name: "redrive",
+        call: "--bootstrap-server BROKER --topic t --source-topic s",
+        file: "",
+        required: &[("--bootstrap-server BROKER --topic t", "source-topic")],
+        no_topic: None,
+    },
+    Tool {
         name: "share-groups",
         call: "--bootstrap-server BROKER --list --state",
         file: "",

@@ -3,6 +3,7 @@
 //! - [`producer`]: sends records in batches, and retries until they are acknowledged
 //! - [`consumer`]: reads assigned partitions, or shares them in a group; seeks and commits offsets
 //! - [`share`]: reads topics as a queue, and acknowledges each record
+//! - [`redrive`]: sends dead letters back to their source topic
 //! - [`assignors`]: assign partitions to the members of a group
 //! - [`admin`]: manages topics and offsets, with typed requests and results
 //! - [`cluster`]: the cluster's metadata, and connections to its brokers
@@ -35,6 +36,7 @@ pub mod consumer;
 pub mod error;
 pub mod producer;
 pub mod properties;
+pub mod redrive;
 mod security;
 pub mod share;
 

@@ -35,6 +35,7 @@ mod printing;
 mod producer_perf_test;
 mod reassign_partitions;
 mod rebalance;
+mod redrive;
 mod server_start;
 mod server_stop;
 mod share_groups;
@@ -111,6 +112,7 @@ tools! {
     ProducerPerfTest = "producer-perf-test", producer_perf_test;
     ReassignPartitions = "reassign-partitions", reassign_partitions;
     Rebalance = "rebalance", rebalance;
+    Redrive = "redrive", redrive;
     ServerStart = "server-start", server_start;
     ServerStop = "server-stop", server_stop;
     ShareGroups = "share-groups", share_groups;
@@ -129,7 +131,12 @@ impl Tool {
     fn is_kafkas(self) -> bool {
         !matches!(
             self,
-            Self::Backup | Self::Broker | Self::Completions | Self::Leaderless | Self::Rebalance
+            Self::Backup
+                | Self::Broker
+                | Self::Completions
+                | Self::Leaderless
+                | Self::Rebalance
+                | Self::Redrive
         )
     }
 

@@ -67,7 +67,7 @@ use crate::{
 /// An admin client for one cluster. Clones share its connections.
 #[derive(Debug, Clone)]
 pub struct Admin {
-    cluster: Arc<Cluster>,
+    pub(crate) cluster: Arc<Cluster>,
 }
 
 impl Admin {
