@@ -36,6 +36,7 @@ const CASES: &[(&str, &str, &str)] = &[
     ("/topics", LOGIN, "figures=1"),
     ("/groups", LOGIN, "figures=1"),
     ("/brokers", "Describe --cluster", ""),
+    ("/brokers/configs", "DescribeConfigs --cluster", "broker=1"),
     ("/bucket", "Describe --cluster", ""),
     ("/topics/deleted", "Describe --cluster", ""),
     ("/topic", "Describe --topic orders", "topic=orders"),
@@ -48,9 +49,13 @@ const CASES: &[(&str, &str, &str)] = &[
     ("/access/why", "Describe --cluster", QUESTION),
     ("/topics/create", "Create --cluster --topic new", "topic=new&partitions=1&replicas=1"),
     ("/topic/config", "AlterConfigs --topic orders", "topic=orders&key=retention.ms&value=-1"),
+    ("/topic/redrive", "Read --topic dlq.jobs", "topic=dlq.jobs&source=orders"),
     ("/records/produce", "Write --topic orders", "topic=orders&value=third&format=text"),
+    ("/records/resend", "Read --topic orders", "topic=orders&partition=0&offset=0"),
     ("/group/reset", "Read --group billing", "group=billing&topic=orders&to=earliest"),
+    ("/group/offsets/delete", "Delete --group billing", "group=billing&topic=orders"),
     ("/group/delete", "Delete --group billing", "group=billing"),
+    ("/topic/purge", "Delete --topic orders", "topic=orders"),
     ("/topic/partitions", "Alter --topic orders", "topic=orders&total=2"),
     ("/topic/delete", "Delete --topic orders", "topic=orders"),
     ("/access/acls/delete", "Alter --cluster", ACL),
@@ -129,6 +134,8 @@ impl Site {
             .set("tier.backup.interval.ms", "200");
         let broker = setup.set("admin.token.file", &token).start();
         fill(&broker, "orders", "billing");
+        tool(&broker, "topics --create --topic dlq.jobs");
+        crate::queues::redrive::write_letters(&broker, &[("orders", 0, Some("first"))]);
         for command in [
             "acls --add --allow-principal User:alice --operation All --cluster --topic * --group *",
             "acls --add --allow-principal User:carol --operation Read --topic orders",
@@ -152,6 +159,8 @@ impl Site {
         let commands = [
             "topics --describe --exclude-internal",
             "get-offsets",
+            "get-offsets --time earliest",
+            "consumer-groups --list",
             "consumer-groups --describe --all-groups",
             "acls --list",
             "configs --describe --entity-type users",
