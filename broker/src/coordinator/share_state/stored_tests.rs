@@ -59,6 +59,7 @@ fn state(state_epoch: i32, leader_epoch: i32, start_offset: i64) -> State {
         state_epoch,
         leader_epoch,
         start_offset,
+        given_up: 0,
         ..State::default()
     }
 }

@@ -99,10 +99,11 @@ async fn poll(
     Ok(failure)
 }
 
-/// How a record fails at each delivery; `None` for a sound one.
+/// How a record fails at each delivery; `None` for a sound one. A crash or a stall costs the
+/// group seconds, so more of them would only build a backlog.
 pub(super) const fn poison(value: u64) -> Option<Verdict> {
-    match (value % 10_000, value % 500) {
-        (701 | 5701, _) => Some(Verdict::Crash),
+    match (value % 30_000, value % 500) {
+        (701, _) => Some(Verdict::Crash),
         (1501, _) => Some(Verdict::Stall),
         (_, 0) => Some(Verdict::Release),
         _ => None,
