@@ -30,6 +30,8 @@ const SHOWN = {
   acls: [READER, GROUPS.classic],
   users: [READER],
   quotas: [READER],
+  "broker-configs": [hostile.ZONES[1]],
+  "delete-offsets": [GROUPS.idle],
   "delete-group": [GROUPS.idle],
   "delete-acl": [READER],
   "delete-user": [READER],
@@ -139,7 +141,8 @@ test("the overview names the busiest topics and clients", async () => {
 });
 
 for (const [name, address] of Object.entries(PAGES)) {
-  const isAllowed = /^(overview|topics?|topic-readers|records|groups?|create-topic)$/.test(name);
+  const isAllowed =
+    /^(overview|topics?|topic-readers|records|resend|redrive|groups?|create-topic)$/.test(name);
   test(`the reader ${isAllowed ? "sees" : "is denied"} the page ${name}`, async () => {
     assert.equal(await reader.visit(address), isAllowed ? 200 : 403);
     // All denials have the same template, so one audit is enough.
@@ -228,6 +231,22 @@ test("a reset moves a group only after its preview is confirmed", async () => {
   await confirm(admin);
   await check(admin, GROUPS.idle);
   assert.match(await offsets(), / orders +0 +0 /);
+});
+
+test("a record is sent again to another topic, and that topic is purged", async () => {
+  await clients.createTopic("retries", 3);
+  await admin.visit(`${PAGES.records}&from=oldest`);
+  await admin.page.locator("details.record > summary").first().click();
+  await admin.follow(admin.page.getByRole("link", { name: "Send again" }).first());
+  await admin.page.locator("#target").fill("retries");
+  await admin.press("Review");
+  await check(admin, markup("key"), markup("header-value"));
+  await confirm(admin);
+  await admin.follow(admin.page.getByRole("link", { name: "Purge" }));
+  await admin.press("Review");
+  await check(admin, "Delete up to 1 record of");
+  await confirm(admin);
+  assert.match(await cluster.tool("get-offsets --topic retries --time earliest"), /:1$/m);
 });
 
 test("links and forms work without scripts", async () => {

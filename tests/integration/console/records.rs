@@ -17,9 +17,13 @@ use serde_json::Value;
 use super::{fill, open, protected, tool, visitor::Visitor};
 
 /// Creates the topic `t` with these records.
-#[tokio::main(flavor = "current_thread")]
-async fn write(broker: &Broker, records: impl IntoIterator<Item = ProducerRecord>) {
+fn write(broker: &Broker, records: impl IntoIterator<Item = ProducerRecord>) {
     tool(broker, "topics --create --topic t");
+    send(broker, records);
+}
+
+#[tokio::main(flavor = "current_thread")]
+pub(super) async fn send(broker: &Broker, records: impl IntoIterator<Item = ProducerRecord>) {
     let properties: Properties = [("bootstrap.servers", broker.bootstrap())]
         .into_iter()
         .collect();

@@ -54,6 +54,18 @@ impl Visitor {
         visitor
     }
 
+    /// A visitor of a console without a login, with a form token.
+    pub(super) fn anonymous(broker: &Broker) -> Self {
+        let mut visitor = Self::new(broker);
+        visitor.get("/topics/create").expect(200);
+        visitor
+    }
+
+    /// Makes a change without its preview.
+    pub(super) fn confirm(&mut self, path: &str, fields: &str) -> Response {
+        self.post(path, &format!("{fields}&confirmed=yes"))
+    }
+
     pub(super) fn log_in(&mut self, user: &str, password: &str) -> Response {
         self.get("/login");
         self.post("/login", &format!("user={user}&password={password}"))
@@ -180,6 +192,29 @@ impl Response {
         let (_, rest) = tag.split_once(&format!(" {name}=\""))?;
         let (value, _) = rest.split_once('"')?;
         Some(value.replace("&#38;", "&").replace("&amp;", "&"))
+    }
+
+    /// The first text of each cell under this column header.
+    pub(super) fn column(&self, header: &str) -> Vec<&str> {
+        let mark = format!("data-label=\"{header}\"");
+        let cells = self.body.split("<td").filter(|it| it.contains(&mark));
+        let texts = cells.map(|cell| {
+            let cell = cell.split_once("</td>").unwrap().0;
+            let mut texts = cell
+                .split('<')
+                .map(|it| it.split_once('>').unwrap().1.trim());
+            texts.find(|it| !it.is_empty()).unwrap_or_default()
+        });
+        texts.collect()
+    }
+
+    /// The lines of an export.
+    pub(super) fn records(self) -> Vec<serde_json::Value> {
+        self.expect(200)
+            .body
+            .lines()
+            .map(|it| serde_json::from_str(it).unwrap())
+            .collect()
     }
 
     fn excerpt(&self) -> String {

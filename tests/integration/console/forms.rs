@@ -1,0 +1,160 @@
+//! A form accepts and refuses the same input as its tool, and stores nothing that cannot work.
+
+use odradek_client::{Admin, admin::acls::AclFilter};
+
+use super::{AUTHORIZER, fill, open, tool, visitor::Visitor};
+use crate::own_transactions::cluster;
+
+#[tokio::test]
+async fn an_acl_is_trimmed_or_refused_and_a_padded_one_can_be_deleted() {
+    let broker = open()
+        .set("authorizer.class.name", AUTHORIZER)
+        .set("super.users", "User:ANONYMOUS")
+        .start();
+    let (mut visitor, add) = (Visitor::anonymous(&broker), "/access/acls/add");
+    let acl = "permission=deny&operation=read&type=topic&name=pay&principal=User:bob";
+    for (fault, message) in [
+        ("principal=user:bob", "capital U"),
+        ("principal=User:+bob", "no blank"),
+        ("principal=User:", "User:alice"),
+        ("host=app.example.com", "host names"),
+        ("name=pay*", "No topic can match"),
+        ("name=*&pattern=prefixed", "LITERAL"),
+        ("type=cluster&operation=alter&pattern=prefixed", "LITERAL"),
+        ("type=group&operation=write", "GROUP only supports"),
+    ] {
+        visitor
+            .confirm(add, &format!("{acl}&{fault}"))
+            .expect(400)
+            .shows(message);
+    }
+    let pasted = format!("{acl}+%E2%80%8B&name=%C2%A0pay%09&host=+");
+    visitor.confirm(add, &pasted).expect(303);
+    let listed = tool(&broker, "acls --list");
+    tool(
+        &broker,
+        "acls --add --deny-principal User:bob --operation Read --topic pay",
+    );
+    assert_eq!(tool(&broker, "acls --list"), listed);
+    visitor
+        .get(&format!("/access/why?{pasted}"))
+        .shows("denies it to User:bob from");
+
+    let admin = Admin::new(cluster(&broker));
+    let mut rules = admin.describe_acls(&AclFilter::default()).await.unwrap();
+    rules[0].principal.push(' ');
+    admin.create_acls(&rules).await.unwrap();
+    visitor.get("/access").shows("ends with a blank");
+    let (delete, padded) = ("/access/acls/delete", format!("{acl}+"));
+    visitor.post(delete, &padded).expect(200).hides("--remove");
+    visitor.confirm(delete, &padded).expect(303);
+    assert_eq!(tool(&broker, "acls --list"), listed);
+}
+
+#[test]
+fn a_pasted_user_gets_the_password_and_the_quota() {
+    let broker = open().start();
+    let mut visitor = Visitor::anonymous(&broker);
+    let fields = "password=secret&key=producer_byte_rate&value=9000";
+    for path in ["/access/users/set", "/access/quotas/set"] {
+        for (user, status) in [("+bob+", 303), ("User:bob", 400), ("+", 400)] {
+            visitor
+                .confirm(path, &format!("{fields}&user={user}"))
+                .expect(status);
+        }
+    }
+    let users = tool(&broker, "configs --describe --entity-type users");
+    assert_eq!(
+        (users.matches("'bob'").count(), users.lines().count()),
+        (2, 2),
+        "{users}"
+    );
+    for status in [303, 400] {
+        visitor
+            .confirm("/access/quotas/set", "user=bob&key=producer_byte_rate")
+            .expect(status);
+    }
+}
+
+#[test]
+fn no_form_destroys_an_internal_topic() {
+    let broker = open().start();
+    fill(&broker, "orders", "billing");
+    let mut visitor = Visitor::anonymous(&broker);
+    let fields = "topic=__consumer_offsets&total=9&key=cleanup.policy&value=delete";
+    for path in [
+        "/topic/delete",
+        "/topic/purge",
+        "/topic/partitions",
+        "/records/produce",
+    ] {
+        visitor
+            .confirm(path, fields)
+            .expect(400)
+            .shows("is an internal topic");
+        visitor
+            .get("/topic?topic=__consumer_offsets")
+            .expect(200)
+            .hides(path);
+    }
+    visitor
+        .post("/topic/config", fields)
+        .shows("can lose their state");
+    assert!(tool(&broker, "consumer-groups --describe --group billing").contains("orders"));
+}
+
+#[test]
+fn a_preview_has_the_warnings_and_the_refusals_of_the_tool() {
+    let broker = open().set("num.partitions", "3").start();
+    fill(&broker, "orders", "billing");
+    tool(
+        &broker,
+        "share-groups --group jobs --reset-offsets --topic orders --to-latest --execute",
+    );
+    let mut visitor = Visitor::anonymous(&broker);
+    let (create, reset) = ("/topics/create", "/group/reset");
+    for (path, fields, status, text) in [
+        (create, "topic=new", 200, "3 partitions, with 1 replica"),
+        (create, "topic=orders", 409, "exists"),
+        (create, "topic=new&replicas=2", 400, "broker"),
+        (
+            create,
+            "topic=new&configs=cleanup.policy=",
+            400,
+            "a key and a value",
+        ),
+        (
+            create,
+            "topic=new&configs=preallocate=true",
+            200,
+            "has no effect",
+        ),
+        (
+            "/topic/config",
+            "topic=orders&key=preallocate&value=true",
+            200,
+            "has no effect",
+        ),
+        (
+            reset,
+            "group=billing&topic=+orders:0,+2",
+            200,
+            "in 2 partitions",
+        ),
+        (reset, "group=jobs&topic=orders:1", 200, "in 1 partition"),
+        (
+            reset,
+            "group=billing&to=offset&at=99",
+            200,
+            "lowered to the latest",
+        ),
+        (
+            reset,
+            "group=billing&to=earliest&at=1",
+            400,
+            "to use the value",
+        ),
+    ] {
+        visitor.post(path, fields).expect(status).shows(text);
+    }
+}
