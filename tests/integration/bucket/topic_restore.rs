@@ -352,22 +352,10 @@ async fn a_restore_and_the_backup_obey_the_acls_of_topics_and_groups() {
         "authorization",
     );
     assert!(!tool(&broker, "backup deleted-topics").contains("secret"));
-    assert!(
-        admin
-            .find_backup_topic(&source("open"))
-            .await
-            .unwrap()
-            .configs
-            .is_empty()
-    );
-    assert!(
-        admin
-            .backup_group_offsets("open", None)
-            .await
-            .unwrap()
-            .keys()
-            .eq(["open"])
-    );
+    let found = admin.find_backup_topic(&source("open")).await.unwrap();
+    assert!(found.configs.is_empty());
+    let offsets = admin.backup_group_offsets("open", None).await.unwrap();
+    assert!(offsets.keys().eq(["open"]));
     admin
         .restore_topic(&source("open"), "copy", &no_configs)
         .await
