@@ -354,12 +354,12 @@ async fn a_restore_and_the_backup_obey_the_acls_of_topics_and_groups() {
     assert!(!tool(&broker, "backup deleted-topics").contains("secret"));
     let found = admin.find_backup_topic(&source("open")).await.unwrap();
     assert!(found.configs.is_empty());
-    let offsets = admin.backup_group_offsets("open", None).await.unwrap();
-    assert!(offsets.keys().eq(["open"]));
     admin
         .restore_topic(&source("open"), "copy", &no_configs)
         .await
         .unwrap();
+    let offsets = admin.backup_group_offsets("copy", None).await.unwrap();
+    assert!(offsets.keys().eq(["open"]));
 }
 
 #[tokio::test(flavor = "multi_thread")]

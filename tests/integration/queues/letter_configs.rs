@@ -1,6 +1,8 @@
 //! The configs for dead letters: their checks, and the permissions of the client that sets them.
 
-use odradek_tests::{broker::Setup, certificates::Authority, port, wait};
+use std::process::Command;
+
+use odradek_tests::{broker::Setup, certificates::Authority, port, program, wait};
 
 use super::{
     GROUP, Jobs, coordinator,
@@ -211,7 +213,10 @@ fn a_config_with_which_no_letter_can_be_written_is_refused() {
     tool(broker, &name("dead"));
 
     // A stored value does not block other changes.
-    tool(broker, "features downgrade --feature share.version=1");
+    let mut features = Command::new(program::cli());
+    features.args(["features", "--bootstrap-server", &broker.bootstrap()]);
+    features.args(["downgrade", "--feature", "share.version=1"]);
+    assert!(features.output().unwrap().status.success());
     fails(broker, &name("dlq.a_b"), "share.version 2");
     tool(broker, &name("dead,share.delivery.count.limit=3"));
 }
