@@ -71,6 +71,7 @@ pub(crate) use request::{Kind, Request, request_bytes_max};
 /// The future response to one request. It yields `None` if the request expects no response.
 pub(crate) type Answer = Pin<Box<dyn Future<Output = Outcome> + Send>>;
 
+type Started = Result<Answer, CloseConnection>;
 type Outcome = Result<Option<EncodedResponse>, CloseConnection>;
 
 /// A response as it goes to the socket.
@@ -139,7 +140,7 @@ pub(crate) fn start(
     services: &Arc<Services>,
     connection: &Arc<ConnectionInfo>,
     request: &Request,
-) -> Result<Answer, CloseConnection> {
+) -> Started {
     if let Some(sasl) = &connection.sasl {
         sasl.check(request.api())?;
         if sasl.expects_bare_message() {
@@ -219,7 +220,7 @@ fn start_here(
     services: &Arc<Services>,
     connection: &Arc<ConnectionInfo>,
     request: &Request,
-) -> Result<Answer, CloseConnection> {
+) -> Started {
     let key = request.header.api_key;
     let ctx = context(services, connection, request);
     tracing::debug!(
@@ -236,19 +237,19 @@ fn start_here(
             correlation_id: request.header.correlation_id,
             meter: ctx.meter.clone(),
         };
-        answer(ctx, reply, request)
+        match key {
+            Api::Key(key) => answer(key, ctx, reply, request),
+            Api::AlterReplicaLogDirs => {
+                let body = request.decode_body()?;
+                let response = cluster::alter_replica_log_dirs::handle(&ctx, body);
+                Ok(Box::pin(ready(reply.with(response))))
+            }
+        }
     })
 }
 
 /// The one match on the API key.
-fn answer(ctx: RequestContext, reply: Reply, request: &Request) -> Result<Answer, CloseConnection> {
-    let key = match reply.key {
-        Api::Key(key) => key,
-        Api::AlterReplicaLogDirs => {
-            let response = cluster::alter_replica_log_dirs::handle(&ctx, request.decode_body()?);
-            return Ok(Box::pin(ready(reply.with(response))));
-        }
-    };
+fn answer(key: ApiKey, ctx: RequestContext, reply: Reply, request: &Request) -> Started {
     macro_rules! answer {
         ($handle:path) => {
             answer!(|ctx, body| Ok::<_, CloseConnection>($handle(&ctx, body).await))

@@ -100,9 +100,11 @@ impl Collector for ShareLags {
 }
 
 fn labels(group: &str, lag: &PartitionLag) -> [(&'static str, String); 3] {
-    [
-        ("group", group.to_owned()),
-        ("topic", lag.topic.to_string()),
-        ("partition", lag.partition.to_string()),
-    ]
+    let partition = lag.partition.to_string();
+    let labels = [
+        ("group", group),
+        ("topic", &*lag.topic),
+        ("partition", &*partition),
+    ];
+    labels.map(|(name, value)| (name, value.to_owned()))
 }
