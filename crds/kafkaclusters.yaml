@@ -313,6 +313,11 @@ spec:
               console:
                 description: The web console. It is off by default. A change restarts the brokers, one at a time.
                 properties:
+                  anonymous:
+                    description: |-
+                      Must be true for a `publicUrl` whose listener has no authentication. Everybody who reaches
+                      the URL then acts as `User:ANONYMOUS`.
+                    type: boolean
                   enabled:
                     description: |-
                       If true, each broker serves the console on port 9580 of its pod's loopback address, where
@@ -325,10 +330,56 @@ spec:
                     maxLength: 11
                     pattern: ^[a-z][a-z0-9]*$
                     type: string
+                  publicUrl:
+                    description: |-
+                      The URL at which your Ingress or Gateway serves the console, such as
+                      `https://tools.example.com/kafka`. With it, port 9580 is open to other pods. A console with
+                      a login needs `https`.
+                    maxLength: 512
+                    pattern: ^https?://[^/?#@$ ]+(/[-A-Za-z0-9._~]+)*/?$
+                    type: string
                   readOnly:
                     default: false
                     description: If true, the console refuses all changes.
                     type: boolean
+                  schemaRegistry:
+                    description: The registry with which the console decodes Avro, Protobuf and JSON Schema records.
+                    properties:
+                      authority:
+                        description: The CAs of the registry. The default is the public CAs.
+                        properties:
+                          key:
+                            default: ca.crt
+                            description: The entry of the Secret with the certificates, in PEM.
+                            maxLength: 253
+                            pattern: ^[-._a-zA-Z0-9]+$
+                            type: string
+                          secret:
+                            description: The name of a Secret in the namespace of the cluster.
+                            maxLength: 253
+                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                            type: string
+                        required:
+                        - secret
+                        type: object
+                      certificateSecret:
+                        description: A Secret with `tls.crt` and `tls.key`, for mTLS.
+                        maxLength: 253
+                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                        type: string
+                      credentialsSecret:
+                        description: A Secret with the entries `username` and `password`, or with a bearer token in `token`.
+                        maxLength: 253
+                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                        type: string
+                      url:
+                        description: Its `https://` or `http://` URL, without a user or a password.
+                        maxLength: 1024
+                        pattern: ^https?://[^@?#$ ]+$
+                        type: string
+                    required:
+                    - url
+                    type: object
                 required:
                 - enabled
                 type: object
