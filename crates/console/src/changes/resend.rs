@@ -61,6 +61,11 @@ pub(super) async fn resend<'a>(
     record.partition = params.number("target_partition")?;
     let place = format!("offset {offset} of {topic}-{partition}");
     let summary = if params.choice("value", &VALUES)?.0 == "tombstone" {
+        if record.key.is_none() {
+            return Err(Problem::invalid(
+                "A tombstone needs a key, and this record has none.",
+            ));
+        }
         record.value = None;
         format!("Send a tombstone for the key at {place} to “{target}”")
     } else {
