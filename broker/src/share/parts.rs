@@ -83,6 +83,7 @@ impl Parts {
             backoff_ms_max: millis(settings.retry_backoff_max),
             delay_ms: millis(settings.delivery_delay),
             stagger_ms: self.stagger_ms(),
+            last_lock_factor: self.metadata.image().brokers.len().clamp(1, STAGGER_STEPS) as i64,
             has_dead_letters: settings.dead_letter_topic.is_some(),
         }
     }

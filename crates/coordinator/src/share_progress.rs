@@ -16,8 +16,13 @@ const ARCHIVED: i8 = 4;
 /// The durable state of a record. The order of the values is the order in a record's life.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stage {
-    /// The record may be delivered again. Its back-off counts from `failed_ms`.
-    Available { deliveries: i16, failed_ms: i64 },
+    /// The record may be delivered again. Its back-off counts from `failed_ms`. Older brokers
+    /// read and write only its end, `due_ms`.
+    Available {
+        deliveries: i16,
+        failed_ms: i64,
+        due_ms: i64,
+    },
     /// The record must become a dead letter.
     Archiving { deliveries: i16 },
     /// Acknowledged or archived. One state for both lets neighbours merge into one range.
@@ -33,6 +38,7 @@ impl Stage {
             AVAILABLE => Self::Available {
                 deliveries,
                 failed_ms,
+                due_ms: batch.due_ms,
             },
             ARCHIVING => Self::Archiving { deliveries },
             ACKNOWLEDGED | ARCHIVED => Self::Finished,
@@ -43,19 +49,21 @@ impl Stage {
 
     /// The stored form of records in this stage.
     pub const fn batch(self, offsets: &Range<i64>) -> StateBatch {
-        let (delivery_state, delivery_count, failed_ms) = match self {
+        let (delivery_state, delivery_count, failed_ms, due_ms) = match self {
             Self::Available {
                 deliveries,
                 failed_ms,
-            } => (AVAILABLE, deliveries, failed_ms),
-            Self::Archiving { deliveries } => (ARCHIVING, deliveries, -1),
-            Self::Finished => (ACKNOWLEDGED, 1, -1),
+                due_ms,
+            } => (AVAILABLE, deliveries, failed_ms, due_ms),
+            Self::Archiving { deliveries } => (ARCHIVING, deliveries, -1, -1),
+            Self::Finished => (ACKNOWLEDGED, 1, -1, -1),
         };
         StateBatch {
             first_offset: offsets.start,
             last_offset: offsets.end - 1,
             delivery_state,
             delivery_count,
+            due_ms,
             failed_ms,
         }
     }

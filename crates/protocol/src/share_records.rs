@@ -86,6 +86,9 @@ message! {
         pub delivery_state: i8;
         /// How often the records were delivered.
         pub delivery_count: i16;
+        /// The earliest time of the next delivery, in ms since the Unix epoch, or -1. Kafka does
+        /// not have this field.
+        pub due_ms: i64 = -1, tag 20001 in 0..;
         /// When the last delivery failed, in ms since the Unix epoch, or -1. Kafka does not have
         /// this field.
         pub failed_ms: i64 = -1, tag 20002 in 0..;

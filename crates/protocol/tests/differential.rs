@@ -124,8 +124,8 @@ const BEYOND_THEIRS: &[(ApiKey, &str)] = &[
         ApiKey::ReadShareGroupState,
         ", last_leader_epoch: -1, end_offset: -1",
     ),
-    (ApiKey::ReadShareGroupState, ", failed_ms: -1"),
-    (ApiKey::WriteShareGroupState, ", failed_ms: -1"),
+    (ApiKey::ReadShareGroupState, ", due_ms: -1, failed_ms: -1"),
+    (ApiKey::WriteShareGroupState, ", due_ms: -1, failed_ms: -1"),
     (
         ApiKey::WriteShareGroupState,
         ", delivery_complete_count: -1",
@@ -319,7 +319,7 @@ fn clear_own_share_fields(value: &mut dyn Any) {
         for it in partitions {
             it.given_up = -1;
             for batch in &mut it.state_batches {
-                batch.failed_ms = -1;
+                (batch.due_ms, batch.failed_ms) = (-1, -1);
             }
         }
     }
@@ -328,7 +328,7 @@ fn clear_own_share_fields(value: &mut dyn Any) {
         for it in partitions {
             it.given_up = -1;
             for batch in &mut it.state_batches {
-                batch.failed_ms = -1;
+                (batch.due_ms, batch.failed_ms) = (-1, -1);
             }
         }
     }

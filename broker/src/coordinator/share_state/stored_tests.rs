@@ -69,7 +69,8 @@ fn a_late_write_does_not_bring_finished_records_back() {
     let mut log = Log::read();
     let released = Stage::Available {
         deliveries: 1,
-        failed_ms: 77,
+        failed_ms: 70,
+        due_ms: 77,
     };
     log.write(2, Stage::Finished.batch(&(4..6))).unwrap();
     log.write(0, released.batch(&(0..8))).unwrap();

@@ -167,7 +167,6 @@ impl Records {
     /// Returns whether any record was acquired.
     fn acquire_batch(&mut self, claim: &mut Claim, batch: &Batch, rules: &Rules, now: Now) -> bool {
         let (mut rest, mut is_sent) = (batch.offsets.clone(), false);
-        let (holder, until_ms) = (claim.holder, now.monotonic_ms + rules.lock_ms);
         // The first batch of a response may have any size (KIP-74).
         let fits = batch.bytes <= claim.room.bytes || claim.room.taken == 0;
         while let Some((offsets, state)) = self.available(&rest, now) {
@@ -204,10 +203,10 @@ impl Records {
             let offsets = offsets.start..offsets.start + count;
             claim.add(&offsets, deliveries);
             let lock = Lock {
-                holder,
+                holder: claim.holder,
                 deliveries,
                 attempt,
-                until_ms,
+                until_ms: rules.expiry_ms(deliveries, now),
             };
             self.set(offsets, State::Acquired(lock));
             is_sent = true;

@@ -128,7 +128,16 @@ impl Records {
             let state = match *stage {
                 Stage::Available {
                     deliveries,
+                    failed_ms: -1,
+                    due_ms: due_ms @ 0..,
+                } => {
+                    let wait_ms = rules.retry_ms(deliveries, 0);
+                    State::returned(deliveries, due_ms.saturating_sub(wait_ms), rules)
+                }
+                Stage::Available {
+                    deliveries,
                     failed_ms,
+                    ..
                 } => State::returned(deliveries, failed_ms, rules),
                 Stage::Archiving { deliveries } => State::Archiving { deliveries },
                 Stage::Finished => State::Finished,
@@ -279,10 +288,11 @@ impl State {
             Self::Returned {
                 deliveries,
                 failed_ms,
-                ..
+                due_ms,
             } => Some(Stage::Available {
                 deliveries,
                 failed_ms,
+                due_ms,
             }),
             Self::Archiving { deliveries } => Some(Stage::Archiving { deliveries }),
             Self::Finished => Some(Stage::Finished),

@@ -14,6 +14,9 @@ pub struct Rules {
     /// The extra wait of a last attempt, after its back-off and after the start of a session. It
     /// differs between brokers, so records that failed together in one member return apart.
     pub stagger_ms: i64,
+    /// How many times longer the lock of a last attempt lasts. One poll can have a record of each
+    /// broker, and a slow member acknowledges them together.
+    pub last_lock_factor: i64,
     pub has_dead_letters: bool,
 }
 
@@ -31,6 +34,12 @@ pub(super) const AT_ONCE: i64 = -1;
 const SMALLEST_BATCH_RECORDS: i64 = 16;
 
 impl Rules {
+    /// When a lock for this delivery of a record expires, if it is taken or renewed now.
+    pub(super) const fn expiry_ms(&self, delivery: i16, now: Now) -> i64 {
+        let is_last = self.deliveries_max <= delivery;
+        now.monotonic_ms + self.lock_ms * if is_last { self.last_lock_factor } else { 1 }
+    }
+
     /// The most records in a response that has this delivery of a record.
     ///
     /// Two attempts are alone, because the member may lose one to a record of another broker.

@@ -142,7 +142,7 @@ impl Records {
             Verdict::Release if is_exhausted => give_up(Cause::DeliveryLimit),
             Verdict::Release => State::returned(deliveries, now.wall_ms, rules),
             Verdict::Renew => State::Acquired(Lock {
-                until_ms: now.monotonic_ms + rules.lock_ms,
+                until_ms: rules.expiry_ms(deliveries, now),
                 ..lock
             }),
         };

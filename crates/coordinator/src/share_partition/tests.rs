@@ -50,6 +50,7 @@ impl World {
             backoff_ms_max: 300,
             delay_ms: 0,
             stagger_ms: 0,
+            last_lock_factor: 1,
             has_dead_letters: true,
         };
         let (log, records) = (
@@ -200,6 +201,7 @@ fn holes_and_overlaps_in_the_stored_ranges_lose_and_repeat_nothing() {
     let mut world = World::new(3);
     let released = Stage::Available {
         deliveries: 1,
+        due_ms: -1,
         failed_ms: -1,
     };
     let batches = [
@@ -429,4 +431,33 @@ fn a_clock_that_goes_back_does_not_prolong_a_back_off() {
     world.wait(0);
     world.wait(301);
     assert_eq!(world.fetch(ANN, ANY), [(0..10, 2)]);
+}
+
+#[test]
+fn a_backoff_holds_across_brokers_that_store_only_its_end() {
+    let mut world = World::new(1);
+    world.rules.backoff_ms = 300;
+    world.fetch(ANN, ANY);
+    assert!(world.tell(ANN, 0..10, Verdict::Release));
+    let (start_offset, mut batches) = world.records.take_changes();
+    assert_eq!(batches[0].due_ms, world.now.wall_ms + 301);
+    batches[0].failed_ms = -1;
+    world.records = Records::new(&Progress::new(start_offset, &batches), &world.rules);
+    world.wait(300);
+    assert_eq!(world.fetch(BOB, ANY), []);
+    world.wait(1);
+    assert_eq!(world.fetch(BOB, ANY), [(0..10, 2)]);
+}
+
+#[test]
+fn a_last_attempt_has_time_for_the_records_of_other_brokers() {
+    let mut world = World::new(1);
+    (world.rules.deliveries_max, world.rules.last_lock_factor) = (2, 3);
+    world.fetch(ANN, ANY);
+    world.wait(1001);
+    assert_eq!(world.fetch(ANN, ANY), [(0..1, 2)]);
+    world.wait(3000);
+    assert!(world.records.is_held(ANN, &(0..1)));
+    world.wait(1);
+    assert_eq!(world.records.take_given_up().len(), 1);
 }

@@ -154,6 +154,7 @@ fn a_written_state_counts_the_completed_records() {
                     last_offset: 8,
                     delivery_state: 9,
                     delivery_count: 10,
+                    due_ms: -1,
                     failed_ms: -1,
                 }],
             }],

@@ -1,5 +1,5 @@
-//! The records of `__share_group_state`, with Kafka's names. Only `failureTimestamp` and
-//! `givenUpCount` are our own fields.
+//! The records of `__share_group_state`, with Kafka's names. Only `dueTimestamp`,
+//! `failureTimestamp` and `givenUpCount` are our own fields.
 
 use bytes::Bytes;
 use odradek_protocol::{
@@ -57,5 +57,6 @@ fn batch(it: &StateBatch) -> Object {
         .with("lastOffset", it.last_offset)
         .with("deliveryState", it.delivery_state)
         .with("deliveryCount", it.delivery_count)
+        .with_if(it.due_ms != -1, "dueTimestamp", it.due_ms)
         .with_if(it.failed_ms != -1, "failureTimestamp", it.failed_ms)
 }
