@@ -4,6 +4,7 @@
 //! The modules, in the order in which a request passes through them:
 //! - [`session`]: the partitions that a member reads.
 //! - [`requests`]: acknowledges and fetches in all of them; [`waiters`]: the fetches that wait.
+//! - [`isolation`] and [`pauses`]: no other broker serves a member that has a last attempt.
 //! - [`Queues`], in this file: finds or starts the queue of a group and a partition.
 //! - [`seat`]: one session's use of a [`queue`].
 //! - [`scan`]: finds batches in the log.
@@ -19,7 +20,9 @@
 mod dead_letters;
 pub(crate) mod error;
 mod given_up;
+mod isolation;
 mod parts;
+mod pauses;
 mod queue;
 pub(crate) mod requests;
 mod scan;
@@ -96,6 +99,7 @@ impl Queues {
                 peer_hello::SHARE_GROUPS,
                 config.share_groups.write_timeout,
             ),
+            pauses: pauses::Pauses::default(),
             letter_builds: tokio::sync::Semaphore::new(dead_letters::BUILDS_MAX),
             warnings: KeyedLogLimiter::default(),
             is_stopping: AtomicBool::new(false),

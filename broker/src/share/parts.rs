@@ -11,6 +11,7 @@ use odradek_config::{
 };
 use odradek_coordinator::share_partition::rules::{Now, Rules};
 
+use super::pauses::Pauses;
 use crate::{
     coordinator::share_state::ShareStates,
     disk::DiskPool,
@@ -21,9 +22,15 @@ use crate::{
     tier::Tier,
 };
 
-/// The distance between the last attempts of two brokers, and the number of different waits.
-const STAGGER_STEP_MS: i64 = 500;
-const STAGGER_STEPS: usize = 8;
+/// A pause must not wait behind the write of a dead letter, so each has its own connections.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Lane {
+    DeadLetters,
+    Pauses,
+}
+
+/// A poison record that hangs its worker holds its last lock at most so many times longer.
+const LAST_LOCK_FACTOR_MAX: usize = 3;
 
 /// See the module's documentation.
 #[derive(Debug)]
@@ -34,8 +41,8 @@ pub(super) struct Parts {
     pub(super) states: Arc<ShareStates>,
     pub(super) tier: Arc<Tier>,
     pub(super) metrics: Arc<Metrics>,
-    /// Connections to the leaders of dead letter topics.
-    pub(super) peers: BrokerConnections<()>,
+    pub(super) peers: BrokerConnections<Lane>,
+    pub(super) pauses: Pauses,
     /// One permit for each batch of dead letters that is being built.
     pub(super) letter_builds: tokio::sync::Semaphore,
     /// Limits the log lines about each group.
@@ -63,16 +70,6 @@ impl Parts {
         GroupConfig::of(&self.config(), &self.metadata.image(), group).queue
     }
 
-    /// This broker's [`Rules::stagger_ms`], by its position among the brokers.
-    pub(super) fn stagger_ms(&self) -> i64 {
-        let (image, node_id) = (self.metadata.image(), self.config().node_id);
-        if image.brokers.len() <= 1 {
-            return 0;
-        }
-        let position = image.brokers.keys().filter(|id| **id < node_id).count();
-        STAGGER_STEP_MS * (1 + position % STAGGER_STEPS) as i64
-    }
-
     /// The settings that the states of records need.
     pub(super) fn rules(&self, settings: &QueueConfig) -> Rules {
         Rules {
@@ -82,8 +79,12 @@ impl Parts {
             backoff_ms: millis(settings.retry_backoff),
             backoff_ms_max: millis(settings.retry_backoff_max),
             delay_ms: millis(settings.delivery_delay),
-            stagger_ms: self.stagger_ms(),
-            last_lock_factor: self.metadata.image().brokers.len().clamp(1, STAGGER_STEPS) as i64,
+            last_lock_factor: self
+                .metadata
+                .image()
+                .brokers
+                .len()
+                .clamp(1, LAST_LOCK_FACTOR_MAX) as i64,
             has_dead_letters: settings.dead_letter_topic.is_some(),
         }
     }

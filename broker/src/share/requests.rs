@@ -14,7 +14,7 @@ use super::{
     Queues,
     error::ShareError,
     seat::{Delivery, Seat},
-    session::Session,
+    session::{Isolation, Session},
     waiters::Waiter,
 };
 use crate::coordinator::share_state::SharePartitionId;
@@ -65,12 +65,12 @@ impl Queues {
     /// future only together with the session's connection, which releases the records.
     pub(crate) async fn fetch(
         &self,
-        session: &Session,
+        session: &Arc<Session>,
         wanted: Wanted,
         may_read: impl Fn(SharePartitionId) -> Result<(), ShareError>,
     ) -> Results<Delivery> {
         let Wanted {
-            mut room,
+            room,
             bytes_min,
             deadline,
         } = wanted;
@@ -84,7 +84,6 @@ impl Queues {
             seats: Vec::new(),
         };
         let mut checked_index = None;
-        let new_until = session.opened_at + Duration::from_millis(self.parts.stagger_ms() as u64);
         while !session.ended.is_cancelled() {
             // The rights may have changed during the wait.
             let index = self.parts.metadata.image().applied_index;
@@ -100,15 +99,8 @@ impl Queues {
                     }
                 }
             }
-            let mut wake_at = deadline;
-            match session.attempt() {
-                Some(Attempt::Last) => room.records = 0,
-                _ if Instant::now() < new_until => {
-                    (room.session, wake_at) = (SessionState::New, deadline.min(new_until));
-                }
-                Some(Attempt::Ordinary) => room.session = SessionState::Busy,
-                None => room.session = SessionState::Idle,
-            }
+            let mut room = self.room_for(session, room);
+            let was_open = !room.is_full();
             let is_last = deadline <= Instant::now() || !results.is_empty() || ids.is_empty();
             if is_last || waiting.has_bytes(bytes_min) {
                 for (id, seat) in &waiting.seats {
@@ -118,6 +110,9 @@ impl Queues {
                         results.insert(*id, found);
                     }
                 }
+                if was_open {
+                    self.update_isolation(session, room.is_full() && results.is_empty());
+                }
             }
             if is_last || !results.is_empty() {
                 break;
@@ -125,12 +120,36 @@ impl Queues {
             if room.is_full() {
                 waiting.leave();
                 sleep_until(deadline.min(Instant::now() + BUSY_PAUSE)).await;
-                break;
+                if session.attempt().is_some() {
+                    break;
+                }
+                checked_index = None;
+                continue;
             }
-            let news = timeout_at(wake_at, waiting.waiter.bell.notified());
+            let news = timeout_at(deadline, waiting.waiter.bell.notified());
             session.ended.run_until_cancelled(news).await;
         }
         results
+    }
+
+    /// Limits a response by the records that the member holds, here and on other brokers.
+    fn room_for(&self, session: &Session, mut room: Room) -> Room {
+        match session.attempt() {
+            Some(Attempt::Last) => room.records = 0,
+            _ if self.is_paused(session) => room.records = 0,
+            None if self.is_isolated(session) => room.session = SessionState::Idle,
+            _ => room.session = SessionState::Busy,
+        }
+        room
+    }
+
+    /// `is_blocked` says that a last attempt is next, and the session may not have it yet.
+    fn update_isolation(&self, session: &Arc<Session>, is_blocked: bool) {
+        if is_blocked && !self.is_isolated(session) {
+            self.isolate(session);
+        } else if !is_blocked && session.attempt() != Some(Attempt::Last) {
+            session.advance(&Isolation::ACTIVE, Isolation::Ending);
+        }
     }
 
     /// The session's seat in a partition. A seat in a queue that has ended is replaced.
@@ -141,7 +160,7 @@ impl Queues {
         let seat = match place.take().map(|it| it.queue.check().map(|_| it)) {
             Some(Ok(seat)) => seat,
             Some(Err(error @ (ShareError::NoState | ShareError::Unreadable))) => return Err(error),
-            Some(Err(_)) | None => Arc::new(self.new_seat(&session.group, id)?),
+            Some(Err(_)) | None => Arc::new(self.new_seat(&session.member.group, id)?),
         };
         Ok(Arc::clone(place.insert(seat)))
     }

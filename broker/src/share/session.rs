@@ -4,35 +4,61 @@
 //! ends. Its seats are dropped then, which releases its records.
 
 use std::{
-    collections::{BTreeMap, btree_map},
+    collections::{BTreeMap, VecDeque, btree_map},
     sync::{Arc, Weak},
+    time::Duration,
 };
 
 use odradek_coordinator::share_partition::Attempt;
 use parking_lot::Mutex;
 use tokio::{
-    sync::{OwnedSemaphorePermit, Semaphore},
+    sync::{OwnedSemaphorePermit, Semaphore, watch},
     time::Instant,
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{error::ShareError, seat::Seat};
+use super::{error::ShareError, pauses::MemberName, seat::Seat};
 use crate::coordinator::share_state::SharePartitionId;
 
 /// The most partitions in all sessions together.
 const PARTITIONS_MAX: usize = 200_000;
 
+/// A member that has left this broker is probably leaving the others too. For this long, a fetch
+/// that still waits there must get no last attempt.
+const CLOSING_TIME: Duration = Duration::from_secs(2);
+
 /// The session epochs of the first and the last request.
 pub(crate) const OPEN: i32 = 0;
 pub(crate) const CLOSE: i32 = -1;
+/// In place of a session epoch: another broker asks to pause the member.
+pub(crate) const PAUSE: i32 = i32::MIN;
 
 /// A member of a share group.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Member {
     pub(crate) group: Arc<str>,
+    pub(crate) id: String,
     /// Member ids are no secret, so each user has its own sessions.
     pub(crate) user: String,
-    pub(crate) id: String,
+}
+
+impl Member {
+    pub(super) fn name(&self) -> MemberName {
+        (Arc::clone(&self.group), self.id.clone())
+    }
+}
+
+/// How far the other brokers have paused a member, for a last attempt of this broker.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Isolation {
+    Off,
+    Pending,
+    Complete,
+    Ending,
+}
+
+impl Isolation {
+    pub(super) const ACTIVE: [Self; 2] = [Self::Pending, Self::Complete];
 }
 
 /// All sessions of this broker.
@@ -41,6 +67,8 @@ pub(crate) struct Sessions {
     count_max: usize,
     partition_permits: Arc<Semaphore>,
     by_member: Mutex<BTreeMap<Member, Open>>,
+    /// The members that have left recently, the oldest first.
+    left: Mutex<VecDeque<(MemberName, Instant)>>,
 }
 
 #[derive(Debug)]
@@ -53,11 +81,11 @@ struct Open {
 /// See the module's documentation. A running request keeps its session in memory.
 #[derive(Debug)]
 pub(crate) struct Session {
-    pub(super) group: Arc<str>,
+    pub(super) member: Member,
     pub(super) entries: Mutex<BTreeMap<SharePartitionId, Entry>>,
     /// The partition that last delivered records. The next fetch begins after it.
     pub(super) last_served: Mutex<Option<SharePartitionId>>,
-    pub(super) opened_at: Instant,
+    pub(super) isolation: watch::Sender<Isolation>,
     pub(super) ended: CancellationToken,
     partition_permits: Arc<Semaphore>,
 }
@@ -85,6 +113,7 @@ impl Sessions {
             count_max,
             partition_permits,
             by_member: Mutex::default(),
+            left: Mutex::default(),
         })
     }
 
@@ -107,10 +136,10 @@ impl Sessions {
             return Err(ShareError::SessionLimit);
         }
         let session = Arc::new(Session {
-            group: Arc::clone(&member.group),
+            member: member.clone(),
             entries: Mutex::default(),
             last_served: Mutex::default(),
-            opened_at: Instant::now(),
+            isolation: watch::Sender::new(Isolation::Off),
             ended: CancellationToken::new(),
             partition_permits: Arc::clone(&self.partition_permits),
         });
@@ -132,11 +161,36 @@ impl Sessions {
         let open = all.get_mut(member).ok_or(ShareError::NoSession)?;
         let session = Arc::clone(&open.session);
         match epoch {
-            CLOSE => drop(all.remove(member)),
+            CLOSE => {
+                self.note_left(member);
+                all.remove(member);
+            }
             _ if epoch == open.next_epoch => open.next_epoch = epoch.checked_add(1).unwrap_or(1),
             _ => return Err(ShareError::SessionEpoch),
         }
         Ok(session)
+    }
+
+    fn note_left(&self, member: &Member) {
+        let mut left = self.left.lock();
+        if self.count_max <= left.len() {
+            left.pop_front();
+        }
+        left.push_back((member.name(), Instant::now()));
+    }
+
+    /// Whether a member of this name, as any user, holds records or has just left.
+    pub(super) fn is_busy(&self, name: &MemberName) -> bool {
+        let ((group, id), user) = (name.clone(), String::new());
+        let (all, left) = (self.by_member.lock(), self.left.lock());
+        let mut own = all
+            .range(Member { group, id, user }..)
+            .take_while(|(member, _)| member.name() == *name);
+        let mut recent = left
+            .iter()
+            .rev()
+            .take_while(|(_, at)| at.elapsed() < CLOSING_TIME);
+        own.any(|(_, open)| open.session.attempt().is_some()) || recent.any(|(it, _)| it == name)
     }
 
     pub(super) fn count(&self) -> usize {
@@ -145,6 +199,17 @@ impl Sessions {
 }
 
 impl Session {
+    /// Changes the isolation if it is one of `from`, and returns whether it was.
+    pub(super) fn advance(&self, from: &[Isolation], to: Isolation) -> bool {
+        self.isolation.send_if_modified(|state| {
+            let applies = from.contains(state);
+            if applies {
+                *state = to;
+            }
+            applies
+        })
+    }
+
     /// Adds partitions, and then removes partitions.
     pub(crate) fn update(
         &self,
@@ -213,10 +278,10 @@ impl Drop for Open {
 impl Drop for SessionOwner {
     fn drop(&mut self) {
         if let Some(sessions) = self.sessions.upgrade() {
-            sessions
-                .by_member
-                .lock()
-                .retain(|_, it| it.connection != self.connection);
+            let mut all = sessions.by_member.lock();
+            for (member, _) in all.extract_if(.., |_, it| it.connection == self.connection) {
+                sessions.note_left(&member);
+            }
         }
     }
 }

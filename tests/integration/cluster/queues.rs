@@ -7,7 +7,6 @@ use odradek_tests::wait;
 
 use super::{Cluster, NODES};
 use crate::{
-    admin::metric,
     client::{read_to_end, topic_id},
     produce_raw::{batch_of, now_ms, produce},
     queues::{
@@ -77,6 +76,42 @@ async fn verdicts_and_waits_survive_the_death_of_the_coordinator_and_of_the_lead
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_last_attempt_is_the_only_record_of_its_member_on_all_brokers() {
+    let settings = NODES.map(|node| (node, "share.coordinator.state.topic.num.partitions", "1"));
+    let mut cluster = Cluster::start_with(&settings);
+    configure_group(cluster.broker(1), &[("share.delivery.count.limit", "2")]);
+    cluster.create_topic("first").await;
+    let first = ("first".to_owned(), cluster.leader("first").await);
+    let second = topic_apart_from(&cluster, [first.1; 2]).await;
+    let keeper = coordinator(cluster.broker(1), uuid::Uuid::max());
+    let [mut here, mut there] = [&first, &second].map(|(topic, leader)| {
+        let mut wire = Wire::connect(cluster.broker(*leader));
+        let id = wait::until("the topic", || {
+            Some(topic_id(&mut wire, topic)).filter(|it| !it.is_nil())
+        });
+        initialize(cluster.broker(keeper), GROUP, id, 0);
+        wait::until("an append", || {
+            produce(&mut wire, id, 0, batch_of(2, 1)).ok()
+        });
+        let mut ann = Member::new(cluster.broker(*leader), id, "ann");
+        assert_eq!(ann.take(), [(0..2, 1)]);
+        ann
+    });
+    here.tell(0..2, RELEASE);
+    assert_eq!(here.take_within(500), []);
+    there.tell(0..1, ACCEPT);
+    there.tell(1..2, RELEASE);
+    for offset in 0..2 {
+        assert_eq!(here.take(), [(offset..offset + 1, 2)]);
+        assert_eq!(there.take_within(300), []);
+        here.tell(offset..offset + 1, ACCEPT);
+    }
+    // The pause ends even if its broker cannot end it.
+    cluster.broker_mut(first.1).kill();
+    assert_eq!(there.take(), [(1..2, 2)]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_batch_that_is_rejected_because_of_damage_comes_from_another_replica() {
     let settings = NODES.map(|node| (node, "share.coordinator.state.topic.num.partitions", "1"));
     let mut cluster = Cluster::start_with(&settings);
@@ -105,40 +140,6 @@ async fn a_batch_that_is_rejected_because_of_damage_comes_from_another_replica()
         acquired(&fetch_from_successor(&cluster, leader, id)),
         [(0..10, 1)]
     );
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_new_session_waits_for_a_last_attempt_by_the_position_of_its_broker() {
-    let settings = NODES.map(|node| {
-        [
-            (node, "share.coordinator.state.topic.num.partitions", "1"),
-            (node, "group.share.delivery.count.limit", "2"),
-        ]
-    });
-    let cluster = Cluster::start_with(settings.as_flattened());
-    let keeper = coordinator(cluster.broker(1), uuid::Uuid::max());
-    let (topic, leader) = topic_apart_from(&cluster, [keeper, keeper]).await;
-    let mut wire = Wire::connect(cluster.broker(leader));
-    let id = wait::until("the topic", || {
-        Some(topic_id(&mut wire, &topic)).filter(|it| !it.is_nil())
-    });
-    initialize(cluster.broker(keeper), GROUP, id, 0);
-    wait::until("an append", || {
-        produce(&mut wire, id, 0, batch_of(2, 1)).ok()
-    });
-    let member = || Member::new(cluster.broker(leader), id, "ann");
-    member().take();
-    for offset in 0..2 {
-        let (mut ann, began_ms) = (member(), now_ms());
-        assert_eq!(ann.take(), [(offset..offset + 1, 2)]);
-        assert!(began_ms + 500 * i64::from(leader) <= now_ms());
-        ann.tell(offset..offset + 1, RELEASE);
-    }
-    let given_up = metric(
-        cluster.broker(keeper),
-        "odradek_share_group_given_up_records_total",
-    );
-    assert_eq!(given_up as i64, 2);
 }
 
 fn fetch_from_successor(cluster: &Cluster, leader: i32, id: uuid::Uuid) -> PartitionData {

@@ -90,6 +90,11 @@ impl Member {
         acquired(&self.fetch())
     }
 
+    pub(crate) fn take_within(&mut self, max_wait_ms: i32) -> Acquired {
+        self.send(max_wait_ms);
+        acquired(&self.end_fetch())
+    }
+
     /// Adds an acknowledgement to the next fetch.
     pub(crate) fn note(&mut self, offsets: Range<i64>, verdict: i8) {
         let partition = &mut self.request.topics[0].partitions[0];

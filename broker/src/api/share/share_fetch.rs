@@ -23,7 +23,7 @@ use crate::{
         error::ShareError,
         requests::{Results, Wanted},
         seat::Delivery,
-        session::{CLOSE, Member, OPEN, Session},
+        session::{CLOSE, Member, OPEN, PAUSE, Session},
     },
 };
 
@@ -40,6 +40,18 @@ type Answer = (ShareFetchResponse, Vec<LogSlice>);
 /// The response has the partitions of the request, and those with records or an error.
 pub(in crate::api) async fn handle(ctx: &RequestContext, request: ShareFetchRequest) -> Answer {
     let wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
+    if let (PAUSE, Some(peer)) = (request.share_session_epoch, ctx.connection.broker.get()) {
+        let [group, id] = [request.group_id, request.member_id].map(Option::unwrap_or_default);
+        let paused = ctx
+            .services
+            .queues
+            .pause((group.into(), id), peer.node_id, wait);
+        let response = ShareFetchResponse {
+            error_code: paused.code(),
+            ..Default::default()
+        };
+        return (response, Vec::new());
+    }
     let began = Instant::now();
     let error = match serve(ctx, request, began + wait).await {
         Ok(answer) => return answer,

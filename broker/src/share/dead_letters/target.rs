@@ -23,7 +23,10 @@ use super::{LetterError, letters::Format};
 use crate::{
     metadata::{MetadataHandle, request::TopicSettings},
     replica::{AppendError, RequiredAcks},
-    share::{parts::Parts, queue::Queue},
+    share::{
+        parts::{Lane, Parts},
+        queue::Queue,
+    },
 };
 
 /// How long the controller or another leader may take.
@@ -119,7 +122,7 @@ impl Target {
             }],
         };
         let leader = self.topic.partition(self.index)?.leader?;
-        let connection = parts.peers.to(leader, ()).await.ok()?;
+        let connection = parts.peers.to(leader, Lane::DeadLetters).await.ok()?;
         let response = connection.call_within(&request, TIMEOUT).await.ok()?;
         Some(
             response

@@ -34,9 +34,7 @@ pub struct Batch {
 /// Decides whether a session may get an [`Attempt::Last`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SessionState {
-    /// Younger than [`Rules::stagger_ms`]. It gets other records instead.
-    New,
-    /// It must first settle the records that it holds, in all partitions.
+    /// It must first settle the records that it holds, in all partitions and on all brokers.
     Busy,
     Idle,
 }
@@ -182,7 +180,6 @@ impl Records {
             let allowed = rules.response_records_max(deliveries);
             let (attempt, allowed) = match claim.room.session {
                 _ if deliveries < rules.deliveries_max => (Attempt::Ordinary, allowed),
-                SessionState::New => continue,
                 SessionState::Busy => (Attempt::Last, 0),
                 SessionState::Idle => (Attempt::Last, allowed),
             };

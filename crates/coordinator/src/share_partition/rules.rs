@@ -11,11 +11,8 @@ pub struct Rules {
     pub backoff_ms_max: i64,
     /// The least age of a batch at its first delivery; 0 turns the delay off.
     pub delay_ms: i64,
-    /// The extra wait of a last attempt, after its back-off and after the start of a session. It
-    /// differs between brokers, so records that failed together in one member return apart.
-    pub stagger_ms: i64,
-    /// How many times longer the lock of a last attempt lasts. One poll can have a record of each
-    /// broker, and a slow member acknowledges them together.
+    /// How many times longer the lock of a last attempt lasts. A slow member may still be working
+    /// on records of other brokers, whose locks have expired.
     pub last_lock_factor: i64,
     pub has_dead_letters: bool,
 }
@@ -42,7 +39,7 @@ impl Rules {
 
     /// The most records in a response that has this delivery of a record.
     ///
-    /// Two attempts are alone, because the member may lose one to a record of another broker.
+    /// Two attempts are alone, so that few records need a last one, which pauses other brokers.
     pub(super) fn response_records_max(&self, delivery: i16) -> i64 {
         match (delivery, self.deliveries_max - delivery) {
             (2.., ..=1) => 1,
@@ -61,10 +58,7 @@ impl Rules {
             .saturating_mul(1 << (deliveries - 1).clamp(0, 62));
         let noise = failed_ms.wrapping_mul(0x2545_F491_4F6C_DD1D) >> 16;
         let wait_ms = wait_ms.saturating_add(noise.rem_euclid(wait_ms / 5 + 1));
-        let mut wait_ms = wait_ms.min(self.backoff_ms_max.max(self.backoff_ms));
-        if self.deliveries_max - deliveries <= 1 {
-            wait_ms = wait_ms.saturating_add(self.stagger_ms);
-        }
+        let wait_ms = wait_ms.min(self.backoff_ms_max.max(self.backoff_ms));
         if wait_ms == 0 {
             return AT_ONCE;
         }

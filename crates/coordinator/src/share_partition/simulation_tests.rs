@@ -37,7 +37,6 @@ impl Run {
     fn new(seed: u64) -> Self {
         let (mut world, mut random) = (World::new(BATCHES), Rng::with_seed(seed));
         world.rules.deliveries_max = random.i16(2..6);
-        world.rules.stagger_ms = 50 * random.i64(0..2);
         world.rules.locks_max = random.i64(5..80);
         world.rules.backoff_ms = 100 * random.i64(0..2);
         world.rules.delay_ms = 500 * random.i64(0..2);

@@ -49,7 +49,6 @@ impl World {
             backoff_ms: 0,
             backoff_ms_max: 300,
             delay_ms: 0,
-            stagger_ms: 0,
             last_lock_factor: 1,
             has_dead_letters: true,
         };
@@ -384,9 +383,9 @@ fn a_changed_limit_gives_up_no_record_before_a_last_attempt() {
 }
 
 #[test]
-fn a_last_attempt_waits_for_the_stagger_an_idle_session_and_an_empty_response() {
+fn a_last_attempt_waits_for_an_idle_session_and_an_empty_response() {
     let mut world = World::new(4);
-    world.configure(|it| (it.deliveries_max, it.stagger_ms) = (2, 500));
+    world.configure(|it| it.deliveries_max = 2);
     let room = |session| Room {
         session,
         records: 10,
@@ -394,10 +393,6 @@ fn a_last_attempt_waits_for_the_stagger_an_idle_session_and_an_empty_response() 
     };
     world.fetch(ANN, room(SessionState::Idle));
     world.tell(ANN, 0..10, Release);
-    world.wait(500);
-    assert_eq!(world.fetch(BOB, room(SessionState::Idle)), [(10..20, 1)]);
-    world.wait(1);
-    assert_eq!(world.fetch(BOB, room(SessionState::New)), [(20..30, 1)]);
     assert_eq!(world.fetch(BOB, room(SessionState::Busy)), []);
     assert_eq!(world.fetch(ANN, Room { taken: 1, ..ANY }), []);
     assert_eq!(world.records.attempt_of(ANN), None);
