@@ -17,7 +17,7 @@ use odradek_protocol::{
         list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP},
     },
 };
-use odradek_tests::{broker::Broker, wait};
+use odradek_tests::{broker::Broker, http, wait};
 use rdkafka::{
     ClientConfig, Message, Offset, TopicPartitionList,
     admin::{AdminClient, AdminOptions, NewPartitions, NewTopic, TopicReplication},
@@ -402,6 +402,11 @@ async fn records_are_deleted_up_to_the_high_watermark_and_only_where_the_topic_a
     assert_eq!(found.coordinators[0].error_code, ErrorCode::None);
     let refused = delete_records(&mut wire, "__consumer_offsets", &all);
     assert_eq!(refused, [Err(ErrorCode::InvalidTopicException)]);
+    // The admin port lists only the topic that has lost records.
+    let (_, body) = http::get(broker.admin_port(), "/v1/record-deletions").unwrap();
+    let listed: serde_json::Value = serde_json::from_str(&body).unwrap();
+    let topics: Vec<_> = listed["topics"].as_object().unwrap().keys().collect();
+    assert_eq!(topics, ["plain"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

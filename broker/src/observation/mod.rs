@@ -31,6 +31,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use axum::{Json, routing::get};
 use odradek_config::{listeners::Address, security::ADMIN_LISTENER};
 use odradek_coordinator::group::error::GroupError;
 use odradek_quorum::QuorumHealth;
@@ -139,8 +140,13 @@ impl Observed {
             others: broker_routes::routes(brokers).merge(membership),
         };
         let expiry = |_| services.metrics.certificate_expiry(ADMIN_LISTENER);
+        let (metrics, clock) = (Arc::clone(&services.metrics), services.clock.clone());
+        let deletions =
+            move || async move { Json(metrics.record_deletions.recent(clock.now_ms())) };
         let site = Site {
-            routes: admin_http::routes(admin).merge(why_denied::routes(Arc::clone(&services))),
+            routes: admin_http::routes(admin)
+                .route("/v1/record-deletions", get(deletions))
+                .merge(why_denied::routes(Arc::clone(&services))),
             cluster_id: services.identity.cluster_id.to_string(),
             certificate_expiry: port.tls.as_ref().map(expiry),
         };

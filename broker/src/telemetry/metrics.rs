@@ -34,6 +34,7 @@ use tokio::time::Instant;
 
 use super::{
     percentiles::Percentiles,
+    record_deletions::RecordDeletions,
     traffic::{ClientKey, TopicKey, Traffic, TrafficTable},
 };
 
@@ -63,6 +64,7 @@ pub(crate) struct Metrics {
     pub(crate) traffic: Traffic,
     pub(crate) topics: TrafficTable<TopicKey>,
     pub(crate) clients: TrafficTable<ClientKey>,
+    pub(crate) record_deletions: RecordDeletions,
     /// Bytes of record batches copied from the leaders of other partitions.
     pub(crate) replication_bytes_in: Counter,
     /// Bytes of record batches sent to followers.
@@ -231,6 +233,7 @@ impl Metrics {
             traffic: Traffic::default(),
             topics: TrafficTable::new(Instant::now()),
             clients: TrafficTable::new(Instant::now()),
+            record_deletions: RecordDeletions::default(),
             replication_bytes_in: add.metric(
                 "kafka_server_brokertopicmetrics_replicationbytesin",
                 "Bytes of record batches copied from other leaders",

@@ -9,6 +9,7 @@
 //! - [`watchdog`]: whether requests make progress, and the process is alive; [`stall`] decides.
 //! - [`probe`]: asks a running broker whether it is ready.
 //! - [`status`]: the document of `/v1/broker`; [`cluster_status`]: the document of `/v1/cluster`.
+//! - [`record_deletions`]: the document of `/v1/record-deletions`.
 //! - [`restart_safety`]: `/v1/restart-safety`, which says whether brokers can be stopped safely.
 //! - [`broker_routes`]: `/v1/brokers`, where brokers are drained and removed; [`broker_duty`] has
 //!   its documents.
@@ -38,6 +39,7 @@ pub(crate) mod percentiles;
 pub(crate) mod permission;
 pub mod probe;
 pub(crate) mod process;
+pub(crate) mod record_deletions;
 pub(crate) mod restart_safety;
 pub(crate) mod stall;
 pub(crate) mod status;

@@ -12,12 +12,13 @@ use serde_json::{Value, json};
 use crate::cli::said;
 
 const OPEN_PATHS: [&str; 3] = ["/livez", "/readyz", "/metrics"];
-const OTHER_PATHS: [&str; 8] = [
+const OTHER_PATHS: [&str; 9] = [
     "/v1/broker",
     "/v1/brokers/1",
     "/v1/bootstrap",
     "/v1/cluster",
     "/v1/groups/g",
+    "/v1/record-deletions",
     "/v1/why-denied",
     "/metrics/../v1/broker",
     "/not-yet-invented",
@@ -39,7 +40,7 @@ fn check_refused(broker: &Broker, token: &str, expected: u16) {
             .0
     };
     assert_eq!(OPEN_PATHS.map(status), [200; 3]);
-    assert_eq!(OTHER_PATHS.map(status), [expected; 8]);
+    assert_eq!(OTHER_PATHS.map(status), [expected; 9]);
 }
 
 #[test]

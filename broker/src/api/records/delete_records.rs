@@ -49,6 +49,7 @@ pub(in crate::api) async fn handle(
         }
         topics.push((topic.name, prepared));
     }
+    note(ctx, &deletions);
     let mut outcomes = delete(ctx, deletions, deadline).await.into_iter();
     let mut outcome_of = |admitted: Result<(), ErrorCode>| {
         admitted?;
@@ -68,6 +69,17 @@ pub(in crate::api) async fn handle(
         topics: topics.collect(),
         ..Default::default()
     }
+}
+
+/// Notes the topics that lose records. This comes first, because a deletion also takes effect if
+/// the request times out or the client disconnects.
+fn note(ctx: &RequestContext, deletions: &[Deletion]) {
+    let effective = deletions
+        .iter()
+        .filter(|(it, offset)| it.log_start() < *offset);
+    let topics = effective.map(|(it, _)| Arc::clone(it.topic()));
+    let now_ms = ctx.services.clock.now_ms();
+    ctx.services.metrics.record_deletions.note(topics, now_ms);
 }
 
 /// Returns the low watermark of each partition.
