@@ -82,6 +82,13 @@ pub struct Stall {
     pub message: String,
 }
 
+/// The DeleteRecords requests that a broker has accepted in the last hour.
+#[derive(Debug, Clone, Default, Deserialize)]
+pub struct RecordDeletions {
+    /// The time of the last one by topic, in milliseconds since the epoch.
+    pub topics: BTreeMap<String, i64>,
+}
+
 /// A partition without a leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Leaderless {
@@ -266,6 +273,12 @@ pub trait Brokers: Accounts + Backups + Send + Sync + 'static {
         &self,
         address: &str,
     ) -> impl Future<Output = Result<Option<Vec<Stall>>, kube::Error>> + Send;
+
+    /// The [`RecordDeletions`] of the broker with this admin port. An earlier version has none.
+    fn record_deletions(
+        &self,
+        address: &str,
+    ) -> impl Future<Output = Result<RecordDeletions, kube::Error>> + Send;
 
     /// The state of the bucket, as the broker with this admin port sees it. `None` if the broker
     /// has no bucket, or is of an earlier version.

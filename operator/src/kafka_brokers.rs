@@ -29,8 +29,8 @@ use crate::{
     access::Access,
     admin_port::send,
     brokers::{
-        Backups, Brokers, Duty, Leaderless, Membership, Order, PendingElection, Quorum, Recovery,
-        RestartSafety, Stall, Trouble, Voter,
+        Backups, Brokers, Duty, Leaderless, Membership, Order, PendingElection, Quorum,
+        RecordDeletions, Recovery, RestartSafety, Stall, Trouble, Voter,
     },
     dynamic_configs, kafka_topics,
     step::{Existing, Step},
@@ -215,6 +215,10 @@ impl Brokers for KafkaBrokers {
         }
         let broker: Broker = self.ask(address, "/v1/broker").await?;
         Ok(broker.stalls)
+    }
+
+    async fn record_deletions(&self, address: &str) -> Result<RecordDeletions, kube::Error> {
+        known(self.ask(address, "/v1/record-deletions").await).map(Option::unwrap_or_default)
     }
 
     async fn tier(&self, address: &str) -> Result<Option<Tier>, kube::Error> {

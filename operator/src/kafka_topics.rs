@@ -25,6 +25,11 @@ const BYTES_PER_PARTITION: usize = 256;
 /// All topics, and the configuration of the named ones. A name may occur more than once.
 pub(crate) async fn read(admin: &Admin, topics: &[String]) -> Result<Existing, Error> {
     let cluster = admin.describe_cluster().await?;
+    let hosts = cluster
+        .brokers
+        .values()
+        .map(|it| (it.id, it.address.host.clone()))
+        .collect();
     let brokers = cluster.brokers.into_values();
     // Topics list the old and the new replicas of a moving partition. Reassignments are listed
     // before and after the topics, to see a move that ends or begins in between.
@@ -43,6 +48,7 @@ pub(crate) async fn read(admin: &Admin, topics: &[String]) -> Result<Existing, E
     let listed = listed.into_iter();
     let mut existing = Existing {
         brokers: brokers.map(|broker| (broker.id, broker.rack)).collect(),
+        hosts,
         topics: listed.map(|(name, it)| (name.to_string(), it)).collect(),
         moving,
         ..Existing::default()

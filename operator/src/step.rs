@@ -34,6 +34,8 @@ pub type Retention = BTreeMap<&'static str, String>;
 pub struct Existing {
     /// The running brokers, with their racks.
     pub brokers: BTreeMap<i32, Option<String>>,
+    /// Their advertised hosts.
+    pub hosts: BTreeMap<i32, String>,
     /// Its topics, by name. A moving partition is listed with its target replicas.
     pub topics: BTreeMap<String, Topic>,
     /// Partitions that move.

@@ -7,7 +7,7 @@
 //! - [`defaults`], [`plan`]: decide the next step for each topic
 //! - `restore_rules`, `restore`: bring topics back from the backup
 //! - `queue`, `checkpoint`, `deletion`: schedule, save and carry out the deletions of topics
-//! - `inventory`: notices deleted topics and reduced retention
+//! - `inventory`, `purges`: notice deleted topics, reduced retention and deleted records
 //! - [`state`]: the memory between two reconciliations
 //! - [`status`], `patience`, `refusal`, [`publish`]: the status of each resource
 //!
@@ -25,6 +25,7 @@ pub mod owners;
 mod patience;
 pub mod plan;
 pub mod publish;
+mod purges;
 mod queue;
 mod record;
 mod refusal;
@@ -36,8 +37,10 @@ pub mod status;
 
 use std::{collections::BTreeMap, time::Duration};
 
+use futures_util::future::join_all;
+use k8s_openapi::jiff::Timestamp;
 use kube::{Resource, ResourceExt};
-use odradek_client::{Error, ErrorCode};
+use odradek_client::{Address, Error, ErrorCode};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -55,7 +58,7 @@ use self::{
 };
 use crate::{
     brokers::Brokers,
-    cluster::model::names::Names,
+    cluster::model::names::{ADMIN_PORT, Names},
     crd::{cluster::KafkaCluster, conditions::Progress},
     kubernetes::events::warn_of_all,
     step::{Existing, Step},
@@ -225,6 +228,7 @@ impl<B: Brokers> Sync<'_, B> {
             statuses.push((declared, status));
         }
         let written = self.publisher.write(statuses).await;
+        self.announce_purges(&existing).await;
         let described = described.into_iter().collect();
         let told = self
             .publisher
@@ -266,6 +270,25 @@ impl<B: Brokers> Sync<'_, B> {
             self.warn("RetentionReduced", &fact, &topics).await;
         }
         Ok(existing)
+    }
+
+    /// Announces the topics from which clients have deleted records.
+    async fn announce_purges(&self, existing: &Existing) {
+        if !self.state.lock().purges.begin_poll(Instant::now()) {
+            return;
+        }
+        let reports = existing.hosts.iter().map(|(id, host)| async move {
+            let address = Address::new(host.as_str(), ADMIN_PORT).to_string();
+            // A broker that does not answer keeps its list for the next poll.
+            Some((*id, self.brokers.record_deletions(&address).await.ok()?))
+        });
+        let reports = join_all(reports).await.into_iter().flatten();
+        let (topics, last_ms) = self.state.lock().purges.compare(reports, Instant::now());
+        let last = Timestamp::from_millisecond(last_ms).unwrap_or(self.publisher.now);
+        let fact = format!(
+            "DeleteRecords requests, the last at {last:.0}, have deleted records of these topics"
+        );
+        self.warn("RecordsDeleted", &fact, &topics).await;
     }
 
     /// Reads the topics, brings their owners up to date, and plans.

@@ -15,8 +15,8 @@ use odradek_operator::{
     access::Access,
     accounts::{Account, Change},
     brokers::{
-        Brokers, Duty, Leaderless, Membership, Order, Quorum, Recovery, RestartSafety, Stall,
-        Trouble, Voter,
+        Brokers, Duty, Leaderless, Membership, Order, Quorum, RecordDeletions, Recovery,
+        RestartSafety, Stall, Trouble, Voter,
     },
     step::{Existing, Step},
     tier::Tier,
@@ -97,6 +97,8 @@ pub(crate) struct MemoryBrokers {
     pub(crate) stalls: Arc<Mutex<BTreeMap<usize, Value>>>,
     /// The field `tier` of each broker's document, by its id, in a cluster without zones.
     pub(crate) tiers: Arc<Mutex<BTreeMap<usize, Value>>>,
+    /// By the address of the admin port.
+    pub(crate) record_deletions: Arc<Mutex<BTreeMap<String, RecordDeletions>>>,
     /// Everything that was ordered, without repetitions.
     pub(crate) history: Arc<Mutex<Vec<(usize, Order)>>>,
 }
@@ -257,6 +259,14 @@ impl Brokers for MemoryBrokers {
             Some((_, it)) => serde_json::from_value(it.clone()).map_err(kube::Error::SerdeError),
             None => Ok(Some(Vec::new())),
         }
+    }
+
+    async fn record_deletions(&self, address: &str) -> Result<RecordDeletions, kube::Error> {
+        if *self.silent.lock() {
+            return Err(kube::Error::Service("connection refused".into()));
+        }
+        let reports = self.record_deletions.lock();
+        Ok(reports.get(address).cloned().unwrap_or_default())
     }
 
     async fn tier(&self, address: &str) -> Result<Option<Tier>, kube::Error> {

@@ -16,7 +16,9 @@ use super::brokers::partitions;
 
 /// All topics, with the configs of only the named ones.
 pub(crate) fn read(stored: &Existing, names: &[String], inherited: usize) -> Existing {
+    let ids = stored.brokers.keys();
     let mut existing = Existing {
+        hosts: ids.map(|id| (*id, format!("broker-{id}"))).collect(),
         configs: BTreeMap::new(),
         ..stored.clone()
     };

@@ -261,3 +261,50 @@ async fn a_shorter_retention_is_announced_whoever_sets_it() {
     world.settle().await;
     assert_eq!(named(&world, "RetentionReduced"), ["a", "c"]);
 }
+
+/// Lets a broker report that a client has just deleted records of these topics.
+fn purge(world: &World, broker: i32, topics: &[&str]) {
+    let mut reports = world.brokers.record_deletions.lock();
+    let report = reports.entry(format!("broker-{broker}:9644")).or_default();
+    let at_ms = world.now.as_millisecond();
+    report
+        .topics
+        .extend(topics.iter().map(|it| ((*it).to_owned(), at_ms)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn deleted_records_are_announced_once_also_if_the_operator_was_down() {
+    let mut world = cluster(Value::Null, &["a", "b"]).await;
+    purge(&world, 0, &["a"]);
+    purge(&world, 2, &["a", "c"]);
+    world.restart();
+    for is_silent in [false, true, false] {
+        *world.brokers.silent.lock() = is_silent;
+        after(&mut world, 700).await;
+        assert_eq!(named(&world, "RecordsDeleted"), ["a", "c"]);
+    }
+    purge(&world, 0, &["b"]);
+    after(&mut world, 700).await;
+    let mut topics = named(&world, "RecordsDeleted");
+    topics.sort();
+    assert_eq!(topics, ["a", "b", "c"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn constant_purges_cause_an_event_in_ten_minutes_and_those_of_streams_none() {
+    let mut world = cluster(Value::Null, &["a"]).await;
+    let topics = [
+        "a",
+        "app-counts-repartition",
+        "app-join-subscription-registration-topic",
+        "app-join-subscription-response-topic",
+        "app-KTABLE-FK-JOIN-SUBSCRIPTION-RESPONSE-0000000014-topic",
+    ];
+    for _ in 0..5 {
+        purge(&world, 1, &topics);
+        after(&mut world, 30).await;
+        assert_eq!(named(&world, "RecordsDeleted"), ["a"]);
+    }
+    after(&mut world, 600).await;
+    assert_eq!(named(&world, "RecordsDeleted"), ["a", "a"]);
+}
