@@ -6,7 +6,7 @@
 //! 2. [`observe`]: what it is now
 //! 3. [`resources`]: its Kubernetes objects
 //! 4. [`tls`]: its certificates
-//! 5. `protection`: its PVs, after somebody has deleted their PVCs
+//! 5. `protection`: its PVs and its generated Secrets, after an accidental deletion
 //! 6. [`quorum`]: the voters of its metadata
 //! 7. [`operate`]: repairs, restarts, scaling and upgrades
 //! 8. [`status`]: the status for people and tools

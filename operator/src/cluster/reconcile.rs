@@ -74,8 +74,7 @@ async fn stages<B: Brokers>(
     }
     let of_policy = deletion_policy::keep(client, names, resource, &mut observed).await?;
     let recreating = recreate::resume(client, names, resource, &mut observed).await?;
-    let has_only_volumes = protection::has_only_volumes(client, names, &observed).await;
-    observed.has_only_volumes = has_only_volumes.map_err(ReconcileError::read)?;
+    let of_backup = protection::keep_secrets(context, resource, names, &mut observed).await?;
     let security = prepare::prepare(context, resource, names, &mut observed).await?;
     let context = &context.for_cluster(resource);
     let protection = protection::step(context, resource, names, &mut observed).await?;
@@ -120,7 +119,8 @@ async fn stages<B: Brokers>(
         replicas: plan.replicas,
     };
     let mut outcome = work_on_brokers(&input, &plan, &protection).await?;
-    outcome.warnings = Some([&cluster.warnings[..], &plan.warnings, of_policy.as_slice()].concat());
+    let of_stages = [of_policy.as_slice(), of_backup.as_slice()].concat();
+    outcome.warnings = Some([&cluster.warnings[..], &plan.warnings, &of_stages].concat());
     (outcome.awaited, outcome.failed_write) = (awaited, written.err());
     publish(outcome).await
 }

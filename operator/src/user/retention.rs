@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 
 use super::{departures::Departures, names::namespace};
 use crate::{
+    cluster::{model::names::RESTORED_FOR, observe::objects::annotation},
     crd::{cluster::KafkaCluster, conditions::Finding, user::KafkaUser},
     kubernetes::{
         definition::Definition,
@@ -46,19 +47,23 @@ pub(super) struct Holder {
     created: Option<Time>,
     cluster_uid: Option<String>,
     password: Option<String>,
-    /// Whether the KafkaUser went with its CRD.
+    /// Whether the KafkaUser went with its CRD or its namespace.
     pub(super) is_retained: bool,
 }
 
 impl Holders {
-    /// Damaged lines count as missing.
-    pub(super) fn read(secret: Option<&Value>) -> Self {
+    /// Damaged lines count as missing. If the Secret had to be restored, the KafkaUsers of the
+    /// earlier cluster may have gone in the same accident.
+    pub(super) fn read(secret: Option<&Value>, cluster: &KafkaCluster) -> Self {
         let text = secret.and_then(|it| entry(it, USERS)).unwrap_or_default();
-        Self(
-            text.lines()
-                .filter_map(|it| serde_json::from_str(it).ok())
-                .collect(),
-        )
+        let lines = text.lines().filter_map(|it| serde_json::from_str(it).ok());
+        let (mut holders, uid) = (Self(lines.collect()), cluster.uid());
+        if secret.and_then(|it| annotation(it, RESTORED_FOR)) == uid.as_deref() {
+            for holder in holders.0.values_mut() {
+                holder.is_retained |= holder.cluster_uid != uid;
+            }
+        }
+        holders
     }
 
     /// The Secret without its name. If it is full, the users of `home` come first.
@@ -140,8 +145,8 @@ pub(super) fn described(retained: &[&str]) -> Finding {
     }
     let message = format!(
         "{}: these users keep their passwords, ACLs and quotas, because their KafkaUsers went with \
-         the CRD. Install the CRD and apply them again, which brings their Secrets back. To revoke \
-         a user, delete its KafkaUser after that",
+         the CRD or the namespace. Install the CRD if it is missing and apply them again, which \
+         brings their Secrets back. To revoke a user, delete its KafkaUser after that",
         named(retained)
     );
     Finding::new(USERS_DESCRIBED, false, "UsersRetained", message)

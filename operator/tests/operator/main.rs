@@ -28,6 +28,7 @@
 //! - `listeners`, `certificates`, `users`: access to the cluster, and credentials
 //! - `own_authority`, `cert_manager`, `logins`, `routes`: listeners that depend on other systems
 //! - `identity`, `copies`: accidents with generated Secrets, and restores into another namespace
+//! - `secret_backups`: generated Secrets last as long as the PVs
 //! - `handshakes`: TLS in memory, for these
 //! - `user_secrets`, `user_namespaces`: the Secrets of users, and users of other namespaces
 //! - `topic_accidents`, `user_accidents`, `definitions`: deleted CRDs, prunes and old backups
@@ -71,6 +72,7 @@ mod routes;
 mod running;
 mod safety;
 mod scaling;
+mod secret_backups;
 mod stalls;
 mod storage;
 mod topic_accidents;

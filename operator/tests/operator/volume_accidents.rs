@@ -287,6 +287,7 @@ async fn a_cluster_gets_its_volumes_back_unless_somebody_meant_them_to_go() {
         let spec = json!({ "deletionPolicy": policy });
         let world = World::with_storage(spec.clone()).await;
         let (server, volumes) = (&world.server, world.bound_volumes());
+        let ca = world.identity("demo-kafka-ca");
         let namespace = |deleted: Option<&str>| {
             let metadata = json!({ "name": "default", "deletionTimestamp": deleted });
             server.put("/api/v1/namespaces", json!({ "metadata": metadata }));
@@ -321,6 +322,8 @@ async fn a_cluster_gets_its_volumes_back_unless_somebody_meant_them_to_go() {
             survives,
             "{deleted} {policy}"
         );
+        let has_ca = world.identity("demo-kafka-ca") == ca;
+        assert_eq!(has_ca, survives || policy == "Retain", "{deleted} {policy}");
     }
 }
 

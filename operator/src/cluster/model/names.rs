@@ -12,6 +12,8 @@ pub const CLUSTER: &str = "kafka.odradek.io/cluster";
 pub const SET: &str = "kafka.odradek.io/set";
 /// The label that Kubernetes gives to each pod of a StatefulSet.
 pub const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
+/// The annotation of an object from the operator's backup, with the UID of its new KafkaCluster.
+pub const RESTORED_FOR: &str = "kafka.odradek.io/restored-for";
 
 /// The port with mutual TLS for other brokers and for the operator.
 pub const REPLICATION_PORT: u16 = 9091;

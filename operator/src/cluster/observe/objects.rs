@@ -52,6 +52,8 @@ pub struct Observed {
     pub last_layout: Option<Layout>,
     /// Whether only PVs are left of the cluster, as after the deletion of its namespace.
     pub has_only_volumes: bool,
+    /// The backups of the Secrets with the CA, and with the CA that it has replaced.
+    pub authority_backups: Vec<Value>,
     /// The brokers' pods.
     pub pods: Vec<BrokerPod>,
     /// The other pods with the cluster's label.

@@ -5,6 +5,7 @@
 //! - `advice`: the messages for the status
 //! - `guard`: sets PVs to `Retain` at once, also after the KafkaCluster is gone
 //! - `stage`: the stage of a reconciliation, which binds PVs to their next PVCs
+//! - `secrets`: keeps the CA and the passwords with the PVs; `secret_backup`: its plan
 //!
 //! The deletion of a PVC cannot be undone, but it waits for the pod. Meanwhile the PV is retained
 //! and reserved: its `claimRef` keeps the name and loses the UID, so the next PVC binds to it.
@@ -13,12 +14,15 @@
 
 mod advice;
 mod guard;
+mod secret_backup;
+mod secrets;
 mod stage;
 mod state;
 mod volume;
 
 pub(crate) use self::{
     guard::guard,
+    secrets::keep_secrets,
     stage::{Protection, step},
-    volume::{VOLUME_OF, has_only_volumes},
+    volume::VOLUME_OF,
 };

@@ -108,6 +108,27 @@ pub(super) fn awaited<'a>(
     saved
 }
 
+/// The PVs whose records the cluster has, or gets with its next PVCs. All have the same cluster id.
+pub(super) fn available<'a>(
+    volumes: &'a [Volume],
+    resource: &KafkaCluster,
+    observed: &Observed,
+) -> Vec<&'a Volume> {
+    let is_available = |it: &&Volume| match of(it, resource, observed) {
+        // A PVC can name a PV that it never gets.
+        State::InUse(claim) | State::Terminating(claim) => {
+            it.is_bound_to(claim) || it.is_reserved()
+        }
+        State::Unclaimed => it.is_reserved(),
+        State::Abandoned | State::Foreign => false,
+    };
+    let mut found: Vec<_> = volumes.iter().filter(is_available).collect();
+    found.extend(awaited(volumes.iter(), resource, observed));
+    let id = found.iter().find_map(|it| it.cluster_id());
+    found.retain(|it| id.is_some() && it.cluster_id() == id);
+    found
+}
+
 /// The PV with the labels and the reclaim policy for its state.
 pub(super) fn protected(volume: &Volume, state: State<'_>, resource: &KafkaCluster) -> Volume {
     let mut wanted = volume.clone();

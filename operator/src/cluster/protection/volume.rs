@@ -33,6 +33,7 @@ const OUTAGE: &str = "outage";
 #[allow(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct Volume {
     pub(super) name: String,
+    pub(super) uid: String,
     /// The pod whose PVC its `claimRef` names.
     pub(super) pod: String,
     /// The UID in its `claimRef`. A reserved PV has none.
@@ -64,6 +65,7 @@ impl Volume {
         let quorum = annotations.get(QUORUM).filter(|_| has_labels);
         (claim["namespace"] == names.namespace()).then(|| Self {
             name: object.name_any(),
+            uid: object.uid().unwrap_or_default(),
             pod: pod.to_owned(),
             claim_uid: claim["uid"].as_str().map(str::to_owned),
             quorum: quorum.and_then(|it| serde_json::from_str(it).ok()),
@@ -75,6 +77,10 @@ impl Volume {
             spec: spec.clone(),
             version: object.resource_version(),
         })
+    }
+
+    pub(super) fn cluster_id(&self) -> Option<&str> {
+        Some(&self.quorum.as_ref()?.cluster_id)
     }
 
     pub(super) fn is_of(&self, claim: &Claim) -> bool {
@@ -177,21 +183,6 @@ impl Volume {
         }
         patch
     }
-}
-
-/// Whether the cluster has PVs, but neither PVCs nor StatefulSets.
-pub(crate) async fn has_only_volumes(
-    client: &Client,
-    names: &Names,
-    observed: &Observed,
-) -> kube::Result<bool> {
-    if !observed.sets.is_empty() || !observed.claims.is_empty() {
-        return Ok(false);
-    }
-    let volumes = read(client, names, observed).await?;
-    Ok(volumes
-        .iter()
-        .any(|it| it.is_retained && it.quorum.is_some()))
 }
 
 /// The labelled PVs and those of the PVCs, in the order of their pods.

@@ -196,7 +196,7 @@ fn copy_cluster_id(observed: &Observed, secret: &Value) -> Option<Write> {
     (!is_current).then_some(Write::CopyClusterId { uid, cluster_id })
 }
 
-pub(super) fn owners(object: &Value) -> &[Value] {
+pub(crate) fn owners(object: &Value) -> &[Value] {
     let owners = object.pointer("/metadata/ownerReferences");
     let owners = owners.and_then(Value::as_array);
     owners.map(Vec::as_slice).unwrap_or_default()

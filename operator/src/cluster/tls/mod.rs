@@ -23,3 +23,5 @@ mod routes;
 pub mod security;
 mod token;
 mod trusted;
+
+pub(crate) use self::replacement::REPLACED;

@@ -4,6 +4,7 @@
 //! whose key may be stolen. The warning stays until that CA is back, or a person accepts the new.
 
 use kube::ResourceExt;
+use serde_json::Value;
 
 use super::{
     certificates::{mounted, noted, published, write},
@@ -19,12 +20,12 @@ use crate::{
     kubernetes::manifest::Kind,
     pki::{
         authority::{Authority, authority_ids},
-        renewal::stored_authority,
+        renewal::{Issued, stored_authority},
     },
 };
 
 /// The annotation of the CA's ConfigMap with the id of the CA that clients may still depend on.
-pub(super) const REPLACED: &str = "kafka.odradek.io/replaced-ca";
+pub(crate) const REPLACED: &str = "kafka.odradek.io/replaced-ca";
 
 /// The annotation of a KafkaCluster with the id of a new CA that is meant to stay.
 const ACCEPT: &str = "kafka.odradek.io/accept-ca";
@@ -76,11 +77,13 @@ pub(super) fn plan(
         .object(Kind::Secret, &input.names.authority())
         .is_none();
     let last = last_in_use(input, is_generated);
+    let trusted = &authority_ids(&authority.0.bundle);
+    let noted = noted_id(input, &[trusted, last.as_slice()].concat());
     let history = History {
-        trusted: &authority_ids(&authority.0.bundle),
+        trusted,
         is_generated,
         last: last.as_deref(),
-        noted: Some(noted(input, REPLACED)).filter(|it| !it.is_empty()),
+        noted: noted.as_deref(),
         accepted: cluster.annotations().get(ACCEPT).map(String::as_str),
     };
     let name = input.names.previous_authority();
@@ -105,21 +108,28 @@ pub(super) fn plan(
         };
         return (String::new(), uid.map(delete));
     };
-    let remembered = input
-        .remembered
-        .filter(|it| is_ours && it.authority.id() == old);
-    let remembered = remembered.and_then(|it| it.stored_authority.as_ref());
-    let save = remembered.and_then(|it| write(input, Kind::Secret, &name, it.document()));
-    let is_saved = save.is_some()
-        || saved
-            .and_then(stored_authority)
-            .is_some_and(|it| it.id() == old);
+    let is_old = |it: &Value| stored_authority(it).is_some_and(|it| it.id() == old);
+    let remembered = input.remembered.and_then(|it| it.stored_authority.as_ref());
+    let backups = input.observed.authority_backups.iter().cloned();
+    let mut copies = remembered.map(Issued::document).into_iter().chain(backups);
+    let copy = copies.find(is_old).filter(|_| is_ours);
+    let save = copy.and_then(|it| write(input, Kind::Secret, &name, it));
+    let is_saved = save.is_some() || saved.is_some_and(is_old);
     let warning = warning(input, old, &authority.id(), is_saved);
     findings
         .events
         .extend(history.has_changed().then(|| warning.clone()));
     findings.warnings.push(warning);
     (old.to_owned(), save)
+}
+
+/// The value of [`REPLACED`]. An unknown CA turns up in a backup if the cluster gets its PVs late.
+fn noted_id(input: &TlsInput<'_>, known: &[String]) -> Option<String> {
+    let noted = Some(noted(input, REPLACED)).filter(|it| !it.is_empty())?;
+    let backups = input.observed.authority_backups.iter();
+    let mut ids = backups.filter_map(stored_authority).map(|it| it.id());
+    let found = ids.find(|id| noted == UNKNOWN && !known.contains(id));
+    Some(found.unwrap_or_else(|| noted.to_owned()))
 }
 
 /// The id of the CA that brokers and clients have used until now.

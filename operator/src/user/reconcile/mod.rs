@@ -126,7 +126,7 @@ pub async fn reconcile<B: Brokers>(
     )
     .await?;
     let secret = pass.read(Kind::Secret, &pass.names.passwords()).await?;
-    let mut holders = Holders::read(secret.as_ref());
+    let mut holders = Holders::read(secret.as_ref(), cluster);
     let spared = pass.spare(&ledger, &works, users, &mut holders).await?;
     if spared.values().any(|it| *it == Spared::Undecided) {
         result.pause = SOON;
