@@ -111,6 +111,24 @@ impl MemoryBrokers {
         new
     }
 
+    /// Independent brokers in the same state, without a backup.
+    pub(crate) fn fork(&self) -> Self {
+        macro_rules! with_copies {
+            ($($field:ident)*) => { Self {
+                access: None,
+                server: ApiServer::default(),
+                backup: Arc::default(),
+                $($field: Arc::new(Mutex::new(self.$field.lock().clone()))),*
+            }};
+        }
+        with_copies! {
+            accounts account_changes existing told have_new_disks leaderless readiness silent
+            silent_address controller behind known voters second_is_broker_only moves_hang
+            unregistered has_old_controller cordoned orders in_sync min_in_sync single throttle
+            defaults own_configs newer_features elections stalls tiers record_deletions history
+        }
+    }
+
     /// These brokers in the pods of `server`. An unregistered broker registers again when it has a
     /// new pod that is ready; only clusters without zones support that.
     pub(crate) fn beside(&self, server: &ApiServer) -> Self {

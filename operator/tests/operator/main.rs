@@ -9,6 +9,7 @@
 //!   - `topic_namespaces`: no namespace gets the topic of another one
 //!   - `topic_restores`: topics from the backup
 //! - `clusters`, `topics`: single reconciliations, and the resulting status
+//! - `creation`: an operator that is killed while it creates a cluster
 //! - `failures`, `waits`: errors and dead ends reach the status; `reasons`: the manual has them all
 //! - `additions`: labels, sidecars, and the ids that a namespace assigns
 //! - `accidents`: each object against each accident; `labels`: applications with a cluster's labels
@@ -46,6 +47,7 @@ mod cert_manager;
 mod certificates;
 mod clusters;
 mod copies;
+mod creation;
 mod definitions;
 mod failures;
 mod handshakes;

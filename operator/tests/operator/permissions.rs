@@ -1,9 +1,28 @@
 //! The chart's roles, with all options on. The API server of the tests checks each request by them.
 
+use std::{collections::BTreeSet, sync::LazyLock};
+
 use http::{Method, Request, header::ACCEPT, request::Parts};
 
 pub(crate) const ROLES: &str =
     include_str!("../../../charts/odradek-operator/templates/access.yaml");
+
+/// Each resource with each verb that a rule names for it.
+static ALLOWED: LazyLock<BTreeSet<(&str, &str)>> = LazyLock::new(|| {
+    let words = |rule: &'static str, field: &'static str| {
+        let lists = rule
+            .lines()
+            .filter_map(move |it| it.trim().strip_prefix(field));
+        lists.flat_map(|it| it.split(['[', ']', ',', ' ', '{']))
+    };
+    let mut allowed = BTreeSet::new();
+    for rule in ROLES.split("- apiGroups:") {
+        for resource in words(rule, "resources:") {
+            allowed.extend(words(rule, "verbs:").map(|verb| (resource, verb)));
+        }
+    }
+    allowed
+});
 
 /// Panics if Kubernetes would refuse this request of the operator, or if it reads too much.
 pub(crate) fn check(request: &Parts, is_watch: bool) {
@@ -44,14 +63,7 @@ fn allow(method: &Method, path: &str, is_watch: bool) -> bool {
         Method::PUT => "update",
         _ => &method.as_str().to_lowercase(),
     };
-    let lists = |rule: &str, field: &str, word: &str| {
-        let lists = rule.lines().filter_map(|it| it.trim().strip_prefix(field));
-        lists
-            .flat_map(|it| it.split(['[', ']', ',', ' ', '{']))
-            .any(|it| it == word)
-    };
-    let mut rules = ROLES.split("- apiGroups:");
-    rules.any(|rule| lists(rule, "resources:", &resource) && lists(rule, "verbs:", verb))
+    ALLOWED.contains(&(&*resource, verb))
 }
 
 #[test]

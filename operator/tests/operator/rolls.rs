@@ -34,8 +34,7 @@ fn change(server: &ApiServer) {
 }
 
 fn ready_pods(server: &ApiServer) -> usize {
-    let contents = server.contents();
-    let pods = contents.iter().filter(|(path, _)| path.contains("/pods/"));
+    let pods = server.select(|path| path.contains("/pods/")).into_iter();
     let ready = pods.filter(|(_, pod)| pod["status"]["conditions"].is_array());
     ready.count()
 }
@@ -148,8 +147,9 @@ async fn an_operator_killed_after_any_write_leaves_a_roll_that_its_successor_end
     let (undisturbed, brokers) = begin().await;
     change(&undisturbed);
     settle(&undisturbed, &brokers).await;
+    let (server, brokers) = begin().await;
     for writes in 0.. {
-        let (server, brokers) = begin().await;
+        let (server, brokers) = (server.fork(), brokers.fork());
         change(&server);
         server.die_after(Some(writes));
         let mut killed = false;

@@ -143,13 +143,15 @@ async fn an_operator_killed_after_any_write_leaves_what_its_successor_completes(
         scale(&undisturbed, &brokers, replicas);
         settle(&undisturbed, &brokers).await;
     }
+    let (server, brokers) = begin().await;
     for writes in 0.. {
-        let (server, brokers) = begin().await;
+        let (server, brokers) = (server.fork(), brokers.fork());
         let mut killed = false;
         for replicas in [5, 3] {
             scale(&server, &brokers, replicas);
             server.die_after(Some(writes));
             for _ in 0..20 {
+                let before = server.version();
                 let context = operator(&server, &brokers);
                 let looked = reconcile("demo", "default", &context).await;
                 assert_nobody_goes_with_replicas(&server, &brokers);
@@ -158,6 +160,9 @@ async fn an_operator_killed_after_any_write_leaves_what_its_successor_completes(
                     break;
                 }
                 server.run_pods();
+                if before == server.version() && ready(&server).1 == "AllBrokersReady" {
+                    break;
+                }
             }
             server.die_after(None);
             settle(&server, &brokers).await;
@@ -257,6 +262,7 @@ async fn grow_from_two(writes: Option<usize>) -> (World, bool) {
     server.die_after(writes);
     let mut killed = false;
     for _ in 0..16 {
+        let before = (server.version(), killed);
         let context = operator(server, brokers);
         if reconcile("demo", "default", &context).await.is_err() {
             killed = true;
@@ -267,6 +273,9 @@ async fn grow_from_two(writes: Option<usize>) -> (World, bool) {
         }
         assert!(!(*brokers.second_is_broker_only.lock() && voters(&world).contains(&1)));
         server.run_pods();
+        if before == (server.version(), killed) && world.reason("Ready") == "AllBrokersReady" {
+            break;
+        }
     }
     (world, killed)
 }

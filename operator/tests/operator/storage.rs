@@ -56,9 +56,8 @@ impl World {
 
     fn all_volumes(&self) -> impl Iterator<Item = (String, Value)> {
         self.server
-            .contents()
+            .select(|path| path.starts_with(VOLUMES))
             .into_iter()
-            .filter(|(path, _)| path.starts_with(VOLUMES))
     }
 
     /// Runs the controllers once. A broker is ready only after its PVC has the quorum.

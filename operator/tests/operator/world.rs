@@ -1,8 +1,9 @@
 //! A running cluster that tests damage and change. Each reconciliation uses a new operator.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use odradek_operator::cluster::reconcile;
+use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use super::{api_server::ApiServer, brokers::MemoryBrokers, operator};
@@ -15,8 +16,25 @@ pub(crate) struct World {
 }
 
 impl World {
-    /// A cluster whose brokers are all ready.
+    /// A cluster whose brokers are all ready. Clusters with equal specifications may share a CA.
     pub(crate) async fn new(spec: Value) -> Self {
+        static STARTED: Mutex<BTreeMap<String, World>> = Mutex::new(BTreeMap::new());
+        let key = spec.to_string();
+        if let Some(world) = STARTED.lock().get(&key) {
+            return world.fork();
+        }
+        let world = Self::start(spec).await;
+        STARTED.lock().entry(key).or_insert(world).fork()
+    }
+
+    fn fork(&self) -> Self {
+        Self {
+            server: self.server.fork(),
+            brokers: self.brokers.fork(),
+        }
+    }
+
+    async fn start(spec: Value) -> Self {
         let replicas = spec["replicas"].as_i64().unwrap_or(3);
         let world = Self {
             server: ApiServer::default(),

@@ -92,10 +92,7 @@ pub(super) fn provoke(world: &World, object: &str) -> bool {
 const EVENT: &str = "/api/v1/namespaces/default/events/old";
 
 pub(super) fn all(server: &ApiServer) -> Objects {
-    let paths = server.contents().into_keys().chain([EVENT.to_owned()]);
-    paths
-        .filter_map(|it| Some((it.clone(), server.get(&it)?)))
-        .collect()
+    server.select(|path| path == EVENT || !path.contains("/events/"))
 }
 
 pub(super) fn put(server: &ApiServer, path: &str, mut object: Value) {
@@ -186,5 +183,8 @@ pub(super) fn fork(world: &World) -> World {
     brokers.known.lock().clone_from(&old.known.lock());
     brokers.tiers.lock().clone_from(&old.tiers.lock());
     let server = world.server.fork();
+    for event in server.select(|it| it.contains("events.k8s.io")).keys() {
+        server.delete(event);
+    }
     World { server, brokers }
 }

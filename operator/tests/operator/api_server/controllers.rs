@@ -11,9 +11,13 @@ impl ApiServer {
     /// existing pods ready. Returns whether that changed anything.
     pub(crate) fn run_pods(&self) -> bool {
         let mut state = self.state.lock();
-        let sets: Vec<Value> = state.objects.values().cloned().collect();
+        let sets = state
+            .objects
+            .values()
+            .filter(|it| it["kind"] == "StatefulSet");
+        let sets: Vec<Value> = sets.cloned().collect();
         let before = state.version;
-        for set in sets.iter().filter(|object| object["kind"] == "StatefulSet") {
+        for set in &sets {
             state.observe_set(set);
             let replicas = set["spec"]["replicas"].as_u64().expect("replicas");
             for ordinal in 0..replicas {

@@ -44,28 +44,40 @@ struct State {
     rival: Option<(String, Value)>,
 }
 
-/// One event line for the watches of its object.
+/// One event for the watches of its object.
 struct Change {
     version: u64,
     path: String,
-    line: String,
+    type_: &'static str,
+    object: Value,
 }
 
 const CLUSTERS: &str = "/apis/kafka.odradek.io/v1alpha1/namespaces/default/kafkaclusters";
 
 impl ApiServer {
-    /// An independent server with the same objects, but without the operator's Events.
+    /// An independent server with the same objects.
     pub(crate) fn fork(&self) -> Self {
         let old = self.state.lock();
-        let mut state = State {
+        let state = Arc::new(Mutex::new(State {
             objects: old.objects.clone(),
             deletions: old.deletions.clone(),
             version: old.version,
+            requests: old.requests.clone(),
             ..State::default()
-        };
-        state.objects.retain(|it, _| !it.contains("events.k8s.io"));
-        let state = Arc::new(Mutex::new(state));
+        }));
         Self { state }
+    }
+
+    /// A number that grows with each change of an object.
+    pub(crate) fn version(&self) -> u64 {
+        self.state.lock().version
+    }
+
+    /// The objects whose paths pass a filter.
+    pub(crate) fn select(&self, filter: impl Fn(&str) -> bool) -> BTreeMap<String, Value> {
+        let state = self.state.lock();
+        let found = state.objects.iter().filter(|(path, _)| filter(path));
+        found.map(|(path, it)| (path.clone(), it.clone())).collect()
     }
 
     /// Creates or replaces an object, as `kubectl apply` would.
@@ -174,9 +186,7 @@ impl ApiServer {
 
     /// All objects, without the fields that differ between two equal runs.
     pub(crate) fn contents(&self) -> BTreeMap<String, Value> {
-        let state = self.state.lock();
-        let mut contents = state.objects.clone();
-        contents.retain(|path, _| !path.contains("/events/"));
+        let mut contents = self.select(|path| !path.contains("/events/"));
         for object in contents.values_mut() {
             // Keys are random.
             if object["data"].get("ca.crt").is_some() {

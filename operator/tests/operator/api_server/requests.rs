@@ -113,9 +113,11 @@ impl ApiServer {
 
     fn next_change(&self, prefix: &str, since: u64) -> Option<(u64, String)> {
         let state = self.state.lock();
-        let mut changes = state.changes.iter();
-        let next = changes.find(|it| since < it.version && is_below(&it.path, prefix))?;
-        Some((next.version, next.line.clone()))
+        let seen = state.changes.partition_point(|it| it.version <= since);
+        let mut changes = state.changes[seen..].iter();
+        let next = changes.find(|it| is_below(&it.path, prefix))?;
+        let line = format!(r#"{{"type":"{}","object":{}}}"#, next.type_, next.object);
+        Some((next.version, line + "\n"))
     }
 }
 
@@ -181,10 +183,15 @@ impl State {
         // and PVs itself.
         let selector = parameter(query, "labelSelector")
             .filter(|_| !path.ends_with("/nodes") && !path.ends_with("/persistentvolumes"));
-        let prefix = format!("{path}/");
+        let (prefix, is_namespaced) = (format!("{path}/"), path.contains("/namespaces/"));
         let items = self.objects.iter().filter(|(path, object)| {
-            let ours = &object["metadata"]["labels"]["kafka.odradek.io/cluster"];
-            is_below(path, &prefix) && (selector.is_none() || *ours == "demo")
+            let is_ours = || object["metadata"]["labels"]["kafka.odradek.io/cluster"] == "demo";
+            let is_member = if is_namespaced {
+                path.starts_with(&prefix)
+            } else {
+                is_below(path, &prefix)
+            };
+            is_member && (selector.is_none() || is_ours())
         });
         let items = items.map(|(_, object)| {
             let mut item = object.clone();
@@ -196,9 +203,11 @@ impl State {
             }
             item
         });
-        let items: Vec<_> = items.collect();
         let metadata = json!({ "resourceVersion": self.version.to_string() });
-        Some(json!({ "metadata": metadata, "items": items }))
+        Some(Value::from_iter([
+            ("metadata", metadata),
+            ("items", items.collect()),
+        ]))
     }
 
     fn evict(&mut self, pod: &str, eviction: &Value) -> Result<Value, StatusCode> {

@@ -43,7 +43,7 @@ impl State {
 
     /// Stores an object, and adds the fields that only the server sets.
     pub(super) fn store(&mut self, path: &str, mut object: Value) -> Value {
-        let earlier = self.objects.get(path).cloned().unwrap_or_default();
+        let earlier = self.objects.get(path).unwrap_or(&Value::Null);
         if object.get("status").is_none() && earlier.get("status").is_some() {
             object["status"] = earlier["status"].clone();
         }
@@ -73,12 +73,12 @@ impl State {
         Some(object)
     }
 
-    fn tell(&mut self, type_: &str, path: &str, object: &Value) {
-        let line = json!({ "type": type_, "object": object });
+    fn tell(&mut self, type_: &'static str, path: &str, object: &Value) {
         self.changes.push(Change {
             version: self.version,
             path: path.to_owned(),
-            line: format!("{line}\n"),
+            type_,
+            object: object.clone(),
         });
         self.news.send_replace(self.version);
     }
@@ -110,4 +110,3 @@ fn merge(object: &mut Value, patch: Value) {
         }
     }
 }
-
