@@ -20,7 +20,10 @@ use crate::{
             zones::Layout,
         },
     },
-    crd::cluster::KafkaCluster,
+    crd::{
+        cluster::KafkaCluster,
+        conditions::{ConditionStatus, STALLED},
+    },
     tier::{Tier, TierState},
 };
 
@@ -38,6 +41,22 @@ pub(super) fn changes<B: Brokers>(
     select(partitions, of_brokers(context, clusters))
 }
 
+/// Leaves out the clusters that start, which are reconciled often anyway. Their pods may have no
+/// DNS records yet, and CoreDNS would give a cached negative answer to clients for 30 s.
+fn polled(clusters: &Store<KafkaCluster>) -> Vec<Arc<KafkaCluster>> {
+    let mut all = clusters.state();
+    all.retain(|it| !is_starting(it));
+    all
+}
+
+fn is_starting(cluster: &KafkaCluster) -> bool {
+    cluster.status.as_ref().is_none_or(|status| {
+        let mut conditions = status.conditions.iter();
+        status.ready_replicas == 0
+            && !conditions.any(|it| it.type_ == STALLED && it.status == ConditionStatus::True)
+    })
+}
+
 /// Yields an item whenever the health of a cluster's partitions has changed.
 fn of_partitions<B: Brokers>(
     context: Arc<Context<B>>,
@@ -47,7 +66,7 @@ fn of_partitions<B: Brokers>(
     unfold(begin, |(context, clusters, mut known)| async move {
         loop {
             sleep(PAUSE).await;
-            let answers = clusters.state().into_iter().map(|cluster| {
+            let answers = polled(&clusters).into_iter().map(|cluster| {
                 let brokers = context.brokers.with_access(context.keyring.get(&cluster));
                 async move {
                     let namespace = cluster.namespace().unwrap_or_default();
@@ -111,7 +130,7 @@ fn of_brokers<B: Brokers>(
     unfold(begin, |(context, clusters, mut known)| async move {
         loop {
             sleep(ALL_BROKERS_PAUSE).await;
-            let all = clusters.state();
+            let all = polled(&clusters);
             let answers = join_all(all.iter().map(|it| ask_all(&context, it))).await;
             let present: HashMap<_, _> = answers.into_iter().flatten().collect();
             // A first answer is news too, because it may differ from that of the last
@@ -154,4 +173,22 @@ async fn ask_all<B: Brokers>(
         }
     });
     join_all(answers).await
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+
+    #[test]
+    fn the_hosts_of_a_new_cluster_are_not_looked_up_until_a_broker_is_ready() {
+        let spec = json!({ "replicas": 1, "storage": { "size": "1Gi" } });
+        let mut cluster = KafkaCluster::new("demo", from_value(spec).unwrap());
+        assert!(is_starting(&cluster));
+        for ready in [0, 1] {
+            cluster.status.get_or_insert_default().ready_replicas = ready;
+            assert_eq!(is_starting(&cluster), ready == 0);
+        }
+    }
 }
