@@ -67,5 +67,15 @@ async fn a_hundred_thousand_groups_are_kept_in_little_memory_and_loaded_quickly(
         let found = fetch(&mut wire, &name(index), &[("t", 0)]);
         assert_eq!(found, Offsets::of(&expected), "{index}");
     }
-    broker.wait_for_line(&format!("records={GROUPS} "));
+    wait::until("the reports of all loads", || {
+        (loaded_records(&broker.printed()) == GROUPS).then_some(())
+    });
+}
+
+/// The broker reports the partitions that become ready together in one line.
+fn loaded_records(log: &str) -> usize {
+    let reports = log.lines().filter(|line| line.contains(" loaded "));
+    let fields = reports.flat_map(str::split_whitespace);
+    let counts = fields.filter_map(|field| field.strip_prefix("records="));
+    counts.map(|count| count.parse::<usize>().unwrap()).sum()
 }
