@@ -106,7 +106,8 @@ impl StateLogError {
             Self::Partition(PartitionError::NotLeader | PartitionError::StorageOffline)
             | Self::Append(
                 AppendError::Log(LogAppendError::Io(_) | LogAppendError::Offline)
-                | AppendError::NotLeader,
+                | AppendError::NotLeader
+                | AppendError::Stopping,
             )
             | Self::Stopping => WriteFailure::Deposed,
             _ => WriteFailure::Unavailable,

@@ -41,10 +41,10 @@ pub(crate) enum AppendError {
     /// replica, and may be truncated.
     #[error("not the partition's leader")]
     NotLeader,
-    /// The partition was deleted; nothing was appended.
+    /// The partition was deleted, with all that was appended.
     #[error("the partition was deleted")]
     Deleted,
-    /// The broker is stopping; nothing was appended.
+    /// The broker is stopping. The records may be in the log of this replica.
     #[error("the broker is stopping")]
     Stopping,
 }

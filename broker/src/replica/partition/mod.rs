@@ -442,8 +442,13 @@ impl Partition {
     fn accept(&self, acks: RequiredAcks) -> Result<LeaderEpoch, AppendError> {
         match self.state(|it| Some((it.leading()?.check(acks), it.leader_epoch()))) {
             Some((checked, epoch)) => Ok(checked.map(|()| epoch)?),
-            None => Err(self.queue.closed().unwrap_or(AppendError::NotLeader)),
+            None => Err(self.why_not_leader()),
         }
+    }
+
+    /// The error for an append that finds this replica out of its leader epoch.
+    fn why_not_leader(&self) -> AppendError {
+        self.queue.closed().unwrap_or(AppendError::NotLeader)
     }
 
     fn enqueue(

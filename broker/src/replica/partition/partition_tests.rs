@@ -213,7 +213,7 @@ async fn a_watcher_is_told_after_the_change_can_be_seen() {
     let calls = Arc::new(Calls::default());
     let key = partition.watch(Arc::clone(&calls) as Arc<dyn Watcher>, 0);
     enqueue(&partition, records(&["x"])).await.unwrap().unwrap();
-    until(|| calls.0.load(Ordering::SeqCst) == 1).await;
+    assert_eq!(calls.0.load(Ordering::SeqCst), 1);
     let request = ReadRequest {
         offset: 0,
         upper_offset: partition.high_watermark(),

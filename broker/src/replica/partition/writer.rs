@@ -89,34 +89,40 @@ fn schedule(partitions: Partitions, class: Class) {
     }
 }
 
+fn schedule_in_parts(partitions: &[Arc<Partition>], size: usize, class: Class) {
+    for part in partitions.chunks(size) {
+        schedule(part.into(), class);
+    }
+}
+
 /// Appends one group to each partition, round after round, until the queues are empty or another
-/// job needs the thread. If a round takes long, its partitions get jobs of their own.
+/// job needs the thread. If a round takes long, its partitions are split into jobs of the size that
+/// the disk has managed in time: on a slow disk, one for each partition.
 fn drain(mut partitions: Partitions, class: Class) {
     loop {
         let began = Instant::now();
         let mut written = SmallVec::<[_; 4]>::new();
-        for partition in partitions.drain(..) {
-            if !written.is_empty() && SERIAL_TIME_MAX <= began.elapsed() {
-                partition.schedule_drain(class);
-            } else if let Some(answers) = partition.drain_once(class) {
-                written.push((partition, answers));
-            }
+        let mut waiting = mem::take(&mut partitions).into_iter();
+        let mut is_late = false;
+        while !is_late && let Some(partition) = waiting.next() {
+            written.extend(partition.drain_once(class).map(|it| (partition, it)));
+            is_late = SERIAL_TIME_MAX <= began.elapsed();
         }
-        let must_split = 1 < written.len() && SERIAL_TIME_MAX <= began.elapsed();
+        let in_time = written.len().saturating_sub(1).max(1);
+        schedule_in_parts(waiting.as_slice(), in_time, class);
         for (partition, answers) in written {
+            // A fetch that follows the acknowledgement must find the records.
+            partition.watchers.notify();
             for (reply, result) in answers {
                 // The client may be gone. Its records stay in the log.
                 let _ = reply.send(result);
             }
-            partition.watchers.notify();
-            if partition.queue_of(class).is_done() {
-                continue;
-            }
-            if must_split {
-                partition.schedule_drain(class);
-            } else {
+            if !partition.queue_of(class).is_done() {
                 partitions.push(partition);
             }
+        }
+        if is_late && in_time < partitions.len() {
+            return schedule_in_parts(&partitions, in_time, class);
         }
         let queued = |it: &Partition| match class {
             Class::Client => it.services.pool.queued(),
@@ -205,7 +211,7 @@ impl Partition {
             return refuse_all(requests, &LogAppendError::Offline.into());
         }
         if self.leads_in() != Some(epoch) {
-            return refuse_all(requests, &AppendError::NotLeader);
+            return refuse_all(requests, &self.why_not_leader());
         }
         let bytes = requests.iter().map(|request| request.records.len() as u64);
         if let Err(full) = self.services.space.admit(self.append_for, bytes.sum()) {
@@ -262,7 +268,7 @@ impl Partition {
         let is_over = self.leads_in() != Some(epoch);
         self.note_flush_ms(log);
         let answers = outcome.results.into_iter().map(|result| match result {
-            Ok(_) if is_over => Err(AppendError::NotLeader),
+            Ok(_) if is_over => Err(self.why_not_leader()),
             Ok(appended) => Ok(InLog { appended, epoch }),
             Err(error) => Err(error.into()),
         });
