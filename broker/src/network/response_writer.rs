@@ -46,14 +46,11 @@ const STEP_BYTES: usize = 512 * 1024;
 /// The read size when `sendfile` cannot be used.
 const READ_BYTES: usize = 256 * 1024;
 
-/// The most bytes that are encrypted at once.
-const ENCRYPTED_BYTES_MAX: usize = 64 * 1024;
+/// The most bytes that are gathered, or encrypted, for one write. Both copies fit the CPU's cache.
+const WRITE_BYTES_MAX: usize = 128 * 1024;
 
 /// A range in the page cache of at most this size is copied, and sent with the bytes around it.
 const COPIED_RANGE_BYTES_MAX: usize = 16 * 1024;
-
-/// The most bytes that are copied for one response.
-const COPIED_BYTES_MAX: usize = 256 * 1024;
 
 /// The maximum number of buffers in one vectored write.
 const PIECES_MAX: usize = 64;
@@ -207,16 +204,17 @@ impl ResponseWriter {
 
     /// Reserves buffers for the queued responses, if they gain from them and no wait is needed.
     fn reserve_buffers(&mut self, resources: &Resources) {
-        let short = self.parts.iter().map(|part| match part {
-            Part::Range(range) if range.is_worth_copying() => range.bytes,
-            _ => 0,
-        });
-        let mut bytes = short.sum::<usize>().min(COPIED_BYTES_MAX);
-        let lacks_descriptor =
-            |part: &Part| matches!(part, Part::Range(it) if it.file.fd().is_none());
-        if self.transport.is_encrypted() || self.parts.iter().any(lacks_descriptor) {
-            bytes += self.queued_bytes.min(READ_BYTES + ENCRYPTED_BYTES_MAX);
-        }
+        let has = |test: fn(&Range) -> bool| {
+            let mut parts = self.parts.iter();
+            parts.any(|part| matches!(part, Part::Range(range) if test(range)))
+        };
+        let bytes = if self.transport.is_encrypted() || has(|it| it.file.fd().is_none()) {
+            self.queued_bytes.min(READ_BYTES) + self.queued_bytes.min(WRITE_BYTES_MAX)
+        } else if has(Range::is_worth_copying) {
+            self.queued_bytes.min(WRITE_BYTES_MAX)
+        } else {
+            0
+        };
         if 0 < bytes && FREE_RESPONSE_BYTES < self.queued_bytes {
             self.buffers = resources
                 .budgets
@@ -234,24 +232,57 @@ impl ResponseWriter {
         }
     }
 
-    /// Replaces short ranges with their bytes.
-    fn copy_short_ranges(&mut self) -> Result<(), WriteError> {
-        let mut room = self.affordable(COPIED_BYTES_MAX);
-        for part in &mut self.parts {
-            if let Part::Range(range) = part
-                && range.is_worth_copying()
-                && range.bytes <= room
-            {
-                let mut content = vec![0; range.bytes];
-                let read = range.file.read_at(&mut content, range.position);
-                // A file that has become shorter fails when its range is sent.
-                if read.map_err(WriteError::Read)? == range.bytes {
-                    room -= range.bytes;
-                    *part = Part::Memory(content.into());
+    /// How many bytes at the front are best sent from one buffer: ranges that have to be copied
+    /// anyway or are short, and the headers between them. `None` if they include no range.
+    fn gatherable_bytes(&self) -> Option<usize> {
+        let (room, is_encrypted) = (
+            self.affordable(WRITE_BYTES_MAX),
+            self.transport.is_encrypted(),
+        );
+        let (mut bytes, mut has_range) = (0, false);
+        for part in &self.parts {
+            match part {
+                _ if room <= bytes => break,
+                Part::Memory(it) if it.len() <= COPIED_RANGE_BYTES_MAX => bytes += it.len(),
+                Part::Range(it) if it.is_worth_copying() || it.hot && is_encrypted => {
+                    (bytes, has_range) = (bytes + it.bytes, has_range || 0 < it.bytes);
+                }
+                _ => break,
+            }
+        }
+        has_range.then_some(bytes.min(room))
+    }
+
+    /// Replaces the first `bytes` of the queue with one buffer.
+    fn gather(&mut self, bytes: usize, pool: &BufferPool) -> Result<(), WriteError> {
+        let mut buffer = pool.take(bytes);
+        while let (missing @ 1.., Some(part)) = (bytes - buffer.filled().len(), self.front()) {
+            match part {
+                Part::Memory(memory) => {
+                    let taken = missing.min(memory.len());
+                    buffer.append(&memory[..taken]);
+                    memory.advance(taken);
+                }
+                Part::Range(range) => {
+                    let room = buffer.unfilled(missing.min(range.bytes));
+                    let read = range.file.read_at(room, range.position);
+                    let read @ 1.. = read.map_err(WriteError::Read)? else {
+                        return Err(WriteError::FileEnded);
+                    };
+                    buffer.advance(read);
+                    self.advance_range(read);
                 }
             }
         }
+        self.parts
+            .push_front(Part::Memory(Bytes::from_owner(buffer)));
         Ok(())
+    }
+
+    /// The first part with unsent bytes.
+    fn front(&mut self) -> Option<&mut Part> {
+        while self.parts.pop_front_if(|it| it.is_empty()).is_some() {}
+        self.parts.front_mut()
     }
 
     /// Sends everything that is queued. `holds_up_others` says that the connection has other
@@ -267,28 +298,28 @@ impl ResponseWriter {
         let mut pace = Pace::begin(Instant::now());
         self.holds_up_others = holds_up_others;
         self.reserve_buffers(resources);
-        self.copy_short_ranges()?;
-        while let Some(part) = self.parts.front_mut() {
-            match part {
-                Part::Memory(memory) if memory.is_empty() => drop(self.parts.pop_front()),
-                Part::Range(range) if range.bytes == 0 => drop(self.parts.pop_front()),
-                Part::Memory(_) => {
-                    let sent = self.send_memory();
-                    if let Some(sent) = self.or_wait(sent, &mut pace, resources).await? {
-                        self.advance_memory(sent);
-                    }
-                }
-                Part::Range(range) => {
-                    let range = range.share();
-                    if STEP_BYTES <= self.unyielded_bytes {
-                        // Let other connections of this thread run.
-                        self.unyielded_bytes = 0;
-                        tokio::task::yield_now().await;
-                    }
-                    self.send_range_step(range, &mut pace, resources).await?;
+        while self.front().is_some() {
+            if STEP_BYTES <= self.unyielded_bytes {
+                // Let other connections of this thread run.
+                self.unyielded_bytes = 0;
+                tokio::task::yield_now().await;
+            }
+            // A peer that does not read must not keep the next step in memory too.
+            self.finish_sending(&mut pace, resources).await?;
+            if let Some(bytes) = self.gatherable_bytes() {
+                self.gather(bytes, &resources.pool)?;
+            }
+            if let Some(Part::Range(range)) = self.parts.front() {
+                let range = range.share();
+                self.send_range_step(range, &mut pace, resources).await?;
+            } else {
+                let sent = self.send_memory();
+                if let Some(sent) = self.or_wait(sent, &mut pace, resources).await? {
+                    self.advance_memory(sent);
                 }
             }
         }
+        self.unyielded_bytes = 0;
         self.finish_sending(&mut pace, resources).await?;
         // The kernel's buffer takes a response quickly even from a slow reader.
         self.rating
@@ -304,12 +335,10 @@ impl ResponseWriter {
         pace: &mut Pace,
         resources: &Resources,
     ) -> Result<(), WriteError> {
-        loop {
-            let finished = self.transport.finish_sending().map(|()| 0);
-            if self.or_wait(finished, pace, resources).await?.is_some() {
-                return Ok(());
-            }
+        while let Err(error) = self.transport.finish_sending() {
+            self.or_wait(Err(error), pace, resources).await?;
         }
+        Ok(())
     }
 
     /// One write of the memory at the front, up to the next range.
@@ -330,7 +359,7 @@ impl ResponseWriter {
             }
         }
         self.transport
-            .send(&pieces, range_follows, self.affordable(ENCRYPTED_BYTES_MAX))
+            .send(&pieces, range_follows, self.affordable(WRITE_BYTES_MAX))
     }
 
     /// Removes `sent` bytes from the front of the queue.
@@ -354,8 +383,6 @@ impl ResponseWriter {
         resources: &Resources,
     ) -> Result<(), WriteError> {
         if self.transport.is_encrypted() || range.file.fd().is_none() {
-            // A peer that does not read must not keep the next step in memory too.
-            self.finish_sending(pace, resources).await?;
             return self.read_range_step(range, resources).await;
         }
         let outcome = if range.hot {
@@ -439,6 +466,15 @@ impl ResponseWriter {
             if let Ok(ready) = timeout_at(deadline, self.transport.socket().writable()).await {
                 return ready.map_err(WriteError::Send);
             }
+        }
+    }
+}
+
+impl Part {
+    const fn is_empty(&self) -> bool {
+        match self {
+            Self::Memory(memory) => memory.is_empty(),
+            Self::Range(range) => range.bytes == 0,
         }
     }
 }

@@ -211,7 +211,7 @@ async fn who_holds_memory_without_reading_is_given_up_sooner_while_others_wait_f
 }
 
 #[tokio::test]
-async fn a_response_with_many_short_ranges_copies_only_some() {
+async fn a_response_with_many_short_ranges_is_copied_step_by_step() {
     let directory = tempfile::tempdir().unwrap();
     let file = file(directory.path(), 1 << 20);
     let answer = || {
@@ -219,17 +219,29 @@ async fn a_response_with_many_short_ranges_copies_only_some() {
         response(b"", &[(0, 1 << 20)], ranges.collect())
     };
     assert_eq!(exchange(vec![answer()]).await, content(1 << 20));
-    for (has_buffers, expected) in [(true, COPIED_BYTES_MAX), (false, FREE_RESPONSE_BYTES)] {
+    for (has_buffers, expected) in [(true, WRITE_BYTES_MAX), (false, FREE_RESPONSE_BYTES)] {
         let (_client, mut writer) = connected().await;
         writer.queue(answer()).unwrap();
         if has_buffers {
             writer.reserve_buffers(&resources(LONG));
         }
-        writer.copy_short_ranges().unwrap();
-        let copies = writer
-            .parts
-            .iter()
-            .filter(|it| matches!(it, Part::Memory(it) if !it.is_empty()));
-        assert_eq!(copies.count() * 1024, expected);
+        assert_eq!(writer.gatherable_bytes(), Some(expected));
     }
+}
+
+#[tokio::test]
+async fn a_step_may_end_inside_a_header_or_a_range_and_between_hot_and_cold_ranges() {
+    let directory = tempfile::tempdir().unwrap();
+    let (file, content) = (file(directory.path(), 30_000), content(30_000));
+    let (mut headers, mut gaps, mut ranges, mut expected) = (vec![], vec![], vec![], vec![]);
+    for number in 0..400 {
+        let header = vec![number as u8; number * 3001 % 16_500];
+        let len = 1 + number * 7919 % 16_600;
+        headers.extend_from_slice(&header);
+        gaps.push((headers.len(), len as u32));
+        ranges.push(range(&file, number as u64, len as u32, number % 50 != 0));
+        expected.extend_from_slice(&header);
+        expected.extend_from_slice(&content[number..][..len]);
+    }
+    assert!(exchange(vec![response(&headers, &gaps, ranges)]).await == expected);
 }

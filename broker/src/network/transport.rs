@@ -156,7 +156,7 @@ impl Transport {
         tls.send(&self.socket)?;
         tls.session.set_buffer_limit(Some(buffered_max));
         let taken = tls.session.writer().write_vectored(pieces)?;
-        // Encryption adds a few bytes to each 64 KiB. They should not get a packet of their own.
+        // Encryption adds a few bytes to each step. They should not get a packet of their own.
         let more = more || taken < pieces.iter().map(|piece| piece.len()).sum();
         match tls.send_with(&self.socket, more) {
             Err(error) if error.kind() != io::ErrorKind::WouldBlock => Err(error),
