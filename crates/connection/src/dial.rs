@@ -3,6 +3,7 @@
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use tokio::{
+    io::{AsyncRead, AsyncWrite},
     net::{TcpStream, lookup_host},
     time::{Instant, timeout_at},
 };
@@ -81,11 +82,11 @@ pub(crate) async fn connect(
 }
 
 /// Does the TLS handshake. The server's certificate must be for `host`.
-pub(crate) async fn encrypt(
+pub(crate) async fn encrypt<S: AsyncRead + AsyncWrite + Unpin>(
     config: Arc<tokio_rustls::rustls::ClientConfig>,
     host: &str,
-    stream: TcpStream,
-) -> io::Result<TlsStream<TcpStream>> {
+    stream: S,
+) -> io::Result<TlsStream<S>> {
     let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
     TlsConnector::from(config).connect(name, stream).await
 }

@@ -21,6 +21,10 @@ use crate::{
     versions::{ServedVersions, negotiate},
 };
 
+/// rustls reads at most one TLS record with each system call. Connections with a budget carry
+/// large responses, so they read this much at once.
+const READ_AHEAD_BYTES: usize = 128 * 1024;
+
 impl Connection {
     /// Connects to a broker and asks for its API versions.
     pub async fn open(
@@ -54,6 +58,9 @@ impl Connection {
                     )
                     .await;
                 };
+                // Reads that are larger than the buffer bypass it.
+                let read_ahead = budget.map_or(1, |_| READ_AHEAD_BYTES);
+                let stream = tokio::io::BufReader::with_capacity(read_ahead, stream);
                 let encrypting = encrypt(Arc::clone(tls), &address.host, stream);
                 let encrypted = match timeout(options.connect_timeout, encrypting).await {
                     Ok(encrypted) => encrypted

@@ -16,7 +16,7 @@ pub mod unsupported;
 use std::path::PathBuf;
 
 use rustls::{
-    SupportedCipherSuite, SupportedProtocolVersion,
+    CipherSuite, SupportedCipherSuite, SupportedProtocolVersion,
     crypto::{CryptoProvider, ring},
     version::{TLS12, TLS13},
 };
@@ -181,8 +181,10 @@ fn versions(
 /// The supported suites among those named. Unknown names are ignored, because a list written for
 /// Java also names weak suites.
 fn cipher_suites(text: Option<&str>, problems: &mut Vec<KeyProblem>) -> Vec<SupportedCipherSuite> {
-    let known = cryptography().cipher_suites;
+    let mut known = cryptography().cipher_suites;
     let Some(text) = text else {
+        // The client's order decides, and AES-128 needs less CPU than AES-256.
+        known.sort_by_key(|it| it.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
         return known;
     };
     let named: Vec<_> = words(text).collect();
