@@ -97,10 +97,13 @@ impl Admission {
 #[derive(Debug)]
 pub struct AppendOutcome {
     /// One result for each request, in the same order.
-    pub results: Vec<Result<Appended, AppendError>>,
+    pub results: AppendResults,
     /// `flush.messages` or `flush.ms` asks for a flush before any of these is acknowledged.
     pub flush_required: bool,
 }
+
+/// The results of a group. Most groups have one request.
+pub type AppendResults = SmallVec<[Result<Appended, AppendError>; 1]>;
 
 /// Where one request's records are in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

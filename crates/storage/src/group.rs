@@ -10,11 +10,12 @@ use odradek_protocol::{
     LeaderEpoch,
     records::{RecordBatch, TimestampType},
 };
+use smallvec::SmallVec;
 
 use crate::{
     append::{
-        Admission, AppendContext, AppendOrigin, AppendOutcome, AppendRequest, Appended,
-        CheckedBatches, check,
+        Admission, AppendContext, AppendOrigin, AppendOutcome, AppendRequest, AppendResults,
+        Appended, CheckedBatches, check,
     },
     error::{AppendError, IoError, LogError},
     flush::sync_to_unpin,
@@ -59,7 +60,7 @@ fn append_group(
     log: &mut Log,
     requests: &[AppendRequest],
     context: AppendContext,
-) -> Vec<Result<Appended, AppendError>> {
+) -> AppendResults {
     if log.check_writable().is_err() {
         return requests.iter().map(|_| Err(AppendError::Offline)).collect();
     }
@@ -68,7 +69,7 @@ fn append_group(
         log,
         context,
         run,
-        results: Vec::new(),
+        results: SmallVec::new(),
         failed: None,
     };
     for request in requests {
@@ -88,7 +89,7 @@ struct Group<'a> {
     log: &'a mut Log,
     context: AppendContext,
     run: Run,
-    results: Vec<Result<Appended, AppendError>>,
+    results: AppendResults,
     /// Set when a write has failed. The remaining requests of the group get this error.
     failed: Option<AppendError>,
 }
@@ -99,7 +100,7 @@ const RUN_BYTES_MAX: u64 = 64 << 20;
 
 /// Batches that have their offsets but are not written yet.
 struct Run {
-    batches: Vec<PlacedBatch>,
+    batches: SmallVec<[PlacedBatch; 1]>,
     bytes: u64,
     next_offset: i64,
     producers: PendingProducers,
@@ -111,7 +112,7 @@ struct Run {
 impl Run {
     fn starting_at(next_offset: i64, first_request: usize) -> Self {
         Self {
-            batches: Vec::new(),
+            batches: SmallVec::new(),
             bytes: 0,
             next_offset,
             producers: PendingProducers::default(),

@@ -494,7 +494,8 @@ impl ProducerState {
 /// [`ProducerState::commit`]. After a failed write, drop this value instead.
 #[derive(Debug, Default)]
 pub struct PendingProducers {
-    producers: BTreeMap<i64, Producer>,
+    /// Sorted by id. Most groups have one producer.
+    producers: SmallVec<[(i64, Producer); 1]>,
     /// In the order of their markers.
     ended: Vec<EndedTransaction>,
 }
@@ -539,17 +540,27 @@ impl PendingProducers {
             .append(batch, base_offset);
     }
 
+    /// The index of a pending producer, or the index at which it belongs.
+    fn position(&self, producer_id: i64) -> Result<usize, usize> {
+        self.producers.binary_search_by_key(&producer_id, |it| it.0)
+    }
+
     fn get<'a>(&'a self, state: &'a ProducerState, producer_id: i64) -> Option<&'a Producer> {
-        let pending = self.producers.get(&producer_id);
-        pending.or_else(|| state.producers.get(&producer_id).map(Box::as_ref))
+        match self.position(producer_id) {
+            Ok(index) => Some(&self.producers[index].1),
+            Err(_) => state.producers.get(&producer_id).map(Box::as_ref),
+        }
     }
 
     /// The pending state of the producer. An unknown producer is created with `epoch`.
     fn entry(&mut self, state: &ProducerState, producer_id: i64, epoch: i16) -> &mut Producer {
-        self.producers.entry(producer_id).or_insert_with(|| {
+        let index = self.position(producer_id).unwrap_or_else(|index| {
             let known = state.producers.get(&producer_id).map(Box::as_ref);
-            known.cloned().unwrap_or_else(|| Producer::new(epoch))
-        })
+            let producer = known.cloned().unwrap_or_else(|| Producer::new(epoch));
+            self.producers.insert(index, (producer_id, producer));
+            index
+        });
+        &mut self.producers[index].1
     }
 }
 

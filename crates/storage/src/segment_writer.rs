@@ -8,6 +8,7 @@ use std::{io::IoSlice, ops::Range, sync::Arc};
 
 use bytes::Bytes;
 use odradek_protocol::records::HEADER_LEN;
+use smallvec::SmallVec;
 
 use crate::{
     config::LogConfig,
@@ -162,7 +163,7 @@ impl SegmentWriter {
             // Preallocation only affects speed; the write reports a full disk.
             let _ = handle.preallocate(space.position..space.position + space.len);
         }
-        let mut parts: Vec<IoSlice<'_>> = batches
+        let mut parts: SmallVec<[IoSlice<'_>; 8]> = batches
             .iter()
             .flat_map(|batch| [IoSlice::new(&batch.header), IoSlice::new(&batch.body)])
             .collect();

@@ -251,18 +251,18 @@ impl PendingProducers {
     /// the ended transaction, so the marker does not outdate confirmations for the next one. A
     /// producer usually begins its next transaction before the markers are written.
     pub(crate) fn keep_confirmations(&mut self, producer_id: i64) {
-        if let Some(producer) = self.producers.get_mut(&producer_id) {
-            producer.last_marker = -1;
+        if let Ok(index) = self.position(producer_id) {
+            self.producers[index].1.last_marker = -1;
         }
     }
 
     fn first_open(&self, state: &ProducerState) -> Option<i64> {
         let pending = self
             .producers
-            .values()
-            .filter_map(|it| it.transaction_start);
+            .iter()
+            .filter_map(|(_, it)| it.transaction_start);
         let mut settled = state.open.iter();
-        let settled = settled.find(|(_, producer_id)| !self.producers.contains_key(producer_id));
+        let settled = settled.find(|(_, producer_id)| self.position(*producer_id).is_err());
         pending.chain(settled.map(|(start, _)| *start)).min()
     }
 }
