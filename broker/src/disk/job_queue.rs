@@ -224,7 +224,7 @@ impl Drop for SimulatedWorker<'_> {
 }
 
 /// Runs a job, and logs its panic.
-pub(super) fn catch_panic<T>(job: impl FnOnce() -> T) -> Result<T, JobLost> {
+pub(crate) fn catch_panic<T>(job: impl FnOnce() -> T) -> Result<T, JobLost> {
     catch_unwind(AssertUnwindSafe(job)).map_err(|_| {
         tracing::error!("a job on a disk thread panicked; the thread goes on");
         JobLost

@@ -39,7 +39,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Semaphore, oneshot};
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use super::job_queue::JobLost;
+pub(crate) use super::job_queue::{JobLost, catch_panic};
 use super::{fetcher_thread::FetcherThread, job_queue::JobQueue};
 use crate::{
     diagnostics::gauge::Gauge,

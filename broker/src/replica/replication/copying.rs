@@ -1,7 +1,8 @@
 //! Applies a leader's fetch response to the local logs: appends, truncates, or starts an empty log
 //! at another offset.
 //!
-//! The fetcher's own thread makes the short appends. Long ones run in parallel on the disk pool.
+//! The fetcher's own thread makes the short appends. Long ones run in parallel on the disk pool,
+//! and so does the rest of a long response, in parts of the size that the disk has managed in time.
 //! The recovery points are written once, before all truncations of a response.
 
 use std::sync::Arc;
@@ -20,7 +21,10 @@ use tokio::{sync::oneshot, time::Instant};
 use super::session::{FetchSession, Followed, Key};
 use crate::{
     diagnostics::error_chain::ErrorChain,
-    disk::{FetcherThread, SERIAL_TIME_MAX},
+    disk::{
+        FetcherThread, SERIAL_TIME_MAX,
+        pool::{JobLost, catch_panic},
+    },
     replica::{
         cuts::{end_after_truncation, prepare_cuts},
         partition::{Partition, following::FollowError},
@@ -53,7 +57,9 @@ enum Job {
     Truncate(Box<Truncating>),
 }
 
-type Doing = oneshot::Receiver<Result<i64, FollowError>>;
+type LogEnd = Result<i64, FollowError>;
+type Doing = oneshot::Receiver<LogEnd>;
+type DoingPart = oneshot::Receiver<Vec<Result<LogEnd, JobLost>>>;
 
 /// Applies `response` to the partitions that `session` follows.
 pub(super) async fn take_over(
@@ -62,8 +68,10 @@ pub(super) async fn take_over(
     response: FetchResponse,
     thread: Option<&FetcherThread>,
 ) -> Vec<(Key, Copied)> {
-    let began = Instant::now();
-    let (mut doing, mut cuts, mut copied) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut short, mut long, mut cuts) = (Vec::new(), Vec::new(), Vec::new());
+    let count = response.responses.iter().map(|it| it.partitions.len());
+    let mut copied = Vec::with_capacity(count.sum());
+    let (began, mut is_late, mut in_time) = (Instant::now(), false, 0);
     for topic in response.responses {
         for data in topic.partitions {
             let key = (topic.topic_id, data.partition_index);
@@ -73,14 +81,16 @@ pub(super) async fn take_over(
             };
             match job(followed, &data) {
                 Ok(Job::Append(fetched)) => {
+                    let has_records = !fetched.records.is_empty();
                     let job = append_job(replicas, followed, fetched);
-                    let is_short =
-                        began.elapsed() < SERIAL_TIME_MAX && !followed.partition.append_may_wait();
-                    match thread.filter(|_| is_short) {
-                        Some(thread) => {
-                            copied.push((key, outcome(followed, thread.run(job).await.ok())));
-                        }
-                        None => doing.push((key, followed, replicas.services.pool.submit(job))),
+                    if followed.partition.append_may_wait() {
+                        long.push((key, followed, replicas.services.pool.submit(job)));
+                    } else if let Some(thread) = thread.filter(|_| !is_late) {
+                        copied.push((key, outcome(followed, thread.run(job).await.ok())));
+                        is_late = SERIAL_TIME_MAX <= began.elapsed();
+                        in_time += usize::from(has_records && !is_late);
+                    } else {
+                        short.push(((key, followed), job));
                     }
                 }
                 Ok(Job::Truncate(cut)) => cuts.push((key, followed, *cut)),
@@ -89,11 +99,33 @@ pub(super) async fn take_over(
             }
         }
     }
-    doing.extend(cut_all(replicas, cuts, &mut copied).await);
-    for (key, followed, done) in doing {
+    let parts = submit_in_parts(replicas, short, in_time.max(1));
+    long.extend(cut_all(replicas, cuts, &mut copied).await);
+    for (partitions, done) in parts {
+        let mut results = done.await.unwrap_or_default().into_iter();
+        for (key, followed) in partitions {
+            copied.push((key, outcome(followed, results.next().and_then(Result::ok))));
+        }
+    }
+    for (key, followed, done) in long {
         copied.push((key, outcome(followed, done.await.ok())));
     }
     copied
+}
+
+/// Runs labelled jobs on the disk pool, `size` of them in a row on one thread.
+fn submit_in_parts<L>(
+    replicas: &Replicas,
+    jobs: Vec<(L, impl FnOnce() -> LogEnd + Send + 'static)>,
+    size: usize,
+) -> Vec<(Vec<L>, DoingPart)> {
+    let (mut jobs, mut parts) = (jobs.into_iter(), Vec::new());
+    while 0 < jobs.len() {
+        let (labels, part): (Vec<_>, Vec<_>) = jobs.by_ref().take(size).unzip();
+        let run = move || part.into_iter().map(catch_panic).collect();
+        parts.push((labels, replicas.services.pool.submit(run)));
+    }
+    parts
 }
 
 /// Asks the replica's state what one partition of a response means.
