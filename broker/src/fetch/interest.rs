@@ -19,6 +19,7 @@ use crate::replica::Watcher;
 pub(crate) struct Interest {
     queue: Mutex<Queue>,
     bell: Notify,
+    is_follower: bool,
 }
 
 #[derive(Debug, Default)]
@@ -29,6 +30,14 @@ struct Queue {
 }
 
 impl Interest {
+    /// An empty queue, for a follower or for a consumer.
+    pub(crate) fn new(is_follower: bool) -> Self {
+        Self {
+            is_follower,
+            ..Self::default()
+        }
+    }
+
     /// Marks a token at the end of the queue, and wakes the waiting fetch. Does nothing if the
     /// token is already marked.
     pub(crate) fn mark(&self, token: usize) {
@@ -102,6 +111,10 @@ impl Queue {
 impl Watcher for Interest {
     fn partition_changed(&self, token: usize) {
         self.mark(token);
+    }
+
+    fn wants_uncommitted(&self) -> bool {
+        self.is_follower
     }
 }
 

@@ -110,6 +110,10 @@ impl Pass {
             tokens: &tokens,
             done: 0,
         };
+        if self.looked.is_empty() {
+            self.looked.reserve(candidates.len());
+            self.places.reserve(candidates.len());
+        }
         for mut candidate in candidates {
             if let Err(code) = may_read(&candidate.key.topic) {
                 candidate.partition = Err(code);

@@ -57,7 +57,7 @@ pub(crate) struct Session {
 
 impl Session {
     fn new(id: i32, by_topic_id: bool, follower: Option<BrokerId>, now_ms: i64) -> Self {
-        let interest = Arc::new(Interest::default());
+        let interest = Arc::new(Interest::new(follower.is_some()));
         Self {
             id,
             subscription: Mutex::new(Subscription::new(Arc::clone(&interest))),

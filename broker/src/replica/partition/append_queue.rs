@@ -17,6 +17,7 @@ use odradek_storage::{
     error::AppendError as LogAppendError,
 };
 use parking_lot::Mutex;
+use smallvec::SmallVec;
 use tokio::{sync::oneshot, time::Instant};
 
 use super::space::DiskNearlyFull;
@@ -59,6 +60,9 @@ pub(crate) struct InLog {
 
 /// The result of one append.
 pub(super) type AppendResult = Result<InLog, AppendError>;
+
+/// One item for each append of a group. Most groups have one append.
+pub(super) type Group<T> = SmallVec<[T; 1]>;
 
 /// Receives the result of an append. A closed channel means that the broker is stopping.
 pub(crate) type AppendReply = oneshot::Receiver<AppendResult>;
@@ -204,7 +208,7 @@ impl PendingAppend {
 }
 
 /// One refusal for each request.
-pub(super) fn refuse_all(requests: &[AppendRequest], reason: &AppendError) -> Vec<AppendResult> {
+pub(super) fn refuse_all(requests: &[AppendRequest], reason: &AppendError) -> Group<AppendResult> {
     requests.iter().map(|_| Err(reason.clone())).collect()
 }
 

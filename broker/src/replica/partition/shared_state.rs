@@ -16,6 +16,8 @@ use odradek_replication::{ReplicaState, state::Effects};
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
+use super::append_queue::Group;
+
 /// See the module's documentation. The atomics are copies for readers without the lock.
 #[derive(Debug)]
 pub(super) struct SharedState {
@@ -31,7 +33,7 @@ struct Locked {
     state: ReplicaState,
     /// By the offset that releases them; at most one for each produce request in flight. `None`
     /// once no follower fetches any more.
-    waiters: Option<BTreeMap<i64, Vec<oneshot::Sender<()>>>>,
+    waiters: Option<BTreeMap<i64, Group<oneshot::Sender<()>>>>,
 }
 
 impl SharedState {

@@ -18,6 +18,11 @@ pub(crate) trait Watcher: fmt::Debug + Send + Sync {
     /// `token` is the value given at registration. The call runs on the thread that made the
     /// change, so it must be short. One more call may come just after the watcher was unregistered.
     fn partition_changed(&self, token: usize);
+
+    /// Whether records above the high watermark concern this watcher.
+    fn wants_uncommitted(&self) -> bool {
+        true
+    }
 }
 
 /// A registration, to be given back to [`Watchers::unregister`].
@@ -49,12 +54,22 @@ impl Watchers {
 
     /// Calls every watcher.
     pub(crate) fn notify(&self) {
+        self.notify_if(|_| true);
+    }
+
+    /// Call this in place of [`notify`](Self::notify) if only the log end has moved.
+    pub(crate) fn notify_of_uncommitted(&self) {
+        self.notify_if(|watcher| watcher.wants_uncommitted());
+    }
+
+    fn notify_if(&self, is_concerned: impl Fn(&Arc<dyn Watcher>) -> bool) {
         // The list is copied, so that its lock is free during the calls. A watcher takes its own
         // locks, and may call `register` while it holds them.
         let watchers: SmallVec<[_; 4]> = self
             .registered
             .lock()
             .iter()
+            .filter(|(_, (watcher, _))| is_concerned(watcher))
             .map(|(_, entry)| entry.clone())
             .collect();
         for (watcher, token) in watchers {
@@ -74,6 +89,29 @@ mod tests {
         fn partition_changed(&self, token: usize) {
             self.0.lock().push(token);
         }
+    }
+
+    #[derive(Debug)]
+    struct Consumer(Arc<Calls>);
+
+    impl Watcher for Consumer {
+        fn partition_changed(&self, token: usize) {
+            self.0.partition_changed(token);
+        }
+
+        fn wants_uncommitted(&self) -> bool {
+            false
+        }
+    }
+
+    #[test]
+    fn uncommitted_records_wake_no_consumer() {
+        let (watchers, calls) = (Watchers::default(), Arc::new(Calls::default()));
+        watchers.register(Arc::clone(&calls) as Arc<dyn Watcher>, 1);
+        watchers.register(Arc::new(Consumer(Arc::clone(&calls))), 2);
+        watchers.notify_of_uncommitted();
+        watchers.notify();
+        assert_eq!(*calls.0.lock(), [1, 1, 2]);
     }
 
     #[test]

@@ -2,8 +2,8 @@
 //!
 //! The first append schedules a *drain* on the disk pool. The drain takes a group of appends from
 //! the queue (one leader epoch, up to about 8 MiB), writes the group to the log with one write and
-//! at most one flush, publishes the new log end and high watermark, answers the requests, and
-//! notifies the watchers. Appends that arrive meanwhile form the next group, so many appends share
+//! at most one flush, publishes the new log end and high watermark, notifies the watchers, and
+//! answers the requests. Appends that arrive meanwhile form the next group, so many appends share
 //! one flush (group commit).
 //!
 //! The partitions of one request share a job ([`Drains`]). It writes to all of them before it wakes
@@ -27,7 +27,9 @@ use tokio::{sync::oneshot, time::Instant};
 
 use super::{
     Partition,
-    append_queue::{AppendError, AppendQueue, AppendResult, InLog, PendingAppend, refuse_all},
+    append_queue::{
+        AppendError, AppendQueue, AppendResult, Group, InLog, PendingAppend, refuse_all,
+    },
     guarded_log::GuardedLog,
 };
 use crate::{
@@ -55,7 +57,7 @@ pub(super) enum Class {
 type Partitions = SmallVec<[Arc<Partition>; 4]>;
 
 /// The results of a group, which its requests have not got yet.
-type Answers = Vec<(oneshot::Sender<AppendResult>, AppendResult)>;
+type Answers = Group<(oneshot::Sender<AppendResult>, AppendResult)>;
 
 impl Drains {
     /// Takes over the duty to drain `partition`.
@@ -101,18 +103,24 @@ fn schedule_in_parts(partitions: &[Arc<Partition>], size: usize, class: Class) {
 fn drain(mut partitions: Partitions, class: Class) {
     loop {
         let began = Instant::now();
-        let mut written = SmallVec::<[_; 4]>::new();
+        let mut written = SmallVec::<[_; 4]>::with_capacity(partitions.len());
         let mut waiting = mem::take(&mut partitions).into_iter();
         let mut is_late = false;
         while !is_late && let Some(partition) = waiting.next() {
-            written.extend(partition.drain_once(class).map(|it| (partition, it)));
+            let high_watermark = partition.high_watermark();
+            let answers = partition.drain_once(class);
+            written.extend(answers.map(|it| (partition, high_watermark, it)));
             is_late = SERIAL_TIME_MAX <= began.elapsed();
         }
         let in_time = written.len().saturating_sub(1).max(1);
         schedule_in_parts(waiting.as_slice(), in_time, class);
-        for (partition, answers) in written {
+        for (partition, high_watermark, answers) in written {
             // A fetch that follows the acknowledgement must find the records.
-            partition.watchers.notify();
+            if partition.high_watermark() == high_watermark {
+                partition.watchers.notify_of_uncommitted();
+            } else {
+                partition.watchers.notify();
+            }
             for (reply, result) in answers {
                 // The client may be gone. Its records stay in the log.
                 let _ = reply.send(result);
@@ -186,9 +194,9 @@ impl Partition {
     /// the request frames is free before the clients get their answers.
     fn append(self: &Arc<Self>, group: Vec<PendingAppend>) -> Answers {
         let Some(epoch) = group.first().map(|append| append.epoch) else {
-            return Vec::new();
+            return Group::new();
         };
-        let (requests, replies): (Vec<_>, Vec<_>) = group
+        let (requests, replies): (Group<_>, Group<_>) = group
             .into_iter()
             .map(|append| (append.request, append.reply))
             .unzip();
@@ -202,7 +210,7 @@ impl Partition {
         self: &Arc<Self>,
         epoch: LeaderEpoch,
         requests: &[AppendRequest],
-    ) -> Vec<AppendResult> {
+    ) -> Group<AppendResult> {
         let Some(mut log) = self.lock_log() else {
             let reason = self.queue.closed().unwrap_or(AppendError::Stopping);
             return refuse_all(requests, &reason);
@@ -251,7 +259,7 @@ impl Partition {
         epoch: LeaderEpoch,
         log: &mut GuardedLog,
         requests: &[AppendRequest],
-    ) -> Vec<AppendResult> {
+    ) -> Group<AppendResult> {
         let now_ms = self.services.clock.now_ms();
         let context = AppendContext {
             origin: AppendOrigin::Client,
