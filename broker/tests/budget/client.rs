@@ -1,12 +1,14 @@
-//! Sends windows of requests. Each request of a window is for another partition, so that each fetch
+//! Sends windows of requests. Each request of a window is for other partitions, so that each fetch
 //! gets exactly the record that is new at the end of a log.
 //!
 //! **Invariant:** [`Client::exchange`] allocates nothing, so all allocations in that time are the
 //! broker's.
 
 use std::{
+    collections::BTreeMap,
     io::{Read, Write},
     net::{SocketAddr, TcpStream},
+    ops::Range,
     thread,
     time::{Duration, Instant},
 };
@@ -21,9 +23,9 @@ use odradek_protocol::{
     },
     records::BatchBuilder,
 };
+use rustls::ClientConnection;
 
-/// The number of requests in a window, and of partitions.
-pub(crate) const WINDOW_REQUESTS: usize = 20;
+use crate::tls;
 
 /// No step of the tests may take this long.
 pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
@@ -31,7 +33,7 @@ pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
 const TOPIC: &str = "t";
 /// Produce, Fetch and Metadata all have this version, and name their topics in it.
 const VERSION: i16 = 11;
-const RESPONSE_BYTES_MAX: usize = 4096;
+const LENGTH_BYTES: usize = 4;
 
 /// The requests that have a budget.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,28 +47,92 @@ impl Api {
     pub(crate) const ALL: [Self; 2] = [Self::Produce, Self::Fetch];
 }
 
-/// One connection, with the frames of the current window.
+/// A protocol and a size of requests, with its own rows in the budget.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Case {
+    pub(crate) protocol: &'static str,
+    pub(crate) request_partitions: usize,
+    pub(crate) window_requests: usize,
+}
+
+impl Case {
+    pub(crate) fn all() -> impl Iterator<Item = Self> {
+        ["PLAINTEXT", "SSL"].into_iter().flat_map(|protocol| {
+            [(1, 20), (100, 2)].map(|(request_partitions, window_requests)| Self {
+                protocol,
+                request_partitions,
+                window_requests,
+            })
+        })
+    }
+
+    /// The frames that write or read the record at `offset` of each partition.
+    fn window(self, api: Api, offset: i32) -> impl Iterator<Item = Vec<u8>> {
+        let size = self.request_partitions as i32;
+        let ranges = (0..self.window_requests as i32).map(move |it| it * size..(it + 1) * size);
+        ranges.map(move |partitions| match api {
+            Api::Produce => encoded(&produce(partitions, offset)),
+            Api::Fetch => encoded(&fetch(partitions, offset)),
+        })
+    }
+
+    /// Checks that a request has done its work, because a refused request is cheap.
+    fn check(self, api: Api, offset: i32, response: &[u8]) {
+        let (found, expected): (Vec<_>, _) = match api {
+            Api::Produce => {
+                let response: ProduceResponse = decoded(response);
+                let partitions = response.responses[0].partition_responses.iter();
+                let found = partitions.map(|it| (it.error_code, it.base_offset));
+                (found.collect(), i64::from(offset))
+            }
+            Api::Fetch => {
+                let response: FetchResponse = decoded(response);
+                let partitions = response.responses[0].partitions.iter();
+                let found = partitions.map(|it| (it.error_code, it.records.len() as i64));
+                (found.collect(), batch(offset).len() as i64)
+            }
+        };
+        assert_eq!(
+            found,
+            vec![(ErrorCode::None, expected); self.request_partitions]
+        );
+    }
+}
+
+/// One connection.
 pub(crate) struct Client {
+    case: Case,
     socket: TcpStream,
-    requests: Vec<Vec<u8>>,
-    responses: Vec<Vec<u8>>,
+    tls: Option<ClientConnection>,
+    /// The size of every successful response. A window cannot read it from an encrypted frame.
+    response_bytes: BTreeMap<Api, usize>,
 }
 
 impl Client {
-    /// Connects, creates the topic, and waits until all its partitions answer a fetch.
-    pub(crate) fn connect(broker: SocketAddr) -> Self {
+    /// Connects, creates the topic, and writes and reads offset 0 of each partition.
+    pub(crate) fn connect(broker: SocketAddr, case: Case, tls: Option<ClientConnection>) -> Self {
         let socket = TcpStream::connect(broker).unwrap();
         socket.set_read_timeout(Some(PATIENCE)).unwrap();
         socket.set_nodelay(true).unwrap();
         let mut client = Self {
+            case,
             socket,
-            requests: Vec::new(),
-            responses: Vec::new(),
+            tls,
+            response_bytes: BTreeMap::new(),
         };
         let deadline = Instant::now() + PATIENCE;
         while !(client.has_topic() && client.has_logs()) {
             assert!(Instant::now() < deadline, "the topic was not created");
             thread::sleep(Duration::from_millis(10));
+        }
+        for api in Api::ALL {
+            for request in case.window(api, 0) {
+                let response = client.call(&request);
+                case.check(api, 0, &response);
+                client
+                    .response_bytes
+                    .insert(api, LENGTH_BYTES + response.len());
+            }
         }
         client
     }
@@ -76,65 +142,75 @@ impl Client {
             name: Some(TOPIC.to_owned()),
             ..Default::default()
         };
-        self.set_requests(vec![encoded(&MetadataRequest {
+        let response = self.call(&encoded(&MetadataRequest {
             topics: Some(vec![topic]),
             allow_auto_topic_creation: true,
             ..Default::default()
-        })]);
-        self.exchange();
-        decoded::<MetadataResponse>(&self.responses[0]).topics[0].error_code == ErrorCode::None
+        }));
+        decoded::<MetadataResponse>(&response).topics[0].error_code == ErrorCode::None
     }
 
     fn has_logs(&mut self) -> bool {
-        self.prepare(Api::Fetch, 0);
-        self.exchange();
-        let mut responses = self.responses.iter().map(|it| decoded::<FetchResponse>(it));
-        responses.all(|it| it.responses[0].partitions[0].error_code == ErrorCode::None)
+        self.case.window(Api::Fetch, 0).all(|request| {
+            let response: FetchResponse = decoded(&self.call(&request));
+            let mut partitions = response.responses[0].partitions.iter();
+            partitions.all(|it| it.error_code == ErrorCode::None)
+        })
     }
 
-    /// Encodes the next window: it writes or reads the record at `offset` of each partition.
-    pub(crate) fn prepare(&mut self, api: Api, offset: i32) {
-        let requests = (0..WINDOW_REQUESTS as i32).map(|partition| match api {
-            Api::Produce => encoded(&produce(partition, offset)),
-            Api::Fetch => encoded(&fetch(partition, offset)),
-        });
-        self.set_requests(requests.collect());
-    }
-
-    fn set_requests(&mut self, requests: Vec<Vec<u8>>) {
-        self.responses = vec![vec![0; RESPONSE_BYTES_MAX]; requests.len()];
-        self.requests = requests;
-    }
-
-    /// Sends each request, and waits for its response.
-    pub(crate) fn exchange(&mut self) {
-        for (request, response) in self.requests.iter().zip(&mut self.responses) {
-            self.socket.write_all(request).unwrap();
-            let mut length = [0; 4];
-            self.socket.read_exact(&mut length).unwrap();
-            let length = u32::from_be_bytes(length) as usize;
-            assert!(length <= RESPONSE_BYTES_MAX, "{length}");
-            response.truncate(length);
-            self.socket.read_exact(response).unwrap();
+    /// Sends a request outside of a window.
+    fn call(&mut self, request: &[u8]) -> Vec<u8> {
+        fn over(mut stream: impl Read + Write, request: &[u8]) -> Vec<u8> {
+            stream.write_all(request).unwrap();
+            let mut length = [0; LENGTH_BYTES];
+            stream.read_exact(&mut length).unwrap();
+            let mut response = vec![0; u32::from_be_bytes(length) as usize];
+            stream.read_exact(&mut response).unwrap();
+            response
+        }
+        match &mut self.tls {
+            Some(session) => over(rustls::Stream::new(session, &mut self.socket), request),
+            None => over(&self.socket, request),
         }
     }
 
-    /// Checks that the window has done its work, because a refused request is cheap.
-    pub(crate) fn check_responses(&self, api: Api, offset: i32) {
-        for response in &self.responses {
-            match api {
-                Api::Produce => {
-                    let response: ProduceResponse = decoded(response);
-                    let partition = &response.responses[0].partition_responses[0];
-                    assert_eq!(partition.error_code, ErrorCode::None);
-                    assert_eq!(partition.base_offset, i64::from(offset));
-                }
-                Api::Fetch => {
-                    let response: FetchResponse = decoded(response);
-                    let partition = &response.responses[0].partitions[0];
-                    assert_eq!(partition.error_code, ErrorCode::None);
-                    assert_eq!(partition.records.len(), batch(offset).len());
-                }
+    /// Prepares a window, lets `count` run it, and checks the responses.
+    pub(crate) fn run_window<T>(
+        &mut self,
+        api: Api,
+        offset: i32,
+        count: impl FnOnce(&mut dyn FnMut()) -> T,
+    ) -> T {
+        let mut requests: Vec<_> = self.case.window(api, offset).collect();
+        if let Some(session) = &mut self.tls {
+            for request in &mut requests {
+                *request = tls::encrypt(session, request);
+            }
+        }
+        let bytes = self.response_bytes[&api];
+        // The factor leaves room for the framing of TLS.
+        let mut received = Vec::with_capacity(4 * bytes * requests.len());
+        let cost = count(&mut || self.exchange(&requests, bytes, &mut received));
+        if let Some(session) = &mut self.tls {
+            received = tls::decrypt(session, &received);
+        }
+        assert_eq!(received.len(), bytes * requests.len());
+        for response in received.chunks(bytes) {
+            self.case.check(api, offset, &response[LENGTH_BYTES..]);
+        }
+        cost
+    }
+
+    /// Sends each request, and waits for its response.
+    fn exchange(&mut self, requests: &[Vec<u8>], response_bytes: usize, received: &mut Vec<u8>) {
+        for request in requests {
+            self.socket.write_all(request).unwrap();
+            if self.tls.is_some() {
+                tls::receive(&mut self.socket, response_bytes, received);
+            } else {
+                let start = received.len();
+                received.resize(start + response_bytes, 0);
+                self.socket.read_exact(&mut received[start..]).unwrap();
             }
         }
     }
@@ -150,11 +226,14 @@ fn batch(sequence: i32) -> Bytes {
         .to_bytes()
 }
 
-fn produce(index: i32, sequence: i32) -> ProduceRequest {
-    let records = Some(batch(sequence));
+fn produce(partitions: Range<i32>, sequence: i32) -> ProduceRequest {
+    let partitions = partitions.map(|index| PartitionProduceData {
+        index,
+        records: Some(batch(sequence)),
+    });
     let topic = TopicProduceData {
         name: TOPIC.to_owned(),
-        partition_data: vec![PartitionProduceData { index, records }],
+        partition_data: partitions.collect(),
         ..Default::default()
     };
     ProduceRequest {
@@ -166,16 +245,16 @@ fn produce(index: i32, sequence: i32) -> ProduceRequest {
 }
 
 /// A fetch without a session that does not wait.
-fn fetch(partition: i32, offset: i32) -> FetchRequest {
-    let partition = FetchPartition {
+fn fetch(partitions: Range<i32>, offset: i32) -> FetchRequest {
+    let partitions = partitions.map(|partition| FetchPartition {
         partition,
         fetch_offset: offset.into(),
         partition_max_bytes: 1 << 20,
         ..Default::default()
-    };
+    });
     let topic = FetchTopic {
         topic: TOPIC.to_owned(),
-        partitions: vec![partition],
+        partitions: partitions.collect(),
         ..Default::default()
     };
     FetchRequest {

@@ -15,8 +15,8 @@ use std::{
 
 use crate::{client::PATIENCE, verdict::Counts};
 
-const SOCKET_READS: &str = "socket-reads";
-const SOCKET_WRITES: &str = "socket-writes";
+pub(crate) const SOCKET_READS: &str = "socket-reads";
+pub(crate) const SOCKET_WRITES: &str = "socket-writes";
 const OTHER: &str = "other-calls";
 const SCHEDULING: &str = "scheduling-calls";
 
@@ -78,8 +78,6 @@ impl TracedBroker {
                 counts.add(kind, name, 1);
             }
         }
-        counts.assert_each_request_has(SOCKET_READS);
-        counts.assert_each_request_has(SOCKET_WRITES);
         counts
     }
 
