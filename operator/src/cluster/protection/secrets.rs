@@ -72,7 +72,7 @@ pub(crate) async fn keep_secrets<B>(
     if steps.is_empty() {
         return Ok(None);
     }
-    // What was read during a deletion may be incomplete, or generated in place of the original.
+    // During a deletion, Secrets may be missing, or generated in place of the originals.
     let deleted = Deleted::read(client, names, observed, (context.now)()).await;
     match deleted.map_err(ReconcileError::read)? {
         Deleted::Nothing(present) if present.uid() == resource.uid() => {
