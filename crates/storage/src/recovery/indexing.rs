@@ -1,0 +1,172 @@
+//! Reads the part of a segment that its indexes do not vouch for, and indexes it.
+
+use std::sync::Arc;
+
+use odradek_protocol::records::BatchError;
+
+use super::{
+    Opening,
+    files::SegmentFiles,
+    offsets::{Placement, Witnesses},
+};
+use crate::{
+    error::{OpenError, ReadError},
+    log_dir::PreviousStop,
+    scan::BatchWalk,
+    segment::Segment,
+    segment_writer::SegmentWriter,
+};
+
+/// The file positions up to which a segment is known to be intact.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Trusted {
+    /// The indexes hold all entries up to here; at most `batches_to`.
+    indexes_to: u32,
+    /// The batches up to here are intact.
+    pub(super) batches_to: u32,
+}
+
+/// The end of a segment as the scan found it, and the reason why the scan stopped.
+pub(super) struct ScanEnd {
+    pub(super) position: u32,
+    pub(super) next_offset: i64,
+    /// `None`: the scan reached the end of the file.
+    pub(super) damage: Option<BatchError>,
+}
+
+impl Opening<'_> {
+    /// Finds the position from which a segment must be read. Removes the index entries after it.
+    pub(super) fn trusted_part(
+        &self,
+        segment: &Segment,
+        is_first: bool,
+    ) -> Result<Trusted, OpenError> {
+        let base_offset = segment.base_offset();
+        let size = segment.size();
+        if !is_first {
+            return distrust_wholly(segment);
+        }
+        let last_time = segment.time_index.cut_to_valid(i64::MAX)?;
+        segment.set_largest_timestamp(last_time);
+        let process_died = self.options.previous_stop == PreviousStop::ProcessDied;
+        let end = if process_died {
+            i64::MAX
+        } else {
+            self.options.recovery_point
+        };
+        let entry = segment.offset_index.cut_to_valid(end, size)?;
+        let batches_to = entry.map_or(0, |entry| entry.position);
+        segment.distrust_from(batches_to);
+        if process_died {
+            let indexes_to = batches_to;
+            return Ok(Trusted {
+                indexes_to,
+                batches_to,
+            });
+        }
+        // The two indexes may have lost different parts of their ends. Both are certainly complete
+        // up to the last time entry.
+        let end = last_time.map_or(base_offset, |entry| entry.last_offset + 1);
+        let entry = segment.offset_index.cut_to_valid(end, size)?;
+        let end = entry.map_or(base_offset, |entry| entry.last_offset + 1);
+        let last_time = segment.time_index.cut_to_valid(end)?;
+        segment.set_largest_timestamp(last_time);
+        let indexes_to = entry.map_or(0, |entry| entry.position);
+        Ok(Trusted {
+            indexes_to,
+            batches_to,
+        })
+    }
+
+    /// Verifies the untrusted batches of a segment, and adds the index entries that may be missing.
+    pub(super) fn scan(
+        &mut self,
+        segment: &Arc<Segment>,
+        trusted: Trusted,
+        next_base: Option<i64>,
+    ) -> Result<(SegmentWriter, ScanEnd), OpenError> {
+        let mut writer = SegmentWriter::new(Arc::clone(segment), self.options.now_ms, None)?;
+        let Trusted {
+            indexes_to: from,
+            batches_to,
+        } = trusted;
+        let size = segment.size();
+        let mut walk = BatchWalk::verified_from(segment.log(), from..size, batches_to)?;
+        let mut next_offset = segment.base_offset();
+        let mut position = from;
+        let entry = segment.offset_index.last()?.filter(|_| 0 < from);
+        let mut witnesses = Witnesses {
+            segment,
+            indexed: entry.map(|entry| entry.last_offset),
+            next_base,
+            recovery_point: self.options.recovery_point,
+        };
+        let damage = loop {
+            match walk.next_batch() {
+                Ok(None) => break None,
+                Ok(Some(batch)) => {
+                    match witnesses.judge(&batch, next_offset, &mut walk)? {
+                        Placement::Right => {}
+                        Placement::Unconfirmed if self.options.config.cleanup_compact => {
+                            self.suspect(next_offset);
+                        }
+                        Placement::Unconfirmed | Placement::Wrong => {
+                            let base_offset = batch.header.base_offset;
+                            break Some(BatchError::InvalidBaseOffset { base_offset });
+                        }
+                    }
+                    next_offset = batch.header.next_offset();
+                    position = batch.end_position();
+                    if batches_to <= batch.position {
+                        self.recovery.bytes_scanned += batch.header.total_len() as u64;
+                    }
+                    writer.reindex(&batch, &self.options.config);
+                }
+                Err(ReadError::Corrupt { source, .. }) => break Some(source),
+                Err(error) => return Err(error.into()),
+            }
+        };
+        if damage.is_some() && position == from && 0 < from {
+            // Even the batch that the index points to is bad. Scan the whole segment to find the
+            // first missing offset.
+            let trusted = distrust_wholly(segment)?;
+            return self.scan(segment, trusted, next_base);
+        }
+        Ok((
+            writer,
+            ScanEnd {
+                position,
+                next_offset,
+                damage,
+            },
+        ))
+    }
+
+    /// Builds both indexes of a segment from its headers.
+    pub(super) fn rebuild_indexes(&mut self, found: &SegmentFiles) -> Result<(), OpenError> {
+        let (files, dir) = (&self.context.files, &self.options.dir);
+        let segment = Segment::without_indexes(files, dir, found.base_offset, found.size)?;
+        let segment = Arc::new(segment);
+        let mut writer = SegmentWriter::new(Arc::clone(&segment), self.options.now_ms, None)?;
+        let mut walk = BatchWalk::headers(segment.log(), 0..segment.size())?;
+        // If the headers end too early, the later scan handles that.
+        while let Ok(Some(batch)) = walk.next_batch()
+            && segment.can_hold(&batch.header)
+        {
+            writer.reindex(&batch, &self.options.config);
+        }
+        writer.complete_files()?;
+        segment.install_indexes(self.disk(), dir)?;
+        self.recovery.indexes_rebuilt += 1;
+        Ok(())
+    }
+}
+
+/// Empties the indexes of a segment, so that it is scanned and indexed from its start.
+fn distrust_wholly(segment: &Segment) -> Result<Trusted, OpenError> {
+    segment.offset_index.file.truncate(0)?;
+    segment.time_index.file.truncate(0)?;
+    segment.set_largest_timestamp(None);
+    segment.distrust_from(0);
+    Ok(Trusted::default())
+}
