@@ -5,7 +5,11 @@
 //!
 //! **Invariant:** a repair writes only batch headers. The bytes of the records stay in the file.
 
-use std::{io::IoSlice, ops::Range, sync::Arc};
+use std::{
+    io::IoSlice,
+    ops::Range,
+    sync::{Arc, atomic::Ordering},
+};
 
 use odradek_protocol::records::{
     BatchHeader, HEADER_LEN, RecordBatch,
@@ -32,6 +36,11 @@ pub struct VerifiedChunk {
 }
 
 impl LogView {
+    /// Whether a copy of another log may have left gaps at or above `offset`.
+    pub fn has_copied_gaps_from(&self, offset: i64) -> bool {
+        offset < self.state.copied_gaps_end.load(Ordering::Acquire)
+    }
+
     /// The first damaged offset that a read of `offsets` would meet, if any. The search may begin a
     /// few batches earlier, and reads each segment to its end.
     pub fn find_damage(&self, offsets: &Range<i64>) -> Result<Option<i64>, IoError> {

@@ -110,6 +110,15 @@ struct Run {
 }
 
 impl Run {
+    /// Whether the batches lack an offset between `log_end` and their own end.
+    fn has_gap_after(&self, log_end: i64) -> bool {
+        let offsets = self
+            .batches
+            .iter()
+            .map(|it| it.last_offset + 1 - it.base_offset);
+        offsets.sum::<i64>() < self.next_offset - log_end
+    }
+
     fn starting_at(next_offset: i64, first_request: usize) -> Self {
         Self {
             batches: SmallVec::new(),
@@ -350,6 +359,10 @@ impl Group<'_> {
                 }
             }
             return Err(error);
+        }
+        if run.has_gap_after(log.state.log_end_offset()) {
+            let gaps_end = &log.state.copied_gaps_end;
+            gaps_end.store(run.next_offset, Ordering::Release);
         }
         let position = log.writer.segment().size();
         let was_pinned = log.writer.segment().is_pinned();

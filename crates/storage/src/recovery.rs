@@ -203,8 +203,9 @@ impl Opening<'_> {
         let from = entry.map_or(0, |entry| entry.position).min(active.size());
         let mut walk = BatchWalk::headers(active.log(), from..active.size())?;
         let mut end_offset = active.base_offset();
-        let (mut indexed, mut is_regular) = (entry, true);
-        while let Some(BatchAt { header, .. }) = walk.next_batch()? {
+        let (mut indexed, mut is_regular, mut last_batch) = (entry, true, None);
+        while let Some(batch @ BatchAt { header, .. }) = walk.next_batch()? {
+            last_batch = Some(batch);
             is_regular &= match indexed.take() {
                 Some(entry) => entry.last_offset == header.last_offset(),
                 None => end_offset == header.base_offset,
@@ -218,7 +219,7 @@ impl Opening<'_> {
         let writer = SegmentWriter::new(Arc::clone(active), self.options.now_ms, None)?;
         Ok(Tail {
             segments: segments.clone(),
-            writer,
+            writer: writer.after(last_batch),
             end_offset,
             is_new: false,
         })
@@ -237,9 +238,10 @@ impl Opening<'_> {
         };
         for index in first..count {
             let segment = segments.get(index).expect("counted above");
+            let entries = self.lasting_entries(segment)?;
             let trusted = self.trusted_part(segment, index == first)?;
             let next_base = segments.get(index + 1).map(|next| next.base_offset());
-            let (mut writer, end) = self.scan(segment, trusted, next_base)?;
+            let (mut writer, end) = self.scan(segment, trusted, &entries, next_base)?;
             if self.options.previous_stop == PreviousStop::SyncFailed {
                 write_again(segment, trusted.batches_to..end.position)?;
                 if self.context.files.needs_flush() {
@@ -346,6 +348,7 @@ impl Opening<'_> {
             recovery_point,
             previous_stop,
             now_ms,
+            config,
             ..
         } = self.options;
         let active = segments.active();
@@ -378,6 +381,12 @@ impl Opening<'_> {
             history_start: self.options.history_start,
             log_end_offset: end_offset,
             recovery_point: (*recovery_point).min(end_offset),
+            // Nothing on the disk tells where the gaps are.
+            copied_gaps_end: if config.cleanup_compact {
+                end_offset
+            } else {
+                0
+            },
             epochs: self.epochs,
             epochs_unsaved: learned.has_changed,
             producers: replayed.producers,

@@ -83,6 +83,8 @@ pub(crate) struct Segment {
     /// Nothing will be written any more, and all index entries are in their files.
     sealed: AtomicBool,
     indexes_synced: AtomicBool,
+    /// The offset index has unsynced entries beside a gap, which no batch can restore.
+    has_unsynced_witnesses: AtomicBool,
 }
 
 impl Segment {
@@ -128,6 +130,7 @@ impl Segment {
             unsynced: Mutex::new(None),
             sealed: AtomicBool::new(false),
             indexes_synced: AtomicBool::new(false),
+            has_unsynced_witnesses: AtomicBool::new(false),
         })
     }
 
@@ -157,6 +160,7 @@ impl Segment {
             unsynced: Mutex::new(None),
             sealed: AtomicBool::new(false),
             indexes_synced: AtomicBool::new(false),
+            has_unsynced_witnesses: AtomicBool::new(false),
         }
     }
 
@@ -390,15 +394,23 @@ impl Segment {
         self.indexes_synced.load(Ordering::Acquire)
     }
 
+    /// Makes the next sync include the indexes, even if the segment is active.
+    pub(crate) fn sync_indexes_next(&self) {
+        self.has_unsynced_witnesses.store(true, Ordering::Release);
+    }
+
     /// Makes the published batches durable, and also the indexes if the segment is sealed. The
     /// indexes of the active segment can be rebuilt from its batches; a sync each time would cost
     /// more.
     pub(crate) fn sync(&self) -> Result<(), IoError> {
         let sealed = self.is_sealed();
+        let has_witnesses = self.has_unsynced_witnesses.swap(false, Ordering::AcqRel);
         self.sync_batches()?;
-        if sealed {
+        if sealed || has_witnesses {
             self.time_index.file.sync()?;
             self.offset_index.file.sync()?;
+        }
+        if sealed {
             self.indexes_synced.store(true, Ordering::Release);
         }
         Ok(())

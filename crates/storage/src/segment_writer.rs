@@ -2,7 +2,8 @@
 //!
 //! An append writes the bytes to the file, then publishes positions and size, then adds index
 //! entries. Index entries wait in memory until they cover [`INDEX_LAG_BYTES`] of log, so that a
-//! small append costs only one write.
+//! small append costs only one write. The entries beside a gap do not wait, because they are
+//! [witnesses](crate::verify).
 
 use std::{io::IoSlice, ops::Range, sync::Arc};
 
@@ -67,6 +68,12 @@ pub(crate) struct SegmentWriter {
     largest: TimeEntry,
     /// The timestamp in the last entry of the time index, pending ones included.
     last_time_entry: i64,
+    /// The last batch, whether or not it is indexed; `None` if there is none or it is unknown.
+    last_batch: Option<OffsetEntry>,
+    /// The last entry of the offset index, pending ones included.
+    last_entry: Option<OffsetEntry>,
+    /// Whether a pending entry is beside a gap.
+    has_gap_entries: bool,
     bytes_since_entry: u64,
     bytes_since_index_write: u64,
     /// The largest timestamp in the first batch; `None` until it is known.
@@ -98,6 +105,9 @@ impl SegmentWriter {
             time_entries: TimeIndexWriter::behind(&segment.time_index.file)?,
             largest,
             last_time_entry: last_time_entry.map_or(-1, |entry| entry.timestamp),
+            last_batch: None,
+            last_entry: segment.offset_index.last()?,
+            has_gap_entries: false,
             bytes_since_entry: 0,
             bytes_since_index_write: 0,
             first_timestamp: None,
@@ -106,6 +116,14 @@ impl SegmentWriter {
             writing: None,
             segment,
         })
+    }
+
+    /// Names the last batch of the segment, which needs an index entry if a gap follows it.
+    pub(crate) fn after(self, last_batch: Option<BatchAt>) -> Self {
+        Self {
+            last_batch: last_batch.as_ref().map(OffsetEntry::of),
+            ..self
+        }
     }
 
     /// The segment itself.
@@ -215,11 +233,12 @@ impl SegmentWriter {
                 timestamp: batch.max_timestamp,
                 last_offset: batch.last_offset,
             };
-            self.note(position..position + batch.len(), time, config);
+            let positions = position..position + batch.len();
+            self.note(positions, batch.base_offset, time, config);
             position += batch.len();
         }
         self.segment.set_largest_timestamp(Some(self.largest));
-        self.write_indexes_if_due();
+        self.write_indexes_if(self.has_gap_entries || self.is_index_write_due());
     }
 
     /// Adds the index entry of a batch that was found in the file during recovery.
@@ -228,12 +247,24 @@ impl SegmentWriter {
             timestamp: batch.max_timestamp(),
             last_offset: batch.header.last_offset(),
         };
-        self.note(batch.position..batch.end_position(), time, config);
+        let positions = batch.position..batch.end_position();
+        self.note(positions, batch.header.base_offset, time, config);
         self.segment.set_largest_timestamp(Some(self.largest));
-        self.write_indexes_if_due();
+        self.write_indexes_if(self.is_index_write_due());
     }
 
-    fn note(&mut self, positions: Range<u32>, time: TimeEntry, config: &LogConfig) {
+    /// Writes the pending entries if one is beside a gap. If that fails, they wait.
+    pub(crate) fn write_gap_entries(&mut self) {
+        self.write_indexes_if(self.has_gap_entries);
+    }
+
+    fn note(
+        &mut self,
+        positions: Range<u32>,
+        base_offset: i64,
+        time: TimeEntry,
+        config: &LogConfig,
+    ) {
         let (position, len) = (positions.start, positions.end - positions.start);
         if position == 0 {
             self.first_timestamp = Some(time.timestamp);
@@ -241,18 +272,34 @@ impl SegmentWriter {
         if self.largest.timestamp < time.timestamp {
             self.largest = time;
         }
-        if u64::from(config.index_interval_bytes) < self.bytes_since_entry {
-            let entry = OffsetEntry {
-                last_offset: time.last_offset,
-                position,
-            };
-            self.offset_entries
-                .push(self.segment.offset_index.encode(entry));
+        let entry = OffsetEntry {
+            last_offset: time.last_offset,
+            position,
+        };
+        let previous = self.last_batch.replace(entry);
+        let follows_gap = match previous {
+            Some(previous) => previous.last_offset + 1 < base_offset,
+            None => position == 0 && self.segment.base_offset() < base_offset,
+        };
+        if let Some(previous) = previous.filter(|_| follows_gap) {
+            self.push_entry(previous);
+        }
+        self.has_gap_entries |= follows_gap;
+        if follows_gap || u64::from(config.index_interval_bytes) < self.bytes_since_entry {
+            self.push_entry(entry);
             self.note_time();
             self.bytes_since_entry = 0;
         }
         self.bytes_since_entry += u64::from(len);
         self.bytes_since_index_write += u64::from(len);
+    }
+
+    fn push_entry(&mut self, entry: OffsetEntry) {
+        let last = self.last_entry.replace(entry);
+        if last.is_none_or(|last| last.position != entry.position) {
+            self.offset_entries
+                .push(self.segment.offset_index.encode(entry));
+        }
     }
 
     fn note_time(&mut self) {
@@ -263,11 +310,12 @@ impl SegmentWriter {
         }
     }
 
-    fn write_indexes_if_due(&mut self) {
-        if self.bytes_since_index_write < INDEX_LAG_BYTES {
-            return;
-        }
-        if let Err(error) = self.write_indexes() {
+    const fn is_index_write_due(&self) -> bool {
+        INDEX_LAG_BYTES <= self.bytes_since_index_write
+    }
+
+    fn write_indexes_if(&mut self, is_due: bool) {
+        if is_due && let Err(error) = self.write_indexes() {
             tracing::warn!(
                 error = &error as &dyn std::error::Error,
                 "index entries cannot be written now; recovery after a crash will scan more of the \
@@ -279,10 +327,15 @@ impl SegmentWriter {
     /// Writes the pending index entries.
     pub(crate) fn write_indexes(&mut self) -> Result<(), IoError> {
         self.bytes_since_index_write = 0;
+        let has_gap_entries = std::mem::take(&mut self.has_gap_entries);
         // Write time entries first: if an offset entry is in the file, its time entry is too.
         self.time_entries.write_to(&self.segment.time_index.file)?;
         self.offset_entries
-            .write_to(&self.segment.offset_index.file)
+            .write_to(&self.segment.offset_index.file)?;
+        if has_gap_entries {
+            self.segment.sync_indexes_next();
+        }
+        Ok(())
     }
 
     /// Writes all index entries and releases preallocated space. Appends are still allowed.

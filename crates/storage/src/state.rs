@@ -53,6 +53,8 @@ pub(crate) struct LogState {
     pub(crate) inherited_end: AtomicI64,
     /// The records below this offset were produced to another cluster. Only in memory.
     pub(crate) mirrored_end: AtomicI64,
+    /// No gap that came with a copy of another log is above this offset. Only in memory.
+    pub(crate) copied_gaps_end: AtomicI64,
     /// The end in memory: records below it may not be durable yet.
     log_end_offset: AtomicI64,
     /// Durable: everything below is synced.
@@ -122,6 +124,7 @@ pub(crate) struct Opened {
     pub(crate) history_start: Option<i64>,
     pub(crate) log_end_offset: i64,
     pub(crate) recovery_point: i64,
+    pub(crate) copied_gaps_end: i64,
     pub(crate) epochs: LeaderEpochCache,
     pub(crate) epochs_unsaved: bool,
     pub(crate) producers: ProducerState,
@@ -154,6 +157,7 @@ impl LogState {
             local_start: AtomicI64::new(opened.local_start),
             inherited_end: AtomicI64::new(0),
             mirrored_end: AtomicI64::new(0),
+            copied_gaps_end: AtomicI64::new(opened.copied_gaps_end),
             history_start: AtomicI64::new(opened.history_start.unwrap_or(i64::MAX)),
             log_end_offset: AtomicI64::new(opened.log_end_offset),
             recovery_point: AtomicI64::new(opened.recovery_point),

@@ -208,8 +208,9 @@ fn cut_segment(
     // The time index knows the largest timestamp up to its last entry; the rest has to be read.
     let mut largest = last_time;
     let known_to = last_time.map_or_else(|| segment.base_offset(), |entry| entry.last_offset);
-    let mut walk = segment.walk_to(known_to)?;
+    let (mut walk, mut last_batch) = (segment.walk_to(known_to)?, None);
     while let Some(batch) = walk.next_batch()? {
+        last_batch = Some(batch);
         let timestamp = batch.max_timestamp();
         if largest.is_none_or(|largest| largest.timestamp < timestamp) {
             let last_offset = batch.header.last_offset();
@@ -220,5 +221,5 @@ fn cut_segment(
         }
     }
     segment.set_largest_timestamp(largest);
-    Ok(SegmentWriter::new(Arc::clone(segment), now_ms, None)?)
+    Ok(SegmentWriter::new(Arc::clone(segment), now_ms, None)?.after(last_batch))
 }

@@ -5,8 +5,9 @@
 //! lowered offset overlaps the previous batch, and a raised offset overlaps the next one. The
 //! witness of a leader epoch is the leader epoch cache.
 //!
-//! A batch that has moved inside a gap of compaction overlaps nothing. Only a position in memory
-//! reveals that change.
+//! A batch that has moved inside a gap of compaction overlaps nothing. Its witness is the offset
+//! index, which has the batches on both sides of each gap. Only a walk that verifies checksums asks
+//! it, so a corrupt index neither stops a consumer nor keeps a log from opening.
 
 use std::ops::Range;
 
@@ -14,6 +15,7 @@ use odradek_protocol::records::{BatchError, BatchHeader, HEADER_LEN, RecordBatch
 
 use crate::{
     error::ReadError,
+    index::offset::EntryReader,
     leader_epoch::LeaderEpochCache,
     scan::{BatchAt, BatchWalk},
     segment::Segment,
@@ -52,6 +54,8 @@ pub(crate) struct CheckedWalk<'a> {
     end_position: u32,
     /// `None` if the walk checks only offsets.
     epochs: Option<LeaderEpochCache>,
+    /// `None` if the walk checks only offsets.
+    index: Option<EntryReader<'a>>,
 }
 
 impl<'a> CheckedWalk<'a> {
@@ -73,6 +77,7 @@ impl<'a> CheckedWalk<'a> {
             end_offset: segment.base_offset() + i64::from(end.relative_offset),
             end_position: end.position,
             epochs: None,
+            index: None,
         })
     }
 
@@ -86,6 +91,7 @@ impl<'a> CheckedWalk<'a> {
         let mut checked = Self::headers(segment, offset)?;
         checked.walk.verify_checksums();
         checked.epochs = Some(epochs());
+        checked.index = Some(segment.offset_index.reader());
         Ok(checked)
     }
 
@@ -204,7 +210,9 @@ impl<'a> CheckedWalk<'a> {
         if follows && self.epochs.is_none() {
             return Ok(header);
         }
-        if let Some(known) = self.segment.positions.offset_at(batch.position) {
+        if let Some(indexed) = self.indexed_offset(batch)? {
+            header.base_offset = indexed;
+        } else if let Some(known) = self.segment.positions.offset_at(batch.position) {
             header.base_offset = self.segment.base_offset() + i64::from(known);
         } else if !follows && batch.end_position() == self.end_position {
             let count = header.next_offset() - header.base_offset;
@@ -217,7 +225,7 @@ impl<'a> CheckedWalk<'a> {
                 header.base_offset = right;
             }
         } else if !follows
-            && (header.base_offset < self.next_offset || self.overlaps_next(&header)?)
+            && (header.base_offset < self.next_offset || self.next_base()? < header.next_offset())
         {
             header.base_offset = self.next_offset;
         }
@@ -228,13 +236,34 @@ impl<'a> CheckedWalk<'a> {
         Ok(header)
     }
 
-    fn overlaps_next(&mut self, header: &BatchHeader) -> Result<bool, ReadError> {
-        let next = match self.walk.peek() {
-            Ok(Some(next)) => next.base_offset.min(self.end_offset),
+    /// The base offset of `batch` according to the index, unless its neighbours leave no doubt.
+    fn indexed_offset(&mut self, batch: &BatchAt) -> Result<Option<i64>, ReadError> {
+        if self.index.is_none() {
+            return Ok(None);
+        }
+        let room = self.next_offset..self.next_base()?;
+        let is_certain = room == (batch.header.base_offset..batch.header.next_offset());
+        let index = self.index.as_mut().filter(|_| !is_certain);
+        let entry = index.map(|it| it.at(batch.position)).transpose()?;
+        Ok(entry.flatten().and_then(|entry| {
+            // If header and index agree, an overlap is the fault of the next batch.
+            let agrees = entry.last_offset == batch.header.last_offset();
+            let end = if agrees { self.end_offset } else { room.end };
+            entry.base_offset_of(batch, &(room.start..end))
+        }))
+    }
+
+    /// Where the next batch begins.
+    fn next_base(&mut self) -> Result<i64, ReadError> {
+        match self.walk.peek() {
+            Ok(Some(next)) => Ok(next.base_offset.min(self.end_offset)),
             // The next step of the walk reports an unreadable header.
-            Ok(None) | Err(ReadError::Corrupt { .. }) => self.end_offset,
-            Err(error) => return Err(error),
-        };
-        Ok(next < header.next_offset())
+            Ok(None) | Err(ReadError::Corrupt { .. }) => Ok(self.end_offset),
+            Err(error) => Err(error),
+        }
     }
 }
+
+#[cfg(test)]
+#[path = "verify_tests.rs"]
+mod tests;

@@ -190,9 +190,9 @@ impl Partition {
             .map_or(Ok(false), |mut log| log.patch(range, copies))
     }
 
-    /// Whether compaction may have left gaps at `offset`.
+    /// Whether compaction may have left gaps at `offset`, here or in a log that was copied.
     pub(crate) fn is_compacted_at(&self, offset: i64) -> bool {
-        offset < self.cleaning.cleaned_to()
+        offset < self.cleaning.cleaned_to() || self.view().has_copied_gaps_from(offset)
     }
 
     /// Whether this replica leads, and no other replica is in sync.

@@ -10,7 +10,7 @@
 //! An index is derived from its segment and may lack entries. That only costs time: a lookup finds
 //! an entry at or before the target, and the caller scans on from there. So a failed index write
 //! does not fail an append, and entries may wait in memory ([`IndexWriter`]) after their records
-//! are written.
+//! are written. Beside a gap, the offset index is also a [witness](crate::verify).
 //!
 //! One entry is required: the last one in a sealed segment's time index. After a restart, only this
 //! entry gives the segment's largest timestamp. A segment is sealed when all entries are in their
@@ -123,8 +123,23 @@ impl<const LEN: usize> IndexFile<LEN> {
         &self,
         belongs: impl Fn(&[u8; LEN]) -> bool,
     ) -> Result<Option<[u8; LEN]>, IoError> {
-        let mut low = 0;
-        let mut high = self.entries()?;
+        let block = self.block_at_change(&belongs, 0)?;
+        let count = block.partition_point(belongs);
+        Ok(count
+            .checked_sub(1)
+            .and_then(|last| block.get(last))
+            .copied())
+    }
+
+    /// Adjacent entries, among them the last one that `belongs`, and at least `ahead` later ones if
+    /// the file has so many.
+    fn block_at_change(
+        &self,
+        belongs: impl Fn(&[u8; LEN]) -> bool,
+        ahead: u32,
+    ) -> Result<Vec<[u8; LEN]>, IoError> {
+        let entries = self.entries()?;
+        let (mut low, mut high) = (0, entries);
         while high - low > BLOCK_ENTRIES {
             let middle = low + (high - low) / 2;
             if belongs(&self.entry(middle)?) {
@@ -133,14 +148,10 @@ impl<const LEN: usize> IndexFile<LEN> {
                 high = middle;
             }
         }
-        let mut block = vec![0; (high - low) as usize * LEN];
-        self.read(&mut block, low)?;
-        let (entries, _) = block.as_chunks::<LEN>();
-        let count = entries.partition_point(belongs);
-        Ok(count
-            .checked_sub(1)
-            .and_then(|last| entries.get(last))
-            .copied())
+        let end = high.saturating_add(ahead).min(entries);
+        let mut block = vec![[0; LEN]; (end - low) as usize];
+        self.read(block.as_flattened_mut(), low)?;
+        Ok(block)
     }
 
     /// All entries. For recovery: an index is at most a few MiB.

@@ -6,12 +6,13 @@
 //! ```
 //!
 //! Big endian; both ascend strictly. A batch gets an entry when more than `index.interval.bytes`
-//! were appended since the last one.
+//! were appended since the last one. So do the batches on both sides of a gap between offsets:
+//! nothing else shows that one of them has moved into the gap.
 
-use std::{path::PathBuf, sync::Arc};
+use std::{ops::Range, path::PathBuf, sync::Arc};
 
-use super::{IndexFile, IndexWriter};
-use crate::{error::IoError, file_cache::FileCache};
+use super::{BLOCK_ENTRIES, IndexFile, IndexWriter};
+use crate::{error::IoError, file_cache::FileCache, scan::BatchAt};
 
 /// Size of an entry.
 pub(crate) const ENTRY_LEN: usize = 8;
@@ -40,6 +41,57 @@ impl OffsetEntry {
             last_offset: base_offset.saturating_add(i64::from(relative)),
             position: entry as u32,
         }
+    }
+
+    /// The entry that points to `batch`.
+    pub(crate) fn of(batch: &BatchAt) -> Self {
+        Self {
+            last_offset: batch.header.last_offset(),
+            position: batch.position,
+        }
+    }
+
+    /// The base offset that this entry gives to `batch`, unless the batch would then leave `room`.
+    pub(crate) fn base_offset_of(self, batch: &BatchAt, room: &Range<i64>) -> Option<i64> {
+        let base_offset = self.last_offset - i64::from(batch.header.last_offset_delta);
+        (room.start <= base_offset && self.last_offset < room.end).then_some(base_offset)
+    }
+
+    const fn precedes(self, next: Self) -> bool {
+        self.last_offset < next.last_offset && self.position < next.position
+    }
+}
+
+/// Finds the entries of the batches of a walk, with one read for many batches.
+#[derive(Debug)]
+pub(crate) struct EntryReader<'a> {
+    index: &'a OffsetIndex,
+    block: Vec<OffsetEntry>,
+    /// The block has all entries with these positions, and the entry after them.
+    covered: Range<u32>,
+}
+
+impl EntryReader<'_> {
+    /// The entry that points to `position`, unless it is out of order.
+    pub(crate) fn at(&mut self, position: u32) -> Result<Option<OffsetEntry>, IoError> {
+        if !self.covered.contains(&position) {
+            self.read_block(position)?;
+        }
+        let place = self.block.partition_point(|it| it.position < position);
+        let next = self.block.get(place + 1).copied();
+        let entry = self.block.get(place).copied();
+        Ok(entry.filter(|it| it.position == position && self.index.is_in_order(*it, next)))
+    }
+
+    fn read_block(&mut self, position: u32) -> Result<(), IoError> {
+        let index = self.index;
+        let is_before = |entry: &[u8; ENTRY_LEN]| index.decode(*entry).position < position;
+        let block = index.file.block_at_change(is_before, BLOCK_ENTRIES)?;
+        self.block = block.into_iter().map(|it| index.decode(it)).collect();
+        let ahead = self.block.iter().filter(|it| position <= it.position);
+        let end = ahead.map(|it| it.position).nth(BLOCK_ENTRIES as usize - 1);
+        self.covered = position..end.unwrap_or(u32::MAX);
+        Ok(())
     }
 }
 
@@ -96,31 +148,57 @@ impl OffsetIndex {
         Ok(self.file.last()?.map(|entry| self.decode(entry)))
     }
 
-    /// Truncates the file at the first invalid entry, and returns the last valid one. Valid entries
-    /// ascend, and point to batches below `end_offset` and inside a file of `size` bytes.
+    /// For lookups at rising positions.
+    pub(crate) const fn reader(&self) -> EntryReader<'_> {
+        EntryReader {
+            index: self,
+            block: Vec::new(),
+            covered: 0..0,
+        }
+    }
+
+    /// The entries before the first invalid one. Valid entries ascend, and point to batches below
+    /// `end_offset` and inside a file of `size` bytes.
+    pub(crate) fn valid_entries(
+        &self,
+        end_offset: i64,
+        size: u32,
+    ) -> Result<Vec<OffsetEntry>, IoError> {
+        let mut valid: Vec<OffsetEntry> = Vec::new();
+        for entry in self.file.read_all()? {
+            let entry = self.decode(entry);
+            let ascends = match valid.last() {
+                Some(last) => last.precedes(entry),
+                // Only the first batch can end at the base offset.
+                None => self.base_offset + i64::from(0 < entry.position) <= entry.last_offset,
+            };
+            if !ascends || end_offset <= entry.last_offset || size <= entry.position {
+                break;
+            }
+            valid.push(entry);
+        }
+        valid.pop_if(|last| !self.is_in_order(*last, None));
+        Ok(valid)
+    }
+
+    /// Whether `next` may follow `entry`. A crash can leave zeros, so an all-zero entry counts only
+    /// before another one: it is the first batch, and a gap follows.
+    fn is_in_order(&self, entry: OffsetEntry, next: Option<OffsetEntry>) -> bool {
+        match next {
+            Some(next) => entry.precedes(next),
+            None => entry != self.decode([0; ENTRY_LEN]),
+        }
+    }
+
+    /// Truncates the file after the [valid entries](Self::valid_entries), and returns the last one.
     pub(crate) fn cut_to_valid(
         &self,
         end_offset: i64,
         size: u32,
     ) -> Result<Option<OffsetEntry>, IoError> {
-        let mut last: Option<OffsetEntry> = None;
-        let mut valid = 0;
-        for entry in self.file.read_all()? {
-            let entry = self.decode(entry);
-            // The first batch of a segment has no entry, so an all-zero entry is left over from a
-            // crash.
-            let (offset, position) = last.map_or((self.base_offset, 0), |last| {
-                (last.last_offset, last.position)
-            });
-            let ascends = offset < entry.last_offset && position < entry.position;
-            if !ascends || end_offset <= entry.last_offset || size <= entry.position {
-                break;
-            }
-            last = Some(entry);
-            valid += 1;
-        }
-        self.file.truncate(valid)?;
-        Ok(last)
+        let valid = self.valid_entries(end_offset, size)?;
+        self.file.truncate(valid.len() as u32)?;
+        Ok(valid.last().copied())
     }
 
     /// The bytes of an entry. Its offset must be at most `i32::MAX` above the base offset.
@@ -189,6 +267,35 @@ mod tests {
         assert_eq!(by_position(0), Some(entries[0]));
         assert_eq!(by_position(4_199), Some(entries[41]));
         assert_eq!(by_position(4_200), Some(entries[42]));
+    }
+
+    #[test]
+    fn a_reader_finds_each_entry_across_blocks() {
+        let dir = tempfile::tempdir().unwrap();
+        let entries: Vec<_> = (0..1000)
+            .map(|n| entry(BASE + 10 * n, 100 * n as u32))
+            .collect();
+        let index = index_of(&dir, &entries);
+        let mut reader = index.reader();
+        for entry in entries.iter().chain(entries.iter().step_by(333)) {
+            assert_eq!(reader.at(entry.position).unwrap(), Some(*entry));
+            assert_eq!(reader.at(entry.position + 1).unwrap(), None);
+        }
+    }
+
+    #[test]
+    fn zeros_count_as_the_first_batch_only_before_another_entry() {
+        let (zeros, next) = (entry(BASE, 0), entry(BASE + 5, 100));
+        for (entries, valid) in [
+            (&[zeros][..], 0),
+            (&[zeros, zeros, next], 0),
+            (&[zeros, next], 2),
+        ] {
+            let dir = tempfile::tempdir().unwrap();
+            let index = index_of(&dir, entries);
+            assert_eq!(index.valid_entries(i64::MAX, 999).unwrap().len(), valid);
+            assert_eq!(index.reader().at(0).unwrap().is_some(), 0 < valid);
+        }
     }
 
     #[test]

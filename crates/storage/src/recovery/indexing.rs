@@ -11,6 +11,7 @@ use super::{
 };
 use crate::{
     error::{OpenError, ReadError},
+    index::offset::OffsetEntry,
     log_dir::PreviousStop,
     scan::BatchWalk,
     segment::Segment,
@@ -35,6 +36,20 @@ pub(super) struct ScanEnd {
 }
 
 impl Opening<'_> {
+    /// The entries of the offset index that cannot be from before a truncation.
+    pub(super) fn lasting_entries(&self, segment: &Segment) -> Result<Vec<OffsetEntry>, OpenError> {
+        let index = &segment.offset_index;
+        Ok(index.valid_entries(self.lasting_end(), segment.size())?)
+    }
+
+    /// Every write below this offset has outlasted the stop.
+    fn lasting_end(&self) -> i64 {
+        match self.options.previous_stop {
+            PreviousStop::ProcessDied => i64::MAX,
+            _ => self.options.recovery_point,
+        }
+    }
+
     /// Finds the position from which a segment must be read. Removes the index entries after it.
     pub(super) fn trusted_part(
         &self,
@@ -48,16 +63,12 @@ impl Opening<'_> {
         }
         let last_time = segment.time_index.cut_to_valid(i64::MAX)?;
         segment.set_largest_timestamp(last_time);
-        let process_died = self.options.previous_stop == PreviousStop::ProcessDied;
-        let end = if process_died {
-            i64::MAX
-        } else {
-            self.options.recovery_point
-        };
-        let entry = segment.offset_index.cut_to_valid(end, size)?;
+        let entry = segment
+            .offset_index
+            .cut_to_valid(self.lasting_end(), size)?;
         let batches_to = entry.map_or(0, |entry| entry.position);
         segment.distrust_from(batches_to);
-        if process_died {
+        if self.options.previous_stop == PreviousStop::ProcessDied {
             let indexes_to = batches_to;
             return Ok(Trusted {
                 indexes_to,
@@ -79,10 +90,12 @@ impl Opening<'_> {
     }
 
     /// Verifies the untrusted batches of a segment, and adds the index entries that may be missing.
+    /// `entries` are those that the index had before it was cut.
     pub(super) fn scan(
         &mut self,
         segment: &Arc<Segment>,
         trusted: Trusted,
+        entries: &[OffsetEntry],
         next_base: Option<i64>,
     ) -> Result<(SegmentWriter, ScanEnd), OpenError> {
         let mut writer = SegmentWriter::new(Arc::clone(segment), self.options.now_ms, None)?;
@@ -98,18 +111,24 @@ impl Opening<'_> {
         let mut witnesses = Witnesses {
             segment,
             indexed: entry.map(|entry| entry.last_offset),
+            entries,
             next_base,
             recovery_point: self.options.recovery_point,
         };
+        let is_compacted = self.options.config.cleanup_compact;
         let damage = loop {
             match walk.next_batch() {
                 Ok(None) => break None,
-                Ok(Some(batch)) => {
+                Ok(Some(mut batch)) => {
                     match witnesses.judge(&batch, next_offset, &mut walk)? {
-                        Placement::Right => {}
-                        Placement::Unconfirmed if self.options.config.cleanup_compact => {
+                        Placement::Moved(base_offset) => {
+                            self.suspect(next_offset);
+                            batch.header.base_offset = base_offset;
+                        }
+                        Placement::Unconfirmed | Placement::Disputed if is_compacted => {
                             self.suspect(next_offset);
                         }
+                        Placement::Right | Placement::Disputed => {}
                         Placement::Unconfirmed | Placement::Wrong => {
                             let base_offset = batch.header.base_offset;
                             break Some(BatchError::InvalidBaseOffset { base_offset });
@@ -130,8 +149,9 @@ impl Opening<'_> {
             // Even the batch that the index points to is bad. Scan the whole segment to find the
             // first missing offset.
             let trusted = distrust_wholly(segment)?;
-            return self.scan(segment, trusted, next_base);
+            return self.scan(segment, trusted, entries, next_base);
         }
+        writer.write_gap_entries();
         Ok((
             writer,
             ScanEnd {
@@ -149,10 +169,19 @@ impl Opening<'_> {
         let segment = Arc::new(segment);
         let mut writer = SegmentWriter::new(Arc::clone(&segment), self.options.now_ms, None)?;
         let mut walk = BatchWalk::headers(segment.log(), 0..segment.size())?;
+        let mut next_offset = segment.base_offset();
         // If the headers end too early, the later scan handles that.
-        while let Ok(Some(batch)) = walk.next_batch()
+        while let Ok(Some(mut batch)) = walk.next_batch()
             && segment.can_hold(&batch.header)
         {
+            // The index must not vouch for an offset that a neighbour contradicts.
+            let (header, next) = (&mut batch.header, walk.peek().ok().flatten());
+            if header.base_offset < next_offset
+                || next.is_some_and(|it| it.base_offset < header.next_offset())
+            {
+                header.base_offset = next_offset;
+            }
+            next_offset = header.next_offset();
             writer.reindex(&batch, &self.options.config);
         }
         writer.complete_files()?;

@@ -5,6 +5,7 @@
 
 use crate::{
     error::ReadError,
+    index::offset::OffsetEntry,
     scan::{BatchAt, BatchWalk},
     segment::Segment,
 };
@@ -15,6 +16,10 @@ pub(super) enum Placement {
     Right,
     /// The last batch of the log follows a gap. It is damaged, or a copy of a compacted batch.
     Unconfirmed,
+    /// The batch has moved into a gap. The index gives it this base offset.
+    Moved(i64),
+    /// The last batch of the log follows its neighbour, but the index gives it a higher offset.
+    Disputed,
     /// The header is damaged, or the batch is from before a truncation.
     Wrong,
 }
@@ -25,6 +30,8 @@ pub(super) struct Witnesses<'a> {
     pub(super) segment: &'a Segment,
     /// The last offset of the first scanned batch, according to the index.
     pub(super) indexed: Option<i64>,
+    /// The entries that the index had at the start.
+    pub(super) entries: &'a [OffsetEntry],
     /// The base offset of the next segment.
     pub(super) next_base: Option<i64>,
     pub(super) recovery_point: i64,
@@ -53,7 +60,8 @@ impl Witnesses<'_> {
         if let Some(indexed) = self.indexed.take() {
             return right_if(indexed == header.last_offset());
         }
-        if base == previous_end {
+        let indexed = self.contradicting_entry(batch);
+        if base == previous_end && indexed.is_none() {
             return Ok(Placement::Right);
         }
         let next = match walk.peek() {
@@ -61,13 +69,25 @@ impl Witnesses<'_> {
             Ok(None) | Err(ReadError::Corrupt { .. }) => self.next_base,
             Err(error) => return Err(error),
         };
+        let room = previous_end..next.unwrap_or(i64::MAX);
+        let moved_from = indexed.and_then(|it| it.base_offset_of(batch, &room));
         let is_last_synced = end == self.recovery_point;
         match next {
+            Some(_) if let Some(indexed) = moved_from => Ok(Placement::Moved(indexed)),
+            None if base == previous_end && moved_from.is_some() => Ok(Placement::Disputed),
+            _ if base == previous_end => Ok(Placement::Right),
             // A stale batch may follow the synced ones.
             Some(next) => right_if(end <= next || is_last_synced),
             None if is_last_synced => Ok(Placement::Right),
             None if previous_end + (end - base) == self.recovery_point => Ok(Placement::Wrong),
             None => Ok(Placement::Unconfirmed),
         }
+    }
+
+    fn contradicting_entry(&self, batch: &BatchAt) -> Option<OffsetEntry> {
+        let entries = self.entries;
+        let place = entries.binary_search_by_key(&batch.position, |it| it.position);
+        let entry = *entries.get(place.ok()?)?;
+        (entry.last_offset != batch.header.last_offset()).then_some(entry)
     }
 }

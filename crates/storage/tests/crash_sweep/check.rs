@@ -53,7 +53,8 @@ pub(crate) fn recovers(disk: &MemoryDisk, world: &World) -> Result<Host, Problem
     Ok(host)
 }
 
-/// Every sealed segment has an offset index whose entries are right and close to each other.
+/// Every sealed segment has an offset index whose entries are right, close to each other, and on both
+/// sides of each gap.
 fn check_indexes(disk: &MemoryDisk, topic: &str) -> Result<(), Problem> {
     let dir = log_dir_path().join(format!("{topic}-0"));
     let read = |name: &str| {
@@ -71,12 +72,16 @@ fn check_indexes(disk: &MemoryDisk, topic: &str) -> Result<(), Problem> {
     for (segment, next_segment) in segments.into_iter().zip(next_segments) {
         let base_offset: i64 = segment.parse().map_err(|_| "a segment without an offset")?;
         let log = read(&format!("{segment}.log"))?;
-        let mut positions = BTreeMap::new();
+        let (mut positions, mut beside_gaps) = (BTreeMap::new(), Vec::new());
         let (mut end, mut largest, mut next_offset) = (0, 0, base_offset);
         for batch in Batches::new(Bytes::from(log)) {
             let header = *batch
                 .map_err(|error| format!("{segment}: {error:?}"))?
                 .header();
+            if next_offset < header.base_offset {
+                beside_gaps.extend(positions.keys().last().copied());
+                beside_gaps.push(end);
+            }
             next_offset = header.next_offset();
             positions.insert(end, header.last_offset() - base_offset);
             largest = largest.max(header.total_len());
@@ -85,17 +90,22 @@ fn check_indexes(disk: &MemoryDisk, topic: &str) -> Result<(), Problem> {
         ensure(next_segment.parse() == Ok(next_offset), || {
             format!("{segment} ends at {next_offset}, not at {next_segment}")
         })?;
-        let mut last = 0;
+        let mut last = None;
         for entry in read(&format!("{segment}.index"))?.as_chunks::<8>().0 {
             let [o1, o2, o3, o4, position @ ..] = *entry;
             let offset = i64::from(i32::from_be_bytes([o1, o2, o3, o4]));
             let position = i32::from_be_bytes(position) as usize;
-            let is_right = positions.get(&position) == Some(&offset) && last < position;
+            let is_right = positions.get(&position) == Some(&offset) && last < Some(position);
             ensure(is_right, || {
                 format!("{segment}.index has {offset} at {position}")
             })?;
-            last = position;
+            last = Some(position);
+            beside_gaps.retain(|it| *it != position);
         }
+        ensure(beside_gaps.is_empty(), || {
+            format!("{segment}.index lacks the batches at {beside_gaps:?}, beside gaps")
+        })?;
+        let last = last.unwrap_or(0);
         let bound = config().index_interval_bytes as usize + 2 * largest;
         ensure(end - last <= bound, || {
             format!("{segment}.index ends at {last} of {end}")
