@@ -43,7 +43,7 @@ async fn copied(pair: Pair) -> Pair {
     pair
 }
 
-fn commit(broker: &Broker, group: &str, offset: i64) {
+pub(super) fn commit(broker: &Broker, group: &str, offset: i64) {
     commit_at(broker, group, &[Position::at("t", 0, offset)]);
 }
 

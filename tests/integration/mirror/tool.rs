@@ -4,7 +4,7 @@ use std::fs;
 
 use odradek_client::{
     ErrorCode,
-    admin::mirrors::{MirrorSpec, MirrorState, Promotion},
+    admin::mirrors::{MirrorSpec, MirrorState, MirrorStatus, Promotion},
 };
 use odradek_tests::{
     broker::{Broker, Setup},
@@ -15,11 +15,13 @@ use rdkafka::producer::Producer;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::{NAME, Pair, admin, setup};
+use super::{NAME, Pair, admin, groups::commit, setup};
 use crate::{
     bucket::{append, numbers},
     cli::said,
     client::{create_topic, delete_topic, producer, read_to_end, send_all, values},
+    offsets_raw::{Committed, Offsets, fetch_all},
+    wire::Wire,
 };
 
 const WAIT: &str = "describe --wait --timeout 30";
@@ -353,6 +355,29 @@ async fn a_mirror_that_may_not_list_all_groups_is_not_promoted() {
     );
     let blocker = super::promotion::wait_for_reason(&pair, "t", "NotAuthorized").await;
     assert!(blocker.contains("Describe on the cluster"), "{blocker}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_topic_is_in_sync_only_when_the_offsets_of_every_group_are_copied() {
+    let pair = Pair::start_with(with_acls(), setup());
+    create_topic(&pair.source, "t", 1, &[]).await;
+    append(&pair.source, "t", 0..3);
+    commit(&pair.source, "g", 2);
+    deny(&pair.source, &["Describe --group g"]);
+    pair.mirror(&["t"]).await;
+    let lacks_only_the_group = |it: &MirrorStatus| {
+        let mut problems = it.problems.iter();
+        it.lag == Some(0) && problems.any(|it| it.message.contains("group g are not copied"))
+    };
+    let status = pair.status_when("the group", lacks_only_the_group).await;
+    assert_eq!(status.state, MirrorState::Copying);
+    fails(&pair.target, "describe --wait --timeout 1", "not in sync");
+
+    let allow = "acls --remove --force --deny-principal User:* --operation Describe --group g";
+    tool(&pair.source, allow);
+    pair.wait_in_sync("t").await;
+    let offsets = fetch_all(&mut Wire::connect(&pair.target), "g");
+    assert_eq!(offsets, Offsets::of(&[("t", 0, Committed::at(2))]));
 }
 
 #[test]

@@ -52,10 +52,11 @@ pub(super) async fn follow_topics(ctx: &Context) {
 pub(super) async fn follow_groups(ctx: &Context) {
     while let Some(stored) = ctx.next_round().await {
         let found = groups(ctx, &stored).await;
-        let is_complete = found
-            .as_ref()
-            .is_ok_and(|it| it.with_offsets == stored.copies());
-        let time = if is_complete || stored.mirror.is_paused {
+        // A group that fails must not make all others copy more often.
+        let can_wait = found.as_ref().is_ok_and(|it| {
+            it.with_offsets == stored.copies() || 0 < it.groups && !it.problems.is_empty()
+        });
+        let time = if can_wait || stored.mirror.is_paused {
             ctx.interval()
         } else {
             ctx.interval().min(GROUPS_RETRY)
@@ -100,10 +101,10 @@ pub(super) async fn groups(ctx: &Context, stored: &Stored) -> Result<Findings, M
         }),
         notes: report.notes(),
         groups: report.count(),
-        with_offsets: if report.is_partial {
-            BTreeSet::new()
-        } else {
+        with_offsets: if report.is_complete() {
             stored.copies()
+        } else {
+            BTreeSet::new()
         },
         ..Findings::default()
     })

@@ -15,7 +15,7 @@ pub(crate) struct GroupsReport {
     pub(super) shards: BTreeSet<i32>,
     /// Whether it lacks some of those partitions.
     #[serde(skip)]
-    pub(crate) is_partial: bool,
+    pub(super) is_partial: bool,
     /// The number of groups with offsets in the mirror's topics.
     pub(super) count: usize,
     /// By topic: why its offsets here are not final.
@@ -31,6 +31,11 @@ impl GroupsReport {
     /// The number of copied groups.
     pub(crate) const fn count(&self) -> usize {
         self.count
+    }
+
+    /// Whether every group of the source was read, and stored here.
+    pub(crate) fn is_complete(&self) -> bool {
+        !self.is_partial && self.problems.is_empty()
     }
 
     /// The reasons against a planned promotion of this topic.
