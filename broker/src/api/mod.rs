@@ -172,6 +172,7 @@ pub(crate) fn start(
     if let Api::Key(key) = request.api()
         && !is_broker
         && forward::is_for_controller(key)
+        && !topics::alter_mirror::is_recopy(request)
         && (!services.metadata.is_active_controller() || forward::may_outlast_controller(key))
     {
         let ctx = context(services, connection, request);

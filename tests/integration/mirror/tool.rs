@@ -298,15 +298,24 @@ async fn a_failed_copy_is_deleted_only_while_the_source_can_replace_it() {
     let pair = copying(Pair::start()).await;
     let (source, target) = (&pair.source, &pair.target);
     let recopy = "recopy --topics t --execute --discard-records";
+    // The brokers make the tool's checks too.
+    let id = pair.status().await.topics[0].id;
+    let is_refused = async |why| {
+        let refused = Box::pin(admin(target).recopy_mirror_topic(NAME, "t", id)).await;
+        let message = refused.unwrap_err().to_string();
+        assert!(message.contains(why), "{message}");
+        fails(target, recopy, "nothing is deleted");
+    };
+    is_refused("neither failed nor diverged").await;
     delete_topic(source, "t").await;
     create_topic(source, "t", 1, &[]).await;
     pair.wait_for_state(&["t"], MirrorState::Failed).await;
     delete_topic(source, "t").await;
-    fails(target, recopy, "nothing is deleted");
+    is_refused("nothing is deleted").await;
     create_topic(source, "t", 1, &[]).await;
     append(source, "t", 7..8);
     says(target, "alter --exclude-topics t", "except t");
-    fails(target, recopy, "nothing is deleted");
+    is_refused("no longer selects").await;
     assert_eq!(read_to_end(target, "t", 0, &[]), numbers(0..3));
     says(target, "start --topics t", "topics t; groups");
     says(target, "recopy --topics t", "t has 3 offset(s) here");
@@ -330,6 +339,8 @@ async fn recopy_deletes_no_topic_that_only_shares_its_name_with_one_in_the_sourc
         .topics[0]
         .id;
     fails(target, recopy, "nothing is deleted");
+    let refused = Box::pin(admin(target).recopy_mirror_topic(NAME, "t", id)).await;
+    assert_eq!(refused.unwrap_err().code(), Some(ErrorCode::InvalidRequest));
     says(target, "delete", "Deleted");
 
     let of_itself = format!("create --source {} --topics t", target.bootstrap());

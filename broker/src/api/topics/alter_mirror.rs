@@ -1,6 +1,7 @@
 //! The field `mirror` of CreateTopics: turns a client's request into one change of the metadata.
 //!
-//! This runs on the active controller, which may have no credentials, so it never asks the source.
+//! This runs on the active controller, which may have no credentials. Only a recopy needs a look at
+//! the source, so it runs on the broker that the client has asked.
 
 use odradek_connection::Address;
 use odradek_metadata::{
@@ -10,7 +11,7 @@ use odradek_metadata::{
 };
 use odradek_mirror::Selection;
 use odradek_protocol::{
-    ErrorCode,
+    ApiKey, ErrorCode,
     messages::{
         create_topics::{CreateTopicsRequest, CreateTopicsResponse},
         mirror::{LocalTopic, MirrorAnswer, MirrorChange, MirrorSpec, action, promotion},
@@ -18,7 +19,15 @@ use odradek_protocol::{
 };
 use uuid::Uuid;
 
-use crate::api::{CloseConnection, context::RequestContext, error_code};
+use crate::api::{CloseConnection, Request, context::RequestContext, error_code};
+
+/// Whether the request deletes a topic for a new copy.
+pub(in crate::api) fn is_recopy(request: &Request) -> bool {
+    request.api().key() == Some(ApiKey::CreateTopics)
+        && request
+            .decode_body::<CreateTopicsRequest>()
+            .is_ok_and(|body| body.mirror.is_some_and(|it| it.action == action::RECOPY))
+}
 
 /// `rest` is the request without that field. Fails if the caller can retry at the next controller.
 pub(super) async fn handle(
@@ -33,6 +42,20 @@ pub(super) async fn handle(
         ))
     } else {
         change(&metadata.image(), &request, ctx.services.clock.now_ms())
+    };
+    let change = match change {
+        Ok((Change::CopyAgain { mirror, topic_id }, what)) => {
+            if metadata.image().topic_by_id(topic_id).is_none() {
+                // The request is a repetition.
+                return Ok(response(MirrorAnswer::default()));
+            }
+            let coordinators = &ctx.services.mirrors.coordinators;
+            match Box::pin(coordinators.recopy_obstacle(&mirror, topic_id)).await {
+                Some(obstacle) => Err(invalid(format!("{obstacle}, so nothing is deleted."))),
+                None => Ok((Change::CopyAgain { mirror, topic_id }, what)),
+            }
+        }
+        other => other,
     };
     let result = match change {
         Ok((change, what)) => match metadata.change_mirror(change).await {
@@ -51,10 +74,14 @@ pub(super) async fn handle(
         }
         Err(refusal) => MirrorAnswer::refused(refusal.code, refusal.message),
     };
-    Ok(CreateTopicsResponse {
+    Ok(response(answer))
+}
+
+fn response(answer: MirrorAnswer) -> CreateTopicsResponse {
+    CreateTopicsResponse {
         mirror: Some(answer),
         ..Default::default()
-    })
+    }
 }
 
 fn log(ctx: &RequestContext, request: &MirrorChange, what: &str) {

@@ -4,7 +4,7 @@
 //! - [`reachability`]: finds the leader of a partition at an address that the client can reach.
 //! - [`election_wait`]: delays a Metadata response until a dead leader has a successor.
 
-mod alter_mirror;
+pub(super) mod alter_mirror;
 pub(super) mod alter_partition_reassignments;
 pub(super) mod create_partitions;
 pub(super) mod create_topics;

@@ -9,7 +9,7 @@ use uuid::Uuid;
 
 use super::{
     findings::problem,
-    observation::{SourceTopic, Stored},
+    observation::{DIVERGED, SourceTopic, Stored},
 };
 
 #[derive(Debug, PartialEq, Eq)]
@@ -56,7 +56,7 @@ pub(super) fn fate(stored: &Stored, name: &str, source: &SourceTopic) -> Fate {
         // After a switch back, the source shows its earlier promotion until it has turned round.
         Some(promotion::FENCED) | None if own.is_some() => Fate::Replaced,
         Some(_) => Fate::Skip(problem(
-            "Diverged",
+            DIVERGED,
             "the source has promoted its copy without a planned switch, so this topic may have \
              records that the source lacks; save them with `odradek mirror export`, then use \
              `odradek mirror recopy`",

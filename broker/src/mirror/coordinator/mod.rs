@@ -4,6 +4,7 @@
 //! - [`observation`]: the source, our leaders and the metadata at one time.
 //! - [`discovery`]: the fate of each topic of the source; [`configs`]: the configs of a copy.
 //! - [`promotion`]: the next step of a promotion, or its blockers.
+//! - [`recopy`]: whether a topic may be deleted for a new copy.
 //! - [`status`], with [`findings`] and [`lag`]: the description of a mirror.
 //!
 //! With I/O:
@@ -28,6 +29,7 @@ mod observation;
 mod observe;
 mod promoter;
 mod promotion;
+mod recopy;
 mod service;
 mod status;
 mod sync;

@@ -21,6 +21,8 @@ use super::findings::problem;
 
 /// The reason for a topic whose name belongs to another topic in the source.
 pub(super) const RECREATED: &str = "SourceTopicRecreated";
+/// The reason for a topic whose copy in the source was promoted without a planned switch.
+pub(super) const DIVERGED: &str = "Diverged";
 /// The reason for a partition that is not copied any further.
 pub(super) const FAILED: &str = "PartitionFailed";
 

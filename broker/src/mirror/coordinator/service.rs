@@ -20,12 +20,13 @@ use tokio_util::{
     sync::{CancellationToken, DropGuard},
     task::TaskTracker,
 };
+use uuid::Uuid;
 
 use super::{
     context::{Context, Parts, Peers, Sample},
     findings::{Job, problem},
     observation::Stored,
-    observe, promoter, status, sync,
+    observe, promoter, recopy, status, sync,
 };
 use crate::peer::dial::Dialler;
 
@@ -89,6 +90,14 @@ impl Coordinators {
             mirrors: join_all(asked).await,
             ..MirrorAnswer::default()
         }
+    }
+
+    /// Asks both clusters why this topic must not be deleted for a new copy.
+    pub(crate) async fn recopy_obstacle(&self, mirror: &str, topic: Uuid) -> Option<&'static str> {
+        let Some(stored) = Stored::find(self.parts.metadata.image(), mirror) else {
+            return Some("The mirror does not exist");
+        };
+        recopy::obstacle(&self.status(stored, false).await, topic)
     }
 
     /// Answers another broker's request for a status, or else for the progress of our leaders.

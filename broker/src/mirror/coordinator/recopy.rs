@@ -1,0 +1,29 @@
+//! Decides whether a topic may be deleted, so that its mirror copies it again.
+//!
+//! **Invariant:** a topic is deleted only if it cannot continue, and the source has just shown its
+//! replacement.
+
+use odradek_mirror::Selection;
+use odradek_protocol::messages::mirror::{MirrorStatus, state};
+use uuid::Uuid;
+
+use super::observation::{DIVERGED, RECREATED};
+
+/// Why the topic with this id must stay, given a fresh status.
+pub(super) fn obstacle(mirror: &MirrorStatus, topic_id: Uuid) -> Option<&'static str> {
+    let Some(topic) = mirror.topics.iter().find(|it| it.topic_id == topic_id) else {
+        return Some("The mirror does not see this topic in the source");
+    };
+    let has = |reason| topic.problems.iter().any(|it| it.reason == reason);
+    let has_ends = topic.partitions.iter().any(|it| 0 <= it.source_end_offset);
+    let selection = Selection::new(&mirror.spec.topics, &mirror.spec.excluded_topics);
+    if topic.state != state::FAILED && !has(DIVERGED) {
+        Some("The topic has neither failed nor diverged, or is being promoted")
+    } else if !selection.is_ok_and(|it| it.matches(&topic.name)) {
+        Some("The mirror no longer selects the topic")
+    } else if !has_ends && !has(DIVERGED) && !has(RECREATED) {
+        Some("The source does not show the topic now")
+    } else {
+        None
+    }
+}
