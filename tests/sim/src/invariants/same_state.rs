@@ -234,8 +234,9 @@ impl History {
         let aborted = broker.aborted_transactions(&replica.topic, replica.partition, from..to);
         let mut consumer = ReadCommitted::new(aborted);
         let mut seen = Vec::new();
-        for batch in read(broker, replica, from, to)? {
-            if consumer.shows(batch.header()) {
+        // A mirror can have a gap just below the last stable offset, so no batch need end there.
+        for batch in read(broker, replica, from, self.end)? {
+            if batch.header().last_offset() < to && consumer.shows(batch.header()) {
                 seen.extend(updates(&batch)?);
             }
         }
