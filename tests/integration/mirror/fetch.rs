@@ -57,6 +57,12 @@ fn write_keys(broker: &Broker, topic: &str, words: &str) {
     }
 }
 
+async fn delete_records(broker: &Broker, topic: &str, below: i64) {
+    let below = [(TopicPartition::new(topic, 0), DeleteBefore::Offset(below))].into();
+    let deleted = Box::pin(admin(broker).delete_records(&below)).await;
+    assert!(deleted.values().all(Result::is_ok));
+}
+
 /// The offsets of the copy's batches that have records.
 fn copied(pair: &Pair, topic: &str) -> Vec<i64> {
     let headers = log(&pair.target, topic, 0)
@@ -172,10 +178,11 @@ async fn a_source_from_a_disk_snapshot_has_diverged_although_its_epochs_agree() 
     let (mut pair, dir) = (Pair::start(), tempfile::tempdir().unwrap());
     let (live, snapshot) = (pair.source.log_dir(), dir.path().join("data"));
     create_topic(&pair.source, "t", 1, &[]).await;
+    write_keys(&pair.source, "t", "a b c");
     pair.source.stop();
     copy(&live, &snapshot);
     pair.source.start_again();
-    append(&pair.source, "t", 0..2);
+    write_keys(&pair.source, "t", "d e f g");
     pair.mirror(&["t"]).await;
     pair.wait_in_sync("t").await;
     pair.target.stop();
@@ -183,16 +190,28 @@ async fn a_source_from_a_disk_snapshot_has_diverged_although_its_epochs_agree() 
     fs::remove_dir_all(&live).unwrap();
     copy(&snapshot, &live);
     pair.source.start_again();
-    append(&pair.source, "t", 10..15);
+    write_keys(&pair.source, "t", "u v w x y");
     pair.target.start_again();
-    problem(&pair, "diverged").await;
-    assert_eq!(copied(&pair, "t"), [0, 1]);
-    let (_, out, error) = said(
-        &pair.target,
-        &format!("mirror promote --mirror {NAME} --all-topics --force"),
-        "",
+    problem(&pair, "diverged from this copy at offset 3").await;
+    assert_eq!(copied(&pair, "t"), [0, 1, 2, 3, 4, 5, 6]);
+    let force = format!("mirror promote --mirror {NAME} --all-topics --force");
+    let (_, out, error) = said(&pair.target, &force, "");
+    assert!(out.contains("the source's offsets 3 to 7"), "{out}{error}");
+    assert_exports(&pair, 5);
+}
+
+#[track_caller]
+fn assert_exports(pair: &Pair, count: usize) {
+    let (source, dir) = (pair.source.bootstrap(), tempfile::tempdir().unwrap());
+    let export = format!(
+        "mirror export --mirror {NAME} --source {source} --output {}",
+        dir.path().join("lost").display()
     );
-    assert!(error.contains("at or below offset 1"), "{out}{error}");
+    let (_, out, error) = said(&pair.target, &export, "");
+    assert!(
+        out.contains(&format!("Exported {count} record(s)")),
+        "{out}{error}"
+    );
 }
 
 /// Lets the source lose its last records and write others, as an unclean election does.
@@ -217,18 +236,22 @@ async fn diverge(fetch_version: i16) {
     pair.source.start_again();
     append(&pair.source, "t", 10..15);
     pair.target.start_again();
-    problem(&pair, "diverged").await;
+    problem(&pair, "diverged from this copy at offset 2").await;
     assert_eq!(copied(&pair, "t"), [0, 1, 2, 3]);
 
-    // The export begins at the divergence, not at the end of the copy.
-    pair.force(&["t"]).await;
-    let (source, file) = (pair.source.bootstrap(), dir.path().join("lost"));
-    let export = format!(
-        "mirror export --mirror {NAME} --source {source} --output {}",
-        file.display()
+    // The losses begin at the divergence, also if a resume has cleared the failure.
+    pair.source.kill();
+    Box::pin(admin(&pair.target).resume_mirror(NAME))
+        .await
+        .unwrap();
+    let losses = pair.force(&["t"]).await.topics[0].losses();
+    assert!(losses[0].contains("offsets 2 to 6"), "{losses:?}");
+    assert!(
+        losses[1].contains("keeps records at the offsets 2 to 3"),
+        "{losses:?}"
     );
-    let (_, out, error) = said(&pair.target, &export, "");
-    assert!(out.contains("Exported 5 record(s)"), "{out}{error}");
+    pair.source.start_again();
+    assert_exports(&pair, 5);
 }
 
 #[tokio::test]
@@ -254,9 +277,7 @@ async fn a_copy_behind_retention_fails_but_a_repartition_topic_follows_its_delet
     pair.target.stop();
     for topic in topics {
         append(&pair.source, topic, 2..6);
-        let below = [(TopicPartition::new(topic, 0), DeleteBefore::Offset(6))].into();
-        let deleted = Box::pin(admin(&pair.source).delete_records(&below)).await;
-        assert!(deleted.values().all(Result::is_ok));
+        delete_records(&pair.source, topic, 6).await;
     }
     pair.target.start_again();
     problem(&pair, "deleted the offsets 2 to 5").await;
@@ -264,6 +285,9 @@ async fn a_copy_behind_retention_fails_but_a_repartition_topic_follows_its_delet
     pair.wait_in_sync("repartition").await;
     assert_eq!(watermarks(&pair.target, "repartition", 0), (6, 6));
     pair.target.wait_for_line("first_offset=2 last_offset=5");
+    let note = "repartition-0 never had the offsets 2 to 5";
+    pair.status_when(note, |it| it.notes.concat().contains(note))
+        .await;
 
     let status = pair.wait_for_state(&["t"], MirrorState::Failed).await;
     let id = status.topic("t").unwrap().id;
@@ -283,11 +307,27 @@ async fn a_copy_that_was_complete_without_records_can_fall_behind_too() {
     pair.wait_in_sync("t").await;
     pair.target.stop();
     append(&pair.source, "t", 0..6);
-    let below = [(TopicPartition::new("t", 0), DeleteBefore::Offset(4))].into();
-    let deleted = Box::pin(admin(&pair.source).delete_records(&below)).await;
-    assert!(deleted.values().all(Result::is_ok));
+    delete_records(&pair.source, "t", 4).await;
     pair.target.start_again();
     problem(&pair, "deleted the offsets 0 to 3").await;
+}
+
+#[tokio::test]
+async fn a_copy_whose_records_have_all_expired_does_not_pass_for_a_first_copy() {
+    let target = setup().set("log.retention.check.interval.ms", "100");
+    let mut pair = Pair::start_with(setup(), target);
+    create_topic(&pair.source, "t", 1, &[]).await;
+    append(&pair.source, "t", 0..2);
+    pair.mirror(&["t"]).await;
+    pair.wait_in_sync("t").await;
+    delete_records(&pair.source, "t", 2).await;
+    let first = pair.target.log_dir().join("t-0/00000000000000000000.log");
+    wait::until("the deletion", || (!first.exists()).then_some(()));
+    pair.target.stop();
+    append(&pair.source, "t", 2..6);
+    delete_records(&pair.source, "t", 4).await;
+    pair.target.start_again();
+    problem(&pair, "deleted the offsets 2 to 3").await;
 }
 
 #[tokio::test]

@@ -183,5 +183,6 @@ fn promoted(partition: &Partition<'_>) -> Option<Promoted> {
         source_epoch: partition.there.map_or(-1, |it| it.leader_epoch),
         aborted: aborted.collect(),
         leader_epoch: here.leader_epoch,
+        ..Promoted::default()
     })
 }

@@ -90,6 +90,7 @@ pub(super) fn observed(
         .extend(seen.stored.mirror.retired_topics.iter().map(|name| {
             format!("{name} was promoted and then deleted; only a new mirror copies it again")
         }));
+    status.notes.extend(skipped_offsets(&seen.stored));
     if status.state == state::IDLE && status.source_cluster_id.is_empty() {
         status.state = state::UNKNOWN;
     } else if status.state == state::IDLE {
@@ -106,6 +107,23 @@ pub(super) fn late_offsets(topic: &MirrorTopicStatus) -> i64 {
         return 0;
     }
     topic.partitions.iter().map(only_in_source).sum()
+}
+
+/// A note on the records that clients have deleted in the source before they were copied.
+fn skipped_offsets(stored: &Stored) -> Option<String> {
+    let skipped = stored.topics().into_iter().flat_map(|topic| {
+        let partitions = stored.image.mirrors.partitions(topic.image.id);
+        partitions.filter_map(move |it| {
+            let (name, offsets) = (topic.name(), it.skipped.as_ref()?);
+            let (partition, first, last) = (it.partition, offsets.start, offsets.end - 1);
+            let message = format!(
+                "{name}-{partition} never had the offsets {first} to {last}: DeleteRecords removed \
+                 them in the source before they were copied"
+            );
+            Some(problem("Skipped", message))
+        })
+    });
+    condense(skipped).pop().map(|it| it.message)
 }
 
 fn only_in_source(partition: &MirrorPartitionStatus) -> i64 {
@@ -135,6 +153,7 @@ fn stored_topic(stored: &Stored, topic: Topic<'_>) -> MirrorTopicStatus {
             partition,
             promoted_offset: promoted.map_or(-1, |it| it.end),
             promoted_source_offset: promoted.map_or(-1, |it| it.source_end),
+            diverged_offset: promoted.map_or(-1, |it| it.diverged_at),
             aborted: aborted.collect(),
             ..MirrorPartitionStatus::default()
         }

@@ -2,7 +2,7 @@
 //!
 //! The requests have their own connection, so the other partitions are copied meanwhile.
 
-use std::{sync::Arc, time::Duration};
+use std::{ops::Range, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use odradek_connection::Connection;
@@ -19,7 +19,8 @@ use tokio::{
 use super::{
     attempt::{Attempt, Write},
     context::{Context, empty_at},
-    overlap,
+    divergence,
+    overlap::{self, Comparison},
     problem::{Failure, Problem, Setback},
     reader::{Isolation, Reader},
     routing::Leaders,
@@ -56,7 +57,7 @@ impl Inquiry {
 
     async fn settle(self, context: &Arc<Context>, connection: &Result<Connection, Problem>) {
         let answered = match connection {
-            Ok(connection) => self.ask(context, connection).await,
+            Ok(connection) => self.answer(context, connection).await,
             Err(problem) => Err(problem.clone().into()),
         };
         if let Err(setback) = answered {
@@ -64,29 +65,44 @@ impl Inquiry {
         }
     }
 
-    async fn ask(&self, context: &Arc<Context>, connection: &Connection) -> Result<(), Setback> {
-        let Attempt { copy, asked, .. } = &self.attempt;
-        let (name, epoch) = (&copy.name, asked.source_epoch);
+    async fn answer(&self, context: &Arc<Context>, connection: &Connection) -> Result<(), Setback> {
         let reader = Reader {
             context,
             connection,
-            name,
-            epoch,
+            name: &self.attempt.copy.name,
+            epoch: self.attempt.asked.source_epoch,
         };
+        match self.ask(context, &reader).await {
+            Err(Setback::Fail(Failure::Diverged(at_most))) => {
+                // The divergence stands even if the source stops answering.
+                let found = Box::pin(divergence::shared_end(&self.attempt, &reader, at_most)).await;
+                Err(Failure::Diverged(found.unwrap_or(at_most)).into())
+            }
+            answered => answered,
+        }
+    }
+
+    async fn ask(&self, context: &Arc<Context>, reader: &Reader<'_>) -> Result<(), Setback> {
+        let Attempt { copy, asked, .. } = &self.attempt;
+        let (connection, name, epoch) = (reader.connection, reader.name, reader.epoch);
         match self.question {
             Question::Range => {
                 let start = reader.offset(EARLIEST_TIMESTAMP).await?;
                 let end = reader.offset(LATEST_TIMESTAMP).await?;
                 Leaders::ask(connection, &[name]).await?.of(name)?;
                 let floor = rules::judge_range(asked, start, end)?;
-                self.check_skip(context, start)?;
+                let skipped = self.check_skip(context, start)?;
                 copy.state.lock().floor = floor;
                 if !self.attempt.position.is_blank {
                     self.follow_deletion(context, start).await?;
                 }
+                if !skipped.is_empty() {
+                    copy.state.lock().skipped = Some(skipped);
+                    context.report.notify_one();
+                }
             }
             Question::Batch(header) => {
-                if !has_its_offsets(&reader, &header).await? {
+                if !has_its_offsets(reader, &header).await? {
                     // Compaction may just have changed the batch.
                     return Err(Problem::Corrupt(asked.offset).into());
                 }
@@ -99,32 +115,36 @@ impl Inquiry {
                 }
                 copy.state.lock().validated_in = Some(epoch);
             }
+            Question::Fork(at_most) => return Err(Failure::Diverged(at_most).into()),
             Question::Overlap => {
-                if overlap::differs(&self.attempt, &reader).await? {
+                let last = self.attempt.position.end - 1;
+                if overlap::compare(&self.attempt, reader, last).await? == Comparison::Different {
                     Leaders::ask(connection, &[name]).await?.of(name)?;
                     return Err(Failure::Diverged(asked.offset - 1).into());
                 }
                 copy.state.lock().is_compared = true;
             }
-            Question::FinalGap(end) => self.bridge(context, &reader, end).await?,
+            Question::FinalGap(end) => self.bridge(context, reader, end).await?,
         }
         Ok(())
     }
 
     /// The source starts beyond the end of the copy. Without retention, a client has deleted the
     /// records between, as Kafka Streams does in repartition topics as soon as it has read them.
-    fn check_skip(&self, context: &Context, log_start: i64) -> Result<(), Failure> {
+    /// Returns their offsets.
+    fn check_skip(&self, context: &Context, log_start: i64) -> Result<Range<i64>, Failure> {
         let (copy, at) = (&self.attempt.copy, self.attempt.position);
         let end = match empty_at(&context.local.metadata.image(), copy.key) {
-            // A first copy begins wherever the source does.
-            None if at.is_blank => return Ok(()),
+            // A first copy begins wherever the source does. A log whose records have all expired
+            // can be blank too, but ends above 0.
+            None if at.end == 0 => log_start,
             noted => at.end.max(noted.unwrap_or(0)),
         };
         let config = copy.partition.config();
         if end < log_start && (config.retention_ms.is_some() || config.retention_bytes.is_some()) {
             return Err(Failure::BehindRetention { end, log_start });
         }
-        Ok(())
+        Ok(end..log_start)
     }
 
     async fn follow_deletion(&self, context: &Context, log_start: i64) -> Result<(), Setback> {

@@ -5,6 +5,7 @@
 //! - [`fetcher`]: fetches from one of them. An [`attempt`] is its work on one partition.
 //! - [`inquiry`]: settles what a response leaves open, with the single requests of [`reader`].
 //! - [`overlap`]: compares the last batch with the source's after a break.
+//! - [`divergence`]: finds the offset from which the source has other records.
 //! - [`second_read`]: verifies the first copy of a compacted partition.
 //! - [`reporter`]: sends failures, epochs and times to the controller.
 //!
@@ -14,6 +15,7 @@
 
 mod attempt;
 mod context;
+mod divergence;
 mod fetcher;
 mod inquiry;
 mod last_values;

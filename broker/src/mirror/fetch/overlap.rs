@@ -1,4 +1,5 @@
-//! Compares the last batch of a copy with the source's, before the copy continues after a break.
+//! Compares a batch of a copy with the source's: the last one, before the copy continues after a
+//! break.
 //!
 //! A source that returns from a disk snapshot can use a leader epoch twice. Its log then differs
 //! from ours, although all epochs and offsets agree.
@@ -15,22 +16,38 @@ use super::{
     second_read::read_chunk,
 };
 
-/// False also if either side no longer has the batch.
-pub(super) async fn differs(attempt: &Attempt, reader: &Reader<'_>) -> Result<bool, Problem> {
-    let (partition, last) = (
-        Arc::clone(&attempt.copy.partition),
-        attempt.position.end - 1,
-    );
-    let read =
-        move || BatchHeader::parse(&read_chunk(&partition, last, last + 1).ok()?.records).ok();
+/// The batches of both clusters at one offset.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Comparison {
+    Equal,
+    Different,
+    /// One side no longer has the batch, or has compacted it.
+    Unknown,
+}
+
+/// Compares our batch at `offset`, or the next one, with the source's.
+pub(super) async fn compare(
+    attempt: &Attempt,
+    reader: &Reader<'_>,
+    offset: i64,
+) -> Result<Comparison, Problem> {
+    let (partition, end) = (Arc::clone(&attempt.copy.partition), attempt.position.end);
+    let read = move || BatchHeader::parse(&read_chunk(&partition, offset, end).ok()?.records).ok();
     let Ok(Some(ours)) = reader.context.local.disk.run(read).await else {
-        return Ok(false);
+        return Ok(Comparison::Unknown);
     };
-    match reader.fetch(last, 1, Isolation::Uncommitted).await {
-        Ok(data) => Ok(BatchHeader::parse(&records_of(&data)).is_ok_and(|it| conflict(&ours, &it))),
+    match reader
+        .fetch(ours.last_offset(), 1, Isolation::Uncommitted)
+        .await
+    {
+        Ok(data) => Ok(match BatchHeader::parse(&records_of(&data)) {
+            Ok(theirs) if ours == theirs => Comparison::Equal,
+            Ok(theirs) if conflict(&ours, &theirs) => Comparison::Different,
+            _ => Comparison::Unknown,
+        }),
         Err(Problem::Refused(
             ErrorCode::OffsetOutOfRange | ErrorCode::CorruptMessage | ErrorCode::KafkaStorageError,
-        )) => Ok(false),
+        )) => Ok(Comparison::Unknown),
         Err(problem) => Err(problem),
     }
 }

@@ -34,8 +34,8 @@ pub(super) enum Failure {
     #[error("the topic was deleted and re-created at the source; {RECOPY}")]
     Recreated,
     #[error(
-        "the source's log has diverged from this copy at or below offset {0}, as after an unclean \
-         election or a restore; {RECOPY}"
+        "the source's log has diverged from this copy at offset {0}, as after an unclean election \
+         or a restore; {RECOPY}"
     )]
     Diverged(i64),
     #[error(

@@ -2,13 +2,18 @@
 
 use std::time::Duration;
 
-use odradek_metadata::{MetadataImage, mirror::Change};
+use odradek_metadata::{
+    MetadataImage,
+    mirror::{Change, OffsetRange},
+};
 use tokio::time::{sleep, timeout};
 
 use super::{
     context::{Context, PartitionCopy, empty_at, is_verified},
+    problem::Failure,
     state::CopyState,
 };
+use crate::replica::MirrorPosition;
 
 /// News that arrive within this time share a request.
 const LINGER: Duration = Duration::from_millis(20);
@@ -46,6 +51,8 @@ async fn report(context: &Context) -> bool {
             (state.failure.clone(), state.source_epoch)
         };
         changes.extend(emptiness(&image, &copy));
+        changes.extend(skip(&image, &copy, leader_epoch));
+        changes.extend(divergence(&copy, failure.as_ref(), position));
         if let Some(failure) = failure {
             let cause = failure.to_string();
             changes.push(Change::Fail {
@@ -62,14 +69,13 @@ async fn report(context: &Context) -> bool {
                 source_epoch,
             });
         } else if copy.partition.config().cleanup_compact {
-            if let Some(time_ms) = time_to_note(context, &image, &copy) {
-                changes.push(Change::CaughtUp {
-                    topic_id,
-                    partition,
-                    leader_epoch,
-                    time_ms,
-                });
-            }
+            let time_ms = time_to_note(context, &image, &copy);
+            changes.extend(time_ms.map(|time_ms| Change::CaughtUp {
+                topic_id,
+                partition,
+                leader_epoch,
+                time_ms,
+            }));
             if !is_verified(&image, &copy.partition)
                 && copy.state.lock().is_verified(position.high_watermark)
             {
@@ -104,6 +110,39 @@ fn emptiness(image: &MetadataImage, copy: &PartitionCopy) -> Option<Change> {
         partition: copy.key.1,
         leader_epoch: position.epoch.0,
         offset: position.end,
+    })
+}
+
+/// Notes the offsets that the source has lost, for a forced promotion.
+fn divergence(
+    copy: &PartitionCopy,
+    failure: Option<&Failure>,
+    at: MirrorPosition,
+) -> Option<Change> {
+    let &Failure::Diverged(start) = failure? else {
+        return None;
+    };
+    Some(Change::Diverge {
+        topic_id: copy.key.0,
+        partition: copy.key.1,
+        leader_epoch: at.epoch.0,
+        offsets: OffsetRange { start, end: at.end },
+    })
+}
+
+/// Notes the offsets that the copy has skipped, for the status.
+fn skip(image: &MetadataImage, copy: &PartitionCopy, leader_epoch: i32) -> Option<Change> {
+    let ((topic_id, partition), skipped) = (copy.key, copy.state.lock().skipped.clone()?);
+    let record = image.mirrors.partition(topic_id, partition);
+    let noted_end = record.and_then(|it| Some(it.skipped.as_ref()?.end));
+    (noted_end < Some(skipped.end)).then_some(Change::Skip {
+        topic_id,
+        partition,
+        leader_epoch,
+        offsets: OffsetRange {
+            start: skipped.start,
+            end: skipped.end,
+        },
     })
 }
 

@@ -55,6 +55,8 @@ pub(super) enum Question {
     FinalGap(i64),
     /// Has the log diverged? Before version 12, a fetch does not tell.
     Divergence,
+    /// Where have the logs parted? The fetch says that it was at or below this offset.
+    Fork(i64),
     /// Whether the source still has our last batch.
     Overlap,
 }
@@ -86,7 +88,7 @@ pub(super) fn judge(asked: &Asked, data: &PartitionData) -> Result<Verdict, Setb
     }
     Problem::check(data.error_code)?;
     if let end @ 0.. = data.diverging_epoch.end_offset {
-        return Err(Failure::Diverged(end.min(asked.offset)).into());
+        return Ok(Verdict::Ask(Question::Fork(end.min(asked.offset))));
     }
     let records = confirmed_batches(data, asked.offset).ok_or(Problem::Corrupt(asked.offset))?;
     if records.is_empty() || 0 <= data.first_batch_epoch {
@@ -300,7 +302,7 @@ mod tests {
         );
         let mut data = response(&[], 99);
         data.diverging_epoch.end_offset = 7;
-        assert_eq!(judge(&ASKED, &data), Err(Failure::Diverged(7).into()));
+        assert_eq!(judge(&ASKED, &data), Ok(Verdict::Ask(Question::Fork(7))));
     }
 
     #[test]

@@ -33,6 +33,8 @@ pub(super) struct CopyState {
     pub(super) source_epoch: Option<i32>,
     /// A failure that is not in the metadata yet.
     pub(super) failure: Option<Failure>,
+    /// The last offsets that a client deleted in the source before they were copied.
+    pub(super) skipped: Option<Range<i64>>,
     /// Why the last second read has not finished.
     pub(super) second_read_problem: Option<Problem>,
     /// Whether a second read has agreed with the copy.

@@ -11,7 +11,7 @@ use odradek_protocol::{
 use uuid::Uuid;
 
 use super::{
-    records::{Promoted, PromotionMode, Settings},
+    records::{OffsetRange, Promoted, PromotionMode, Settings},
     wire_enum::wire_enum,
 };
 
@@ -80,6 +80,10 @@ wire_enum! {
         SetGroupConfigs { mirror: String, group: String, configs: Vec<ConfigValue>, } = 23,
         /// The copy has reached the source's end at `offset`, and has no records.
         Empty { topic_id: Uuid, partition: i32, leader_epoch: i32, offset: i64, } = 24,
+        /// The source has lost or replaced these offsets, which are the last ones of the copy.
+        Diverge { topic_id: Uuid, partition: i32, leader_epoch: i32, offsets: OffsetRange, } = 25,
+        /// The copy lacks these offsets, because a client has deleted them in the source.
+        Skip { topic_id: Uuid, partition: i32, leader_epoch: i32, offsets: OffsetRange, } = 26,
     }
 }
 

@@ -19,5 +19,5 @@ mod wire_enum;
 pub use change::{Change, ConfigValue, PromotedTopic, SourceTopic};
 pub use records::{
     AbortedTransaction, MirrorLedgerRecord, MirrorPartitionRecord, MirrorRecord, MirrorTopicRecord,
-    Promoted, Promotion, PromotionMode, Settings, TopicState,
+    OffsetRange, Promoted, Promotion, PromotionMode, Settings, TopicState,
 };

@@ -137,6 +137,18 @@ message! {
         /// The offset at which the copy was complete without any record, or -1. Its log alone does
         /// not tell such a copy from one that has yet to begin.
         pub empty_at: i64 = -1, tag 0 in 0..;
+        /// The end of the copy that the source has lost or replaced. It counts until the copy grows.
+        pub diverged: Option<OffsetRange>, tag 1 in 0..;
+        /// The last offsets that a client deleted in the source before they were copied.
+        pub skipped: Option<OffsetRange>, tag 2 in 0..;
+    }
+
+    /// Offsets of one partition.
+    pub struct OffsetRange {
+        /// The first one.
+        pub start: i64;
+        /// The one after the last.
+        pub end: i64;
     }
 
     /// A partition at its promotion.
@@ -152,6 +164,8 @@ message! {
         /// In a change, the epoch in which the sender saw `end`. In a record, the epoch that the
         /// promotion began: all copied batches have a lower one.
         pub leader_epoch: i32;
+        /// The offset from which the copied records differ from the source's, or -1.
+        pub diverged_at: i64 = -1, tag 0 in 0..;
     }
 
     /// A transaction that a forced promotion aborts.
@@ -163,6 +177,7 @@ message! {
     }
 }
 
+impl Nullable for OffsetRange {}
 impl Nullable for Promotion {}
 impl Nullable for Promoted {}
 

@@ -206,6 +206,9 @@ message! {
         pub promoted_source_offset: i64 = -1;
         /// The transactions that were open at a forced promotion.
         pub aborted: Vec<OpenTransaction>;
+        /// After a forced promotion: the offset from which the copied records differ from the
+        /// source's.
+        pub diverged_offset: i64 = -1, tag 0 in 0..;
     }
 
     /// A transaction without a marker in one partition.

@@ -100,7 +100,7 @@ pub(super) async fn run(options: Options) -> Result<(), Failure> {
         _ => admin.describe_mirror(name).await?,
     };
     let names = promotable(topics.of(&mirror)?)?;
-    // The promotion clears these failures, and its losses begin at the end of the copy.
+    // The promotion clears these failures, and not each of them has offsets to name.
     for topic in topics
         .of(&mirror)?
         .into_iter()

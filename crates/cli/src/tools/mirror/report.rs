@@ -183,6 +183,7 @@ fn topic_json(topic: &MirrorTopic) -> Value {
             "source_end_offset": partition.source_end_offset,
             "promoted_offset": partition.promoted_offset,
             "promoted_source_offset": partition.promoted_source_offset,
+            "diverged_offset": partition.diverged_offset,
             "aborted": aborted.collect::<Value>(),
         })
     });

@@ -151,6 +151,9 @@ pub struct MirrorPartition {
     pub promoted_offset: Option<i64>,
     /// After the promotion: the source's high watermark as last seen before it.
     pub promoted_source_offset: Option<i64>,
+    /// After a forced promotion: the offset from which the copied records differ from the source's,
+    /// as after an unclean election there.
+    pub diverged_offset: Option<i64>,
     /// The transactions that a forced promotion has aborted.
     pub aborted: Vec<AbortedTransaction>,
 }
@@ -216,7 +219,7 @@ impl MirrorTopic {
             return losses;
         }
         for partition in &self.partitions {
-            let Some(first) = partition.promoted_offset else {
+            let Some(first) = partition.shared_end() else {
                 continue;
             };
             let name = format!("{}-{}", self.name, partition.partition);
@@ -228,6 +231,13 @@ impl MirrorTopic {
                 (Some(last), None) => Some(format!("{first} to {last}, and any later ones")),
             };
             losses.extend(lost.map(|it| format!("{name} lacks the source's offsets {it}")));
+            let replaced = partition.diverged_offset.zip(partition.promoted_offset);
+            losses.extend(replaced.map(|(first, end)| {
+                let last = end - 1;
+                format!(
+                    "{name} keeps records at the offsets {first} to {last} that the source has lost"
+                )
+            }));
             losses.extend(partition.aborted.iter().map(|it| {
                 format!(
                     "{name} has aborted the transaction of producer {} from offset {}, which may \
@@ -258,10 +268,16 @@ impl MirrorTopic {
 }
 
 impl MirrorPartition {
+    /// After the promotion: the offset below which both clusters are known to have the same records.
+    pub fn shared_end(&self) -> Option<i64> {
+        let end = self.promoted_offset?;
+        Some(self.diverged_offset.map_or(end, |it| it.min(end)))
+    }
+
     /// After the promotion: the offsets that only the source has, as far as they are known.
     pub fn lost_offsets(&self) -> Option<Range<i64>> {
         let end = self.source_end_offset.max(self.promoted_source_offset)?;
-        Some(self.promoted_offset?..end).filter(|it| !it.is_empty())
+        Some(self.shared_end()?..end).filter(|it| !it.is_empty())
     }
 
     fn from_wire(partition: &wire::MirrorPartitionStatus) -> Self {
@@ -275,6 +291,7 @@ impl MirrorPartition {
             source_end_offset: known(partition.source_end_offset),
             promoted_offset: known(partition.promoted_offset),
             promoted_source_offset: known(partition.promoted_source_offset),
+            diverged_offset: known(partition.diverged_offset),
             aborted: aborted.collect(),
         }
     }

@@ -119,6 +119,10 @@ fn decide(
             partitions::caught_up(image, (*topic_id, *partition), *leader_epoch, *time_ms),
         Change::Empty { topic_id, partition, leader_epoch, offset } =>
             partitions::empty(image, (*topic_id, *partition), *leader_epoch, *offset),
+        Change::Diverge { topic_id, partition, leader_epoch, offsets } =>
+            partitions::diverge(image, (*topic_id, *partition), *leader_epoch, offsets.clone()),
+        Change::Skip { topic_id, partition, leader_epoch, offsets } =>
+            partitions::skip(image, (*topic_id, *partition), *leader_epoch, offsets.clone()),
         Change::Verify { topic_id, partition, leader_epoch } =>
             partitions::verify(image, (*topic_id, *partition), *leader_epoch),
         Change::StartPromotion { mirror, topic_ids, mode, now_ms } =>

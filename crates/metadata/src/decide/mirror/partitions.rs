@@ -13,7 +13,7 @@ use super::{
 use crate::{
     decide::Refusal,
     image::{MetadataImage, PartitionImage, TopicImage, partition_record},
-    mirror::MirrorPartitionRecord,
+    mirror::{MirrorPartitionRecord, OffsetRange},
     records::Record,
 };
 
@@ -96,6 +96,24 @@ pub(super) fn empty(image: &MetadataImage, place: Place, epoch: i32, offset: i64
     report(image, place, epoch, |it| {
         it.empty_at = it.empty_at.max(offset);
     })
+}
+
+pub(super) fn diverge(
+    image: &MetadataImage,
+    place: Place,
+    epoch: i32,
+    offsets: OffsetRange,
+) -> Decision {
+    report(image, place, epoch, |it| it.diverged = Some(offsets))
+}
+
+pub(super) fn skip(
+    image: &MetadataImage,
+    place: Place,
+    epoch: i32,
+    offsets: OffsetRange,
+) -> Decision {
+    report(image, place, epoch, |it| it.skipped = Some(offsets))
 }
 
 pub(super) fn verify(image: &MetadataImage, place: Place, epoch: i32) -> Decision {

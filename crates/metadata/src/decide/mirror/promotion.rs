@@ -150,8 +150,12 @@ fn note_ends(image: &MetadataImage, copy: &MirrorTopicRecord, ends: &[Promoted])
         // A corrupt epoch of the source must not prevent a forced promotion.
         let above_source = epoch_above(seen.source_epoch).unwrap_or(0);
         let leader_epoch = state.leader_epoch.next().0.max(above_source);
+        // A copy that has grown since, or that equals its source, has found the lost records again.
+        let diverged = partition.diverged.take().filter(|_| copy.is_forced());
+        let diverged = diverged.filter(|it| it.start < seen.end && seen.end <= it.end);
         partition.promoted = Some(Promoted {
             leader_epoch,
+            diverged_at: diverged.map_or(-1, |it| it.start),
             ..seen.clone()
         });
         records.extend([

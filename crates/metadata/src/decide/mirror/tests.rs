@@ -178,6 +178,23 @@ fn a_mirror_needs_a_file_name_a_source_and_the_level() {
 }
 
 #[test]
+fn a_forced_promotion_notes_a_divergence_unless_the_copy_has_grown_since() {
+    for (end, diverged_at) in [(10, 4), (9, -1)] {
+        let (mut cluster, topic_id, _) = mirrored();
+        let diverge = Change::Diverge {
+            topic_id,
+            partition: 0,
+            leader_epoch: -1,
+            offsets: crate::mirror::OffsetRange { start: 4, end },
+        };
+        cluster.change(diverge).unwrap();
+        cluster.force(&[topic_id]);
+        let promoted = cluster.image.mirrors.promoted(topic_id, 0).unwrap();
+        assert_eq!((promoted.end, promoted.diverged_at), (10, diverged_at));
+    }
+}
+
+#[test]
 fn only_the_first_mirror_moves_the_producer_ids() {
     let (mut cluster, ..) = mirrored();
     let (block, _) = allocate_producer_ids(&cluster.image).unwrap();

@@ -130,7 +130,7 @@ impl Export {
         at: &TopicPartition,
         copy: Option<&MirrorPartition>,
     ) -> Result<(), Failure> {
-        let shared_end = match copy.and_then(|it| it.promoted_offset) {
+        let shared_end = match copy.and_then(MirrorPartition::shared_end) {
             Some(end) => shared_end(&self.source, &self.promoted, at, end).await?,
             None => 0,
         };
