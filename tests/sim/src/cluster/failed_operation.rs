@@ -28,8 +28,12 @@ impl FailedOperation {
 
     /// Call this each millisecond. Returns `true` when it has begun the restart.
     pub(super) fn restarts(&mut self, host: &mut Host, world: &mut World) -> bool {
-        // A controller-only node may never use its disk again.
-        if world.is_healing && world.brokers() <= self.host && host.disk().fault_pending() {
+        // A node without replicas may never use its disk again.
+        let is_idle = |host: &Host| {
+            world.brokers() <= self.host
+                || host.broker().is_some_and(|it| it.partitions().is_empty())
+        };
+        if world.is_healing && host.disk().fault_pending() && is_idle(host) {
             host.crash(world.now_ms, false);
         }
         if self.restart_ms.is_none() && !host.disk().fault_pending() {
