@@ -17,7 +17,7 @@ use crate::{
     clock,
     faults::Event,
     host::Host,
-    invariants::{RestoredLog, backup_age::BackupAge, named_objects},
+    invariants::{backup_age::BackupAge, named_objects},
     store::Cloud,
     trace::Trace,
 };
@@ -170,17 +170,8 @@ impl Bucket {
                 let logs = restore::run(objects, now_ms, self.random.fork(), &world.ledger, trace)
                     .map_err(blame)?;
                 checks.check_restored(&logs, &ends_min).map_err(blame)?;
-                let is_cut = |it: &&RestoredLog| {
-                    it.pointer
-                        .restored_ends
-                        .last()
-                        .is_some_and(|it| !it.aborted.is_empty())
-                };
-                if let Some(log) = logs
-                    .values()
-                    .find(is_cut)
-                    .filter(|_| now_ms == world.now_ms)
-                {
+                let cut = logs.iter().find(|it| checks.undoes_commit(*it.0, it.1));
+                if let Some((_, log)) = cut.filter(|_| now_ms == world.now_ms) {
                     return Err(blame(format!(
                         "a whole transaction in {} is aborted",
                         log.name

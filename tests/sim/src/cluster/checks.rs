@@ -10,10 +10,18 @@ use crate::{
     faults::Event,
     host::Host,
     invariants::{
-        PartitionId, RestoredLog, Start, committed_logs::CommittedLogs, enough_in_sync,
-        high_watermarks::HighWatermarks, metadata_images::MetadataImages, offset_order,
-        one_leader::OneLeader, quorum_majority::QuorumMajority, safe_leaders,
-        same_state::SameState, tiered_records::TieredRecords, transactions, unclean_elections,
+        PartitionId, RestoredLog, Start,
+        committed_logs::CommittedLogs,
+        enough_in_sync,
+        high_watermarks::HighWatermarks,
+        metadata_images::MetadataImages,
+        offset_order,
+        one_leader::OneLeader,
+        quorum_majority::QuorumMajority,
+        safe_leaders,
+        same_state::{SameState, is_commit},
+        tiered_records::TieredRecords,
+        transactions, unclean_elections,
     },
     network::{self, Network},
 };
@@ -231,6 +239,22 @@ impl Checks {
             .map(|it| PartitionId::new(it.id, partition));
         id.and_then(|id| self.states.committed(id))
             .unwrap_or_default()
+    }
+
+    /// Whether the restore has aborted a transaction that the cluster is not known to have aborted.
+    pub(crate) fn undoes_commit(&self, id: PartitionId, log: &RestoredLog) -> bool {
+        let ends = log.pointer.restored_ends.last();
+        let mut aborted = ends.iter().flat_map(|it| &it.aborted);
+        let with_keys = self.states.committed(id).unwrap_or_default().0;
+        aborted.any(|range| {
+            let marker = self.logs.committed(id).chain(with_keys).find(|batch| {
+                let it = batch.header();
+                it.attributes.is_control()
+                    && it.producer_id == range.producer_id
+                    && range.first <= it.base_offset
+            });
+            marker.is_none_or(is_commit)
+        })
     }
 
     /// The newest metadata that any broker can have.

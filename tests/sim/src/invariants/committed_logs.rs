@@ -61,6 +61,11 @@ impl CommittedLogs {
         logs.filter_map(|(id, log)| Some((*id, log.last_key_value()?.1.header().next_offset())))
     }
 
+    /// The committed batches of a partition, in order.
+    pub(crate) fn committed(&self, id: PartitionId) -> impl Iterator<Item = &RecordBatch> {
+        self.batches.get(&id).into_iter().flat_map(BTreeMap::values)
+    }
+
     /// Checks that a restored log has exactly the committed batches of its offsets.
     pub(crate) fn check_restored(&self, id: PartitionId, log: &RestoredLog) -> Result<(), String> {
         let origin = log.pointer.origin.as_ref();

@@ -294,7 +294,7 @@ pub(super) fn updates(batch: &RecordBatch) -> Result<Vec<(i64, Update)>, String>
     updates.collect()
 }
 
-fn is_commit(marker: &RecordBatch) -> bool {
+pub(crate) fn is_commit(marker: &RecordBatch) -> bool {
     let records = BatchRecords::read(marker).ok();
     let marker = records.and_then(|it| EndTransactionMarker::parse(&it.iter().next()?.ok()?));
     marker.is_some_and(|marker| marker.outcome == Outcome::Commit)
