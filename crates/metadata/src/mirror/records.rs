@@ -137,7 +137,7 @@ message! {
         /// The offset at which the copy was complete without any record, or -1. Its log alone does
         /// not tell such a copy from one that has yet to begin.
         pub empty_at: i64 = -1, tag 0 in 0..;
-        /// The end of the copy that the source has lost or replaced. It counts until the copy grows.
+        /// The end of the copy that the source has lost or replaced, until the copy grows.
         pub diverged: Option<OffsetRange>, tag 1 in 0..;
         /// The last offsets that a client deleted in the source before they were copied.
         pub skipped: Option<OffsetRange>, tag 2 in 0..;

@@ -53,8 +53,8 @@ pub(crate) fn recovers(disk: &MemoryDisk, world: &World) -> Result<Host, Problem
     Ok(host)
 }
 
-/// Every sealed segment has an offset index whose entries are right, close to each other, and on both
-/// sides of each gap.
+/// Every sealed segment has an offset index whose entries are right, close to each other, and on
+/// both sides of each gap.
 fn check_indexes(disk: &MemoryDisk, topic: &str) -> Result<(), Problem> {
     let dir = log_dir_path().join(format!("{topic}-0"));
     let read = |name: &str| {

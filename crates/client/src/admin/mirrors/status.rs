@@ -268,7 +268,7 @@ impl MirrorTopic {
 }
 
 impl MirrorPartition {
-    /// After the promotion: the offset below which both clusters are known to have the same records.
+    /// After the promotion: the offset below which both clusters surely have the same records.
     pub fn shared_end(&self) -> Option<i64> {
         let end = self.promoted_offset?;
         Some(self.diverged_offset.map_or(end, |it| it.min(end)))
