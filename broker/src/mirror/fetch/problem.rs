@@ -14,7 +14,7 @@ pub(super) enum Problem {
     /// The message of a [`SourceError`].
     #[error("{0}")]
     Source(String),
-    #[error("the source answers {0}; {remedy}", remedy = remedy(*.0))]
+    #[error("the source answers \"{0}\"; {remedy}", remedy = remedy(*.0))]
     Refused(ErrorCode),
     #[error("the source sends a corrupt batch at offset {0}; elect another leader there")]
     Corrupt(i64),

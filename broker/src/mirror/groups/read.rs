@@ -40,7 +40,7 @@ pub(super) enum ReadError {
     Call(#[from] CallError),
     #[error("the source refuses; give the mirror's user Describe on the group")]
     NotAuthorized,
-    #[error("the source answers {0}")]
+    #[error("the source answers \"{0}\"")]
     Refused(ErrorCode),
     /// A broker that is cut off from its cluster still serves its old groups, with old offsets.
     #[error("the source's brokers disagree about a group's coordinator")]
