@@ -334,9 +334,8 @@ impl Group<'_> {
             epochs.assign(epoch, start_offset);
             true
         };
-        self.log
-            .change_epochs(enter)
-            .map_err(|error| self.fail(error))
+        let saved = state.change_epochs(&mut state.flushing.lock(), enter);
+        saved.map_err(|error| self.fail(error))
     }
 
     /// Writes the run and makes it visible to readers.

@@ -17,7 +17,6 @@ use crate::{
     config::LogConfig,
     error::{IoError, LogError, OpenError},
     flush::{LogFlusher, flush_for_writer},
-    leader_epoch::LeaderEpochCache,
     log_dir::{self, PartitionDir},
     pending_deletion::PendingDeletion,
     purge_point::PurgePoint,
@@ -240,19 +239,6 @@ impl Log {
         let segment = Segment::create(&state.context.files, state.dir(), base_offset)?;
         state.names_unsynced.store(true, Ordering::Release);
         Ok(Arc::new(segment))
-    }
-
-    /// Changes the leader epochs, and saves them first if anything changed.
-    pub(crate) fn change_epochs(
-        &self,
-        change: impl FnOnce(&mut LeaderEpochCache) -> bool,
-    ) -> Result<(), LogError> {
-        let mut epochs = self.state.epochs.read().clone();
-        if change(&mut epochs) {
-            epochs.save(self.state.disk(), self.state.dir())?;
-            *self.state.epochs.write() = epochs;
-        }
-        Ok(())
     }
 
     /// When files deleted now may be removed.

@@ -119,7 +119,7 @@ impl Log {
         }
         state.aborted.write().forget(&[], first_offset);
         state.save_aborted(&mut flushing)?;
-        self.change_epochs(|epochs| epochs.truncate_from_start(first_known))?;
+        state.change_epochs(&mut flushing, |epochs| epochs.truncate_from_start(first_known))?;
         Ok(Some(pending))
     }
 

@@ -338,6 +338,22 @@ impl LogState {
         saved
     }
 
+    /// Changes the leader epochs, and saves them first if anything changed. The file has one writer
+    /// at a time, so this needs the lock on flushes.
+    pub(crate) fn change_epochs(
+        &self,
+        _flushing: &mut FlushState,
+        change: impl Fn(&mut LeaderEpochCache) -> bool,
+    ) -> Result<(), LogError> {
+        let mut epochs = self.epochs.read().clone();
+        if change(&mut epochs) {
+            epochs.save(self.disk(), self.dir())?;
+            // An append may have begun an epoch meanwhile.
+            change(&mut self.epochs.write());
+        }
+        Ok(())
+    }
+
     /// Installs the producer state that was rebuilt from the log after a truncation. Call only
     /// while flushes are excluded.
     pub(crate) fn take_over(&self, producers: ProducerState, aborted: AbortedTransactions) {

@@ -115,7 +115,7 @@ impl Log {
         // Old epochs below the new segment would look like lost files after a crash.
         if old.first().base_offset() < offset {
             self.sync_names()?;
-            match self.change_epochs(|epochs| epochs.truncate_from_end(0)) {
+            match state.change_epochs(&mut flushing, |epochs| epochs.truncate_from_end(0)) {
                 Err(error) if error.is_no_space() => {}
                 saved => saved?,
             }
