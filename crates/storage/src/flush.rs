@@ -57,32 +57,43 @@ impl LogFlusher {
         if flushing.closed {
             return Ok(state.recovery_point());
         }
-        let known_to = flushing
-            .snapshot_offset
-            .unwrap_or_else(|| state.segments().first().base_offset());
-        let bytes = state.bytes_since_snapshot.load(Ordering::Relaxed);
-        let (end, producers) = {
-            let producers = state.producers.lock();
-            let end = state.log_end_offset();
-            let is_due = known_to < end && snapshot_bytes_min <= bytes;
-            (end, is_due.then(|| producers.clone()))
-        };
-        if !sync_up_to(state, Offset(end), now_ms)? {
-            // The epochs are not saved, so write no snapshot: recovery looks for epochs only after
-            // the newest snapshot.
-            return Ok(state.recovery_point());
-        }
-        for (offset, producers) in state.take_roll_snapshots() {
-            save_producers(state, &mut flushing, &producers, offset)?;
-        }
-        if let Some(producers) = producers {
-            save_producers(state, &mut flushing, &producers, end)?;
-            state
-                .bytes_since_snapshot
-                .fetch_sub(bytes, Ordering::Relaxed);
-        }
-        Ok(state.recovery_point())
+        flush_with_producers(state, &mut flushing, snapshot_bytes_min, now_ms)
     }
+}
+
+/// Syncs everything appended so far. Also saves the producers, if at least `snapshot_bytes_min`
+/// were appended since their last snapshot. Returns the new recovery point.
+pub(crate) fn flush_with_producers(
+    state: &LogState,
+    flushing: &mut FlushState,
+    snapshot_bytes_min: u64,
+    now_ms: i64,
+) -> Result<i64, LogError> {
+    let known_to = flushing
+        .snapshot_offset
+        .unwrap_or_else(|| state.segments().first().base_offset());
+    let bytes = state.bytes_since_snapshot.load(Ordering::Relaxed);
+    let (end, producers) = {
+        let producers = state.producers.lock();
+        let end = state.log_end_offset();
+        let is_due = known_to < end && snapshot_bytes_min <= bytes;
+        (end, is_due.then(|| producers.clone()))
+    };
+    if !sync_up_to(state, Offset(end), now_ms)? {
+        // The epochs are not saved, so write no snapshot: recovery looks for epochs only after
+        // the newest snapshot.
+        return Ok(state.recovery_point());
+    }
+    for (offset, producers) in state.take_roll_snapshots() {
+        save_producers(state, flushing, &producers, offset)?;
+    }
+    if let Some(producers) = producers {
+        save_producers(state, flushing, &producers, end)?;
+        state
+            .bytes_since_snapshot
+            .fetch_sub(bytes, Ordering::Relaxed);
+    }
+    Ok(state.recovery_point())
 }
 
 /// Syncs everything appended so far, on behalf of the writer.

@@ -54,11 +54,15 @@ fn producer_ids(view: &LogView) -> Vec<i64> {
     view.producers().iter().map(|it| it.producer_id).collect()
 }
 
+fn evict(log: &mut Log) {
+    let expired = log.expire(NOTHING, Offset(40), None, NOW_MS).unwrap();
+    assert!(expired.unwrap().delete().unwrap().is_some());
+}
+
 #[test]
 fn eviction_moves_only_the_local_start() {
     let (place, mut log) = filled();
-    log.delete_beyond(NOTHING, Offset(40), None, NOW_MS)
-        .unwrap();
+    evict(&mut log);
     log.close_clean(NOW_MS).unwrap();
     let log = open_with_history(&place, &place.dir(), PreviousStop::Clean);
     let view = log.view();
@@ -88,8 +92,7 @@ fn eviction_moves_only_the_local_start() {
 #[test]
 fn a_truncation_of_all_local_records_keeps_the_state_of_the_history() {
     let (place, mut log) = filled();
-    log.delete_beyond(NOTHING, Offset(40), None, NOW_MS)
-        .unwrap();
+    evict(&mut log);
     log.truncate_to(Offset(36), NOW_MS).unwrap();
     log.close_clean(NOW_MS).unwrap();
     let log = open_with_history(&place, &place.dir(), PreviousStop::Clean);
@@ -100,8 +103,7 @@ fn a_truncation_of_all_local_records_keeps_the_state_of_the_history() {
 #[test]
 fn the_state_at_an_offset_knows_evicted_producers_and_no_later_ones() {
     let (_place, mut log) = filled();
-    log.delete_beyond(NOTHING, Offset(40), None, NOW_MS)
-        .unwrap();
+    evict(&mut log);
     let known = |offset| {
         let state = log.view().state_at(offset).unwrap();
         let ids = state.producers.summaries().map(|it| it.producer_id);

@@ -4,6 +4,7 @@
 //! In the order bytes flow:
 //! - [`append`], `group`: validation of appends; one write for a group of requests
 //! - [`log`]: one partition's writer, with `truncate` and [`retention`]
+//! - `expired`: deletes the segments that retention has passed, beside the writer
 //! - [`history`]: a log whose oldest records are in an object store
 //! - [`promoted`]: a log whose oldest records were produced to another cluster
 //! - `context`, `open_options`: the inputs for opening a log
@@ -54,6 +55,7 @@ pub mod timestamps;
 mod aborted;
 mod context;
 mod copy;
+mod expired;
 mod group;
 mod holes;
 mod open_options;

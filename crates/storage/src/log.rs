@@ -35,8 +35,6 @@ pub struct Log {
     view: LogView,
     pub(crate) config: LogConfig,
     pub(crate) writer: SegmentWriter,
-    /// A change failed half way: nothing may be written until the log is opened again.
-    pub(crate) broken: bool,
 }
 
 impl Log {
@@ -55,7 +53,6 @@ impl Log {
                 view,
                 config: options.config,
                 writer,
-                broken: false,
             },
             recovery,
         ))
@@ -136,9 +133,8 @@ impl Log {
     }
 
     /// Raises the local start to `offset`, for `DeleteRecords` or to follow the leader. The
-    /// next [`delete_old_segments`](Self::delete_old_segments) deletes the segments wholly below
-    /// it. Returns whether the offset moved. The change is durable once the caller has checkpointed
-    /// it.
+    /// next [`expire`](Self::expire) finds the segments wholly below it. Returns whether the offset
+    /// moved. The change is durable once the caller has checkpointed it.
     pub fn advance_log_start(&mut self, offset: i64) -> Result<bool, LogError> {
         self.check_writable()?;
         let log_start_offset = self.state.local_start();
@@ -220,17 +216,13 @@ impl Log {
     }
 
     /// Whether a truncation has failed half way. Then this log refuses all changes.
-    pub const fn is_broken(&self) -> bool {
-        self.broken
+    pub fn is_broken(&self) -> bool {
+        self.state.is_broken()
     }
 
     /// An error if nothing may be written any more.
     pub(crate) fn check_writable(&self) -> Result<(), LogError> {
-        if self.broken {
-            Err(LogError::Offline)
-        } else {
-            self.state.check_online()
-        }
+        self.state.check_writable()
     }
 
     /// Creates the files of a segment; the next flush makes their names durable.

@@ -1,10 +1,11 @@
 #![allow(clippy::unwrap_used)]
 
-use odradek_protocol::Offset;
+use odradek_protocol::{LeaderEpoch, Offset};
 
 use crate::{
     config::LogConfig,
     log::Log,
+    retention::ExpiredSegments,
     test_support::{NOW_MS, Place, assert_filled, fill_to, small_segments},
 };
 
@@ -155,4 +156,43 @@ fn a_snapshot_goes_with_its_segment() {
             "{snapshot}"
         );
     }
+}
+
+/// A log whose first five segments have expired, and are not deleted yet.
+fn with_expired() -> (Place, Log, ExpiredSegments) {
+    let (place, mut log) = filled(|config| config.retention_ms = Some(1000));
+    let (limits, now_ms) = (log.config().retention(), NOW_MS + 1050);
+    let expired = log.expire(limits, Offset(100), Some(now_ms), now_ms);
+    assert_eq!(log.view().log_start_offset(), 45);
+    assert_eq!(place.file_names(".log").len(), 12);
+    (place, log, expired.unwrap().unwrap())
+}
+
+#[test]
+fn a_late_deletion_keeps_the_records_and_epochs_that_came_meanwhile() {
+    let (place, mut log, expired) = with_expired();
+    fill_to(&mut log, 130, 1000);
+    log.start_leader_epoch(LeaderEpoch(20)).unwrap();
+    assert!(expired.delete().unwrap().is_some());
+    assert_eq!(place.file_names(".log")[0], "00000000000000000045.log");
+    assert_eq!(log.view().epoch_at(130), Some(LeaderEpoch(20)));
+    log.close_clean(NOW_MS).unwrap();
+    assert_filled(place.open().view(), 45, 130);
+}
+
+#[test]
+fn a_late_deletion_keeps_the_records_that_replaced_the_expired_ones() {
+    let (_place, mut log, expired) = with_expired();
+    log.truncate_fully_and_start_at(Offset(0), NOW_MS).unwrap();
+    fill_to(&mut log, 100, 1000);
+    assert!(expired.delete().unwrap().is_none());
+    assert_filled(log.view(), 0, 100);
+}
+
+#[test]
+fn a_late_deletion_leaves_the_files_of_a_closed_log() {
+    let (place, log, expired) = with_expired();
+    log.abandon();
+    assert!(expired.delete().unwrap().is_none());
+    assert_eq!(place.file_names(".log").len(), 12);
 }

@@ -83,6 +83,8 @@ pub(crate) struct LogState {
     /// Held while the log is compacted; taken before `flushing`.
     cleaning: Mutex<()>,
     stop_cleaning: AtomicBool,
+    /// A change failed half way: nothing may be written until the log is opened again.
+    broken: AtomicBool,
     /// Files were created or removed, and the directory is not synced yet.
     pub(crate) names_unsynced: AtomicBool,
     /// The log's directory and its initial files may not be durable yet. This matters once the log
@@ -178,6 +180,7 @@ impl LogState {
             }),
             cleaning: Mutex::default(),
             stop_cleaning: AtomicBool::new(false),
+            broken: AtomicBool::new(false),
             names_unsynced: AtomicBool::new(opened.names_unsynced),
             dir_unsynced: AtomicBool::new(opened.recovery_point == 0),
         })
@@ -209,6 +212,12 @@ impl LogState {
     pub(crate) fn add_active_segment(&self, segment: &Arc<Segment>) {
         self.segments
             .rcu(|segments| segments.with_active(Arc::clone(segment)));
+    }
+
+    /// Removes the oldest sealed segments; the active segment may change at the same time. Call
+    /// only while flushes are excluded.
+    pub(crate) fn drop_first_segments(&self, count: usize) {
+        self.segments.rcu(|segments| segments.without_first(count));
     }
 
     /// Replaces adjacent sealed segments with `new`; the active segment may change at the same
@@ -387,6 +396,29 @@ impl LogState {
         let parent = self.parent_dir();
         let synced = self.disk().sync_dir(parent);
         synced.map_err(|source| self.poison(IoError::on("sync", parent)(source)))
+    }
+
+    /// Makes the names in the log's directory durable.
+    pub(crate) fn sync_names(&self) -> Result<(), LogError> {
+        let synced = self.disk().sync_dir(&self.dir);
+        synced.map_err(|source| self.poison(IoError::on("sync", &self.dir)(source)))
+    }
+
+    pub(crate) fn is_broken(&self) -> bool {
+        self.broken.load(Ordering::Acquire)
+    }
+
+    /// A truncation sets this when it begins, and clears it when it has succeeded.
+    pub(crate) fn set_broken(&self, _flushing: &mut FlushState, broken: bool) {
+        self.broken.store(broken, Ordering::Release);
+    }
+
+    /// An error if nothing may be written any more.
+    pub(crate) fn check_writable(&self) -> Result<(), LogError> {
+        if self.is_broken() {
+            return Err(LogError::Offline);
+        }
+        self.check_online()
     }
 
     /// An error if the log directory went offline.

@@ -69,7 +69,7 @@ impl Log {
         let segment = segments.get(index).expect("just found");
         let (end_offset, position) = place_of_cut(segment, offset, state.local_start())?;
         // After any failure from here on, the log must be opened again.
-        self.broken = true;
+        state.set_broken(&mut flushing, true);
 
         // Update the readers' view first, so that they do not find data that is being removed.
         state.set_local_start(state.local_start().min(end_offset));
@@ -89,7 +89,7 @@ impl Log {
         state.take_over(replayed.producers, replayed.aborted);
         self.make_cut_durable(segment)?;
         self.forget_epochs_from(end_offset);
-        self.broken = false;
+        state.set_broken(&mut flushing, false);
         Ok(())
     }
 
@@ -101,10 +101,10 @@ impl Log {
     ) -> Result<(), LogError> {
         self.check_writable()?;
         let Offset(offset) = offset;
-        self.broken = true;
         let state = Arc::clone(&self.state);
         let _no_cleaning = state.exclude_cleaning();
         let mut flushing = state.flushing.lock();
+        state.set_broken(&mut flushing, true);
         let _deleted = finish_swap(&state, &mut flushing)?;
         let old = Arc::clone(&*state.segments());
         // A failure leaves any prefix of the log, and later checkpoints must not claim more.
@@ -114,7 +114,7 @@ impl Log {
         }
         // Old epochs below the new segment would look like lost files after a crash.
         if old.first().base_offset() < offset {
-            self.sync_names()?;
+            state.sync_names()?;
             match state.change_epochs(&mut flushing, |epochs| epochs.truncate_from_end(0)) {
                 Err(error) if error.is_no_space() => {}
                 saved => saved?,
@@ -134,7 +134,7 @@ impl Log {
         state.save_aborted(&mut flushing)?;
         self.make_cut_durable(self.writer.segment())?;
         self.forget_epochs_from(0);
-        self.broken = false;
+        state.set_broken(&mut flushing, false);
         Ok(())
     }
 }

@@ -1,5 +1,5 @@
-//! Readers and the flusher run beside a writer that appends, rolls and deletes. No reader sees half
-//! a batch, a gap, or anything beyond the end.
+//! Readers, the flusher and deletions run beside a writer that appends and rolls. No reader sees
+//! half a batch, a gap, or anything beyond the end.
 
 #![allow(clippy::unwrap_used, missing_docs)]
 
@@ -7,6 +7,7 @@ use std::{
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
+        mpsc,
     },
     thread,
 };
@@ -26,6 +27,7 @@ use odradek_storage::{
     positions::PositionBudget,
     producer_state::ProducerLimits,
     read::{Located, LogView, ReadRequest},
+    retention::ExpiredSegments,
     timestamps::TimestampQuery,
 };
 
@@ -72,13 +74,22 @@ fn readers_and_flushes_beside_a_writer_see_whole_batches_in_order() {
                     .unwrap();
             }
         });
-        write(&mut log);
+        let (sender, deletions) = mpsc::channel::<ExpiredSegments>();
+        let deleter = scope.spawn(|| {
+            // The files are left on the disk until later, as the broker does.
+            let pending = deletions.into_iter().filter_map(|it| it.delete().unwrap());
+            pending.count()
+        });
+        write(&mut log, &sender);
+        drop(sender);
+        let deleted = deleter.join();
         done.store(true, Ordering::Release);
+        assert!(0 < deleted.unwrap());
     });
     assert_eq!(context.health.offline(), None);
 }
 
-fn write(log: &mut Log) {
+fn write(log: &mut Log, deleter: &mpsc::Sender<ExpiredSegments>) {
     let context = AppendContext {
         origin: AppendOrigin::Client,
         leader_epoch: LeaderEpoch(0),
@@ -101,8 +112,10 @@ fn write(log: &mut Log) {
         }
         if group % 100 == 0 {
             let end = log.view().log_end_offset();
-            // Left on the disk until later, as the broker does.
-            let _pending = log.delete_old_segments(Offset(end), 0).unwrap();
+            let limits = log.config().retention();
+            if let Some(expired) = log.expire(limits, Offset(end), None, 0).unwrap() {
+                let _ = deleter.send(expired);
+            }
         }
     }
 }

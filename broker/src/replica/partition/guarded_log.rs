@@ -16,7 +16,7 @@ use odradek_storage::{
     error::LogError,
     history::HistoryState,
     log::Log,
-    retention::PendingDeletion,
+    retention::{ExpiredSegments, PendingDeletion},
     scrub::CorruptRange,
 };
 use uuid::Uuid;
@@ -64,20 +64,15 @@ impl GuardedLog {
         self.0.advance_log_start(permit.offset())
     }
 
-    pub(super) fn delete_segments(
+    pub(super) fn expire(
         &mut self,
         permit: &RetentionPermit,
         clock: &Clock,
-    ) -> Result<Option<PendingDeletion>, LogError> {
+    ) -> Result<Option<ExpiredSegments>, LogError> {
         self.advance_log_start(permit.log_start())?;
         let ((limits, below), now_ms) = (permit.expired(), clock.now_ms());
-        match self
-            .0
-            .delete_beyond(limits, Offset(below), clock.now_for_expiry(), now_ms)?
-        {
-            None => self.0.delete_below_log_start(now_ms),
-            deletion => Ok(deletion),
-        }
+        self.0
+            .expire(limits, Offset(below), clock.now_for_expiry(), now_ms)
     }
 
     pub(super) fn write_off(&mut self, permit: &WriteOffPermit) -> Result<usize, LogError> {

@@ -3,7 +3,7 @@
 //!
 //! All work on the log is blocking, and runs on the disk pool. A function that changes the log
 //! takes the log's lock, so new appends wait in the queue. A background flush does not take this
-//! lock.
+//! lock, and retention gives it back before it syncs.
 
 use std::sync::{Arc, atomic::Ordering};
 
@@ -12,7 +12,7 @@ use odradek_storage::{
     append::{AppendRequest, Appended},
     config::LogConfig,
     error::{AppendError as LogAppendError, LogError},
-    retention::PendingDeletion,
+    retention::{ExpiredSegments, PendingDeletion},
 };
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -135,7 +135,7 @@ impl Partition {
     pub(crate) fn clean_up(&self, seen_end: i64) -> Result<Option<PendingDeletion>, LogError> {
         let expiry_ms = self.services.clock.now_for_expiry();
         let start = self.local_start();
-        let deletion = {
+        let expired = {
             let Some(mut log) = self.lock_log() else {
                 return Ok(None);
             };
@@ -146,16 +146,16 @@ impl Partition {
             // fetches, but a follower may get no fetches.
             self.view.first_unstable_offset(self.high_watermark());
             let permit = self.permit_retention(log.config(), seen_end);
-            let deletion = log.delete_segments(&permit, &self.services.clock)?;
+            let expired = log.expire(&permit, &self.services.clock)?;
             self.assert_offsets_in_order();
-            deletion
+            expired
         };
         if start < self.local_start() {
             // The new log start must be written to a checkpoint file.
             self.services.unflushed.add(0);
             self.watchers.notify();
         }
-        Ok(deletion)
+        expired.map_or(Ok(None), ExpiredSegments::delete)
     }
 
     /// Ends the partition in memory, at once: appends are refused with `reason` from now on.

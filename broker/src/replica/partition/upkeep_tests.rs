@@ -1,4 +1,4 @@
-//! Tests that retention is the decision of the leader.
+//! Tests that retention is the decision of the leader, and that it delays no append.
 #![allow(clippy::unwrap_used)]
 
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use odradek_replication::{Purpose, state::follow::LeaderOffsets};
 
 use crate::replica::{
     Partition,
-    test_support::{TestBroker, copy_as_committed, until},
+    test_support::{TestBroker, append, copy_as_committed, until},
 };
 
 /// A batch that is much older than `retention.ms`, and that begins a new segment.
@@ -78,4 +78,23 @@ async fn a_follower_with_a_full_disk_learns_the_log_start_of_its_leader() {
     let copied = partition.append_fetched(partition.leader_epoch(), old_batch(3), starting_at(2));
     assert!(copied.is_err());
     assert_eq!(partition.log_start(), 2);
+}
+
+#[tokio::test]
+async fn appends_go_on_while_retention_waits_for_the_disk() {
+    let (mut broker, partition) = follower().await;
+    broker.elect("t", 0, 1, &[1]);
+    until(|| partition.serves(Purpose::Replication).is_ok()).await;
+    broker.disk.hold_syncs(true);
+    let (replicas, cleaned) = (Arc::clone(broker.replicas()), Arc::clone(&partition));
+    let retention = tokio::spawn(async move { replicas.clean_up(cleaned).await });
+    let old_bytes = partition.view().size_bytes();
+    until(|| partition.log_start() == 3 && 0 < broker.disk.waiting_syncs()).await;
+    until(|| !partition.append_may_wait()).await;
+    assert_eq!(append(&broker, "t", 0, "new").await, 3);
+    assert!(!retention.is_finished());
+    broker.disk.hold_syncs(false);
+    retention.await.unwrap();
+    assert!(partition.view().size_bytes() < old_bytes);
+    assert_eq!(partition.view().log_end_offset(), 4);
 }
