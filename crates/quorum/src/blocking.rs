@@ -46,6 +46,19 @@ impl Blocking {
             }
         }
     }
+
+    /// Writes a log line without waiting for it. Standard error may be a file on a busy disk.
+    pub(crate) fn log(&self, line: impl FnOnce() + Send + 'static) {
+        match self {
+            #[expect(
+                clippy::disallowed_methods,
+                reason = "the quorum has threads of its own"
+            )]
+            Self::Threads => drop(tokio::task::spawn_blocking(line)),
+            #[cfg(any(test, feature = "simulation"))]
+            Self::Here(_) => line(),
+        }
+    }
 }
 
 /// The delays of blocking work in the simulation. Clones share the source.

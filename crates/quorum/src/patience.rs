@@ -110,10 +110,14 @@ impl Patience {
         (state.contact, state.election) = (Some(Instant::now()), None);
     }
 
+    /// The age of the last message from a leader; `None` if there was none.
+    pub(crate) fn silence(&self) -> Option<Duration> {
+        self.state.lock().contact.map(|at| at.elapsed())
+    }
+
     /// Whether the last message from a leader is less than `time` old.
     pub(crate) fn has_heard_leader(&self, time: Duration) -> bool {
-        let contact = self.state.lock().contact;
-        contact.is_some_and(|at| at.elapsed() < time)
+        self.silence().is_some_and(|silence| silence < time)
     }
 
     /// Whether this voter hears a leader, or takes part in an election that may still succeed.

@@ -363,6 +363,7 @@ pub(crate) async fn open(
     start_tasks(&raft, &parts, network, config, is_alone).await?;
     let admission = parts.admission(raft.clone(), config);
     let Parts {
+        blocking,
         memory,
         snapshots,
         writes,
@@ -384,6 +385,7 @@ pub(crate) async fn open(
         snapshots: snapshots.clone(),
         changes: changes.clone(),
         health: health.clone(),
+        blocking,
         lease,
     };
     let (running, is_running) = watch::channel(());

@@ -100,6 +100,7 @@ pub(crate) struct Parts {
     pub(crate) changes: Changes,
     pub(crate) addresses: Addresses,
     pub(crate) lost: LostEntries,
+    pub(crate) blocking: Blocking,
 }
 
 impl Parts {
@@ -175,7 +176,7 @@ pub(crate) async fn start_raft<T: Transport>(
         machine,
         snapshots.clone(),
         config.snapshot_after_bytes,
-        blocking,
+        blocking.clone(),
         health.clone(),
     );
     let (patience, addresses) = (Patience::new(config.timing), Addresses::default());
@@ -206,6 +207,7 @@ pub(crate) async fn start_raft<T: Transport>(
         is_stopping,
         health,
         patience,
+        blocking,
     };
     Ok((raft, parts, network))
 }
@@ -231,6 +233,7 @@ pub(crate) async fn start_tasks<T: Transport>(
         patience: parts.patience.clone(),
         addresses: parts.addresses.clone(),
         lost: parts.lost.clone(),
+        blocking: parts.blocking.clone(),
     };
     Runtime::spawn(timers.run());
     if is_alone && !is_in_doubt && !parts.lost.are_missing() {

@@ -1,4 +1,4 @@
-//! Adds two things that the library lacks: it finishes changes of voters, and reports failures.
+//! Adds what the library lacks: it finishes changes of voters, and reports leaders and failures.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -7,9 +7,10 @@ use openraft::{
     async_runtime::{AsyncRuntime as _, watch::WatchReceiver as _},
     metrics::RaftMetrics,
 };
-use tracing::{debug, error};
+use tracing::{debug, error, info};
 
 use crate::{
+    blocking::Blocking,
     health::QuorumHealth,
     membership_change::Changes,
     raft::{Raft, Runtime, TypeConfig, convert::id_from_raft},
@@ -24,6 +25,7 @@ pub(crate) struct Supervisor {
     pub(crate) snapshots: Snapshots,
     pub(crate) changes: Changes,
     pub(crate) health: QuorumHealth,
+    pub(crate) blocking: Blocking,
     /// The length of a leader's lease.
     pub(crate) lease: Duration,
 }
@@ -31,12 +33,21 @@ pub(crate) struct Supervisor {
 impl Supervisor {
     /// Returns only if the library has ended by itself, which is a failure.
     pub(crate) async fn run(self) {
-        let mut metrics = self.raft.metrics();
+        let (mut metrics, mut reported_epoch) = (self.raft.metrics(), None);
         loop {
             let state = metrics.borrow_and_update().clone();
             if let Err(fatal) = &state.running_state {
                 self.fail(&fatal.to_string());
                 return;
+            }
+            if let Some(leader) = state.current_leader
+                && reported_epoch.replace(state.current_term) != Some(state.current_term)
+                && 1 < state.membership_config.voter_ids().count()
+            {
+                let (node_id, epoch) = (leader.node_id, state.current_term);
+                self.blocking.log(move || {
+                    info!(node_id, epoch, "a controller was elected");
+                });
             }
             self.tick_unless_alone(&state);
             self.finish_change(&state);

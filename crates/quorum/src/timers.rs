@@ -21,9 +21,11 @@ use openraft::{
     metrics::RaftMetrics,
 };
 use tokio::time::{Instant, sleep};
+use tracing::info;
 
 use crate::{
     addresses::Addresses,
+    blocking::Blocking,
     entry::LogId,
     lost_entries::LostEntries,
     memory_log::MemoryLog,
@@ -52,6 +54,7 @@ pub(crate) struct Timers<T> {
     pub(crate) patience: Patience,
     pub(crate) addresses: Addresses,
     pub(crate) lost: LostEntries,
+    pub(crate) blocking: Blocking,
 }
 
 impl<T: Transport> Timers<T> {
@@ -74,13 +77,15 @@ impl<T: Transport> Timers<T> {
         Some(())
     }
 
-    /// Sleeps, and measures how late this thread wakes up.
-    async fn measured_sleep(&self, time: Duration) {
+    /// Sleeps, and returns how late this thread woke up.
+    async fn measured_sleep(&self, time: Duration) -> Duration {
         let due = Instant::now() + time;
         sleep(time).await;
-        if self.patience.timing.heartbeat < due.elapsed() {
-            self.patience.note_delay(due.elapsed().min(STALL_MAX));
+        let late = due.elapsed();
+        if self.patience.timing.heartbeat < late {
+            self.patience.note_delay(late.min(STALL_MAX));
         }
+        late
     }
 
     /// Wakes up only while this voter leads other members.
@@ -92,7 +97,16 @@ impl<T: Transport> Timers<T> {
                 it.state == ServerState::Leader && members.any(|(key, _)| *key != self.me)
             })
             .await?;
-            self.measured_sleep(interval).await;
+            let late = self.measured_sleep(interval).await;
+            if self.patience.timing.election_max < late {
+                let stalled_ms = late.as_millis();
+                self.blocking.log(move || {
+                    info!(
+                        stalled_ms,
+                        "the controller's heartbeat is late: its thread did not run"
+                    );
+                });
+            }
             // A voter can be elected before it knows that its removal is committed. It then falls
             // silent, so that the others elect one of them.
             let leads = {
@@ -131,6 +145,14 @@ impl<T: Transport> Timers<T> {
                 && !self.patience.has_heard_leader(began.elapsed())
                 && self.patience.time_left(share).is_zero()
             {
+                if let Some(silent_ms) = self.patience.silence().map(|it| it.as_millis()) {
+                    self.blocking.log(move || {
+                        info!(
+                            silent_ms,
+                            "the controller is silent: this voter starts an election"
+                        );
+                    });
+                }
                 self.raft.trigger().elect(false).await.ok()?;
             }
         }

@@ -94,3 +94,22 @@ async fn a_restarted_broker_serves_for_a_whole_check_interval_before_it_leads_ag
         .await;
     assert!(Duration::from_secs(5) <= restarted.elapsed());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_logs_explain_an_election_after_a_pause_of_the_controller() {
+    let cluster = Cluster::start();
+    let before = cluster.admin().describe_quorum().await.unwrap();
+    let paused = cluster.broker(before.leader_id.unwrap());
+    let others = NODES.into_iter().filter(|it| Some(*it) != before.leader_id);
+    let others: Vec<_> = others.map(|it| cluster.broker(it)).collect();
+    let known: Vec<_> = others.iter().map(|it| it.printed().len()).collect();
+    paused.signal(Signal::STOP);
+    wait::until("the other voters log an election and its result", || {
+        let news = others.iter().zip(&known);
+        let news: String = news.map(|(it, at)| it.printed().split_off(*at)).collect();
+        let results = news.matches("a controller was elected").count();
+        (news.contains("this voter starts an election") && 2 <= results).then_some(())
+    });
+    paused.signal(Signal::CONT);
+    paused.wait_for_line("the controller's heartbeat is late");
+}

@@ -8,6 +8,7 @@ use std::{
 };
 
 use odradek_protocol::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
+use odradek_tests::broker::Broker;
 use rdkafka::{
     producer::{FutureProducer, FutureRecord},
     util::Timeout,
@@ -64,14 +65,13 @@ async fn producers_that_want_all_memory_fence_nobody_and_elect_nobody() {
         "only {most} bytes were wanted at once"
     );
     let after = cluster.admin().describe_quorum().await.unwrap();
+    let printed: String = cluster.brokers.iter().map(Broker::printed).collect();
     assert_eq!(
         (after.leader_id, after.leader_epoch),
-        (before.leader_id, before.leader_epoch)
+        (before.leader_id, before.leader_epoch),
+        "{printed}"
     );
-    for broker in &cluster.brokers {
-        let printed = broker.printed();
-        assert!(!printed.contains("fenced a broker"), "{printed}");
-    }
+    assert!(!printed.contains("fenced a broker"), "{printed}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
