@@ -1,5 +1,7 @@
 #![allow(clippy::unwrap_used)]
 
+use std::io::IoSlice;
+
 use super::crash::{CrashPoint, Kept};
 use super::*;
 use crate::{exists, read_file, remove_dir_all, write_file_atomically};
