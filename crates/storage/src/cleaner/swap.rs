@@ -19,7 +19,7 @@ use uuid::Uuid;
 
 use super::CleanError;
 use crate::{
-    error::LogError,
+    error::{IoError, LogError},
     purge_point::PurgePoint,
     replay::{list_snapshots, remove_snapshot},
     segment::{CLEANED_SUFFIX, SWAP_SUFFIX, Segment},
@@ -102,7 +102,7 @@ fn commit(
     }
     new.change_suffix(CLEANED_SUFFIX, SWAP_SUFFIX)
         .map_err(LogError::Io)?;
-    state.sync_names()?;
+    sync_names(state)?;
     Ok(raised)
 }
 
@@ -124,8 +124,14 @@ pub(crate) fn finish_swap(
             remove_snapshot(state.disk(), state.dir(), snapshot)?;
         }
     }
-    state.sync_names()?;
+    sync_names(state)?;
     swap.new.change_suffix(SWAP_SUFFIX, "")?;
     flushing.unfinished_swap = None;
     Ok(deleted)
+}
+
+fn sync_names(state: &LogState) -> Result<(), LogError> {
+    let dir = state.dir();
+    let synced = state.disk().sync_dir(dir).map_err(IoError::on("sync", dir));
+    synced.map_err(|error| state.poison(error))
 }
