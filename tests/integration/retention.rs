@@ -34,7 +34,7 @@ const EAGER: &[(&str, &str)] = &[
 ];
 
 /// Base offset and size of each segment, in order.
-fn segments(directory: &Path) -> Vec<(i64, u64)> {
+pub(crate) fn segments(directory: &Path) -> Vec<(i64, u64)> {
     let mut segments: Vec<_> = fs::read_dir(directory)
         .unwrap()
         .filter_map(|entry| {

@@ -41,6 +41,7 @@ use crate::{
     client::topic_id,
     list_offsets::look_up,
     produce_raw::{now_ms, produce},
+    retention::segments,
     wire::Wire,
 };
 
@@ -208,6 +209,11 @@ pub(crate) fn wait_until_tiered(leader: &Broker, topic: &str, offset: i64) {
     wait::until("the records have left the disk", || {
         let found = offset_of(leader, topic, EARLIEST_LOCAL_TIMESTAMP);
         (found.error_code == ErrorCode::None && offset <= found.offset).then_some(())
+    });
+    let directory = leader.log_dir().join(format!("{topic}-0"));
+    wait::until("their segment files are gone", || {
+        let second = segments(&directory).get(1).copied();
+        second.is_none_or(|(base, _)| offset < base).then_some(())
     });
 }
 
