@@ -24,6 +24,7 @@ use serde_json::Value;
 
 use crate::{
     client::{create_topic, producer, read, send_all, values},
+    offsets_raw::find_coordinator,
     wire::Wire,
 };
 
@@ -166,8 +167,8 @@ async fn requests_leave_no_lines_at_info() {
     create_topic(&broker, "silent", 1, &[]).await;
     let client = producer(&broker, &[]);
     send_all(&client, "silent", Some(0), &values("warm", 1)).await;
-    // librdkafka asks for a coordinator when it reads, and the first such request creates a topic.
-    read(&broker, "silent", 0, 0, 1);
+    // librdkafka may ask for a coordinator when it reads, and the first request creates a topic.
+    find_coordinator(&mut Wire::connect(&broker), "any");
     let before = wait::until("the topic of groups is made", || {
         let printed = broker.printed();
         printed
