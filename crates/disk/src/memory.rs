@@ -14,7 +14,7 @@ pub mod crash;
 mod file;
 mod image;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -57,6 +57,10 @@ struct State {
     syncs_recover: bool,
     /// Returns the place in the code that calls a sync.
     sync_caller: Option<fn() -> String>,
+    /// The first and the latest time that was set, in ms.
+    clock: Option<(i64, i64)>,
+    /// The time of each file's last write since the clock was set.
+    written_ms: BTreeMap<NodeId, i64>,
 }
 
 impl Default for MemoryDisk {
@@ -93,6 +97,8 @@ impl MemoryDisk {
             life: None,
             syncs_recover: false,
             sync_caller: None,
+            clock: None,
+            written_ms: BTreeMap::new(),
         };
         Self {
             state: Arc::new(Mutex::new(state)),
@@ -139,6 +145,12 @@ impl MemoryDisk {
     /// From now on, records each sync with the place in the code that `caller` returns.
     pub fn record_sync_callers(&self, caller: fn() -> String) {
         self.state.lock().sync_caller = Some(caller);
+    }
+
+    /// Sets the modification time for later writes. Older files, such as those that a crash has
+    /// left, get the first time that is set. Without a call, all times are 0.
+    pub fn set_time(&self, now_ms: i64) {
+        self.state.lock().clock.get_or_insert((now_ms, now_ms)).1 = now_ms;
     }
 
     /// Limits the size of all files together to `bytes`. A write that does not fit writes only the
@@ -263,6 +275,9 @@ impl State {
     }
 
     fn change(&mut self, change: Change) {
+        if let (Change::Write { file, .. }, Some((_, now_ms))) = (&change, self.clock) {
+            self.written_ms.insert(*file, now_ms);
+        }
         self.live.apply(&change);
         self.events.push(Event::Change(change));
     }
@@ -418,11 +433,13 @@ impl Disk for MemoryDisk {
         let mut state = self.state.lock();
         state.look()?;
         let node = state.live.resolve(path)?;
+        let first_ms = state.clock.map_or(0, |(first_ms, _)| first_ms);
+        let modified_ms = state.written_ms.get(&node).copied().unwrap_or(first_ms);
         let node = state.live.node(node).ok_or(io::ErrorKind::NotFound)?;
         Ok(FileStat {
             kind: node.kind(),
             len: node.len(),
-            modified_ms: 0,
+            modified_ms,
         })
     }
 

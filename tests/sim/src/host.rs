@@ -304,6 +304,7 @@ impl Host {
     pub(crate) fn tick(&mut self, now_ms: u64) -> News {
         self.has_worked = false;
         self.hang.now_ms.store(now_ms, Ordering::Relaxed);
+        self.disk.set_time(EPOCH_MS + now_ms as i64);
         self.had_failing_disk |= self.disk.fault_pending();
         self.had_bad_disk |= self.is_full || !self.hang.for_now().is_zero();
         let process = match &mut self.life {

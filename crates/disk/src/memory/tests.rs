@@ -265,3 +265,16 @@ fn a_seed_decides_what_a_power_loss_leaves() {
     assert!(40 < fingerprints.len(), "{}", fingerprints.len());
     assert!((0..50).all(|seed| left(seed) == left(seed)));
 }
+
+#[test]
+fn a_file_has_the_time_of_its_last_write() {
+    let disk = MemoryDisk::new();
+    write(&disk, "/old", 0, b"a");
+    disk.set_time(10);
+    write(&disk, "/new", 0, b"a");
+    disk.set_time(20);
+    write(&disk, "/new", 1, b"b");
+    disk.set_time(30);
+    let time = |path| disk.stat(Path::new(path)).unwrap().modified_ms;
+    assert_eq!(["/old", "/new"].map(time), [10, 20]);
+}
