@@ -3,6 +3,9 @@
 //! It begins at the wall time of the first controller, and then runs on monotonic clocks. Each
 //! broker asks the active controller before a report, so the next controller continues the same
 //! time. A wrong wall clock thus changes neither the age of the backup nor the order of reports.
+//!
+//! A controller that leads right after its start, and has never reported, can only guess the time.
+//! It says so, and the next node that knows the time corrects it. A guess gives no age.
 
 use odradek_metadata::tier_records::BucketRecord;
 use odradek_protocol::messages::alter_tier::AlterTierRequest;
@@ -19,6 +22,8 @@ pub(super) struct Reading {
     time_ms: i64,
     asked: Instant,
     answered: Instant,
+    /// The cluster clock may really be later.
+    is_guess: bool,
 }
 
 impl Reading {
@@ -62,6 +67,7 @@ impl Tier {
                     time_ms,
                     asked: now,
                     answered: now,
+                    is_guess: own.is_none() && !reports.is_empty(),
                 }
             })
     }
@@ -74,10 +80,27 @@ impl Tier {
         reading.earliest_ms(Instant::now())
     }
 
+    /// The time for another node, and whether it is a guess. That node knew the time `told_ms` when
+    /// its request was `received`, unless that is 0.
+    pub(crate) fn answer_time(&self, told_ms: i64, received: Instant) -> (i64, bool) {
+        let guess = self.cluster_clock();
+        if guess.is_guess && 0 < told_ms {
+            *self.reading.lock() = Some(Reading {
+                // A checkpoint may have the guess already, so the clock must not go back.
+                time_ms: told_ms.max(guess.latest_ms(received)),
+                asked: received,
+                answered: received,
+                is_guess: false,
+            });
+        }
+        (self.tell_time_ms(), self.cluster_clock().is_guess)
+    }
+
     /// Whether this broker has ever compared its clock with the cluster clock.
     pub(super) fn knows_time(&self, claim: &BucketRecord) -> bool {
-        let me = self.config.node_id.0;
-        self.reading.lock().is_some() || claim.reports.iter().any(|it| it.broker_id == me)
+        let (me, has_asked) = (self.config.node_id.0, self.reading.lock().is_some());
+        has_asked && !self.cluster_clock().is_guess
+            || claim.reports.iter().any(|it| it.broker_id == me)
     }
 
     /// Whether no report has brought a recent reading.
@@ -94,31 +117,35 @@ impl Tier {
             self.tell_time_ms();
             return Ok(self.cluster_clock());
         }
-        let claim = self
-            .metadata
-            .image()
-            .tier
-            .bucket()
-            .ok_or(TierError::Outdated)?
-            .claim;
-        let (request, asked) = (
-            AlterTierRequest {
-                claim,
-                ..Default::default()
-            },
-            Instant::now(),
-        );
-        let time_ms = self.metadata.report_to_tier(request).await?.time_ms;
-        if time_ms == 0 {
+        let image = self.metadata.image();
+        let claim = image.tier.bucket().ok_or(TierError::Outdated)?;
+        let mut reading = self.request_time(claim, 0).await?;
+        // The first request may have waited for an election, so a time in it would be stale.
+        if reading.is_guess && self.knows_time(claim) {
+            let known_ms = self.cluster_clock().latest_ms(Instant::now());
+            reading = self.request_time(claim, known_ms).await?;
+        }
+        Ok(*self.reading.lock().insert(reading))
+    }
+
+    async fn request_time(&self, claim: &BucketRecord, time_ms: i64) -> Result<Reading, TierError> {
+        let request = AlterTierRequest {
+            claim: claim.claim,
+            time_ms,
+            ..Default::default()
+        };
+        let asked = Instant::now();
+        let response = self.metadata.report_to_tier(request).await?;
+        if response.time_ms == 0 {
             // This broker has just become the controller.
             return Err(TierError::Outdated);
         }
-        let answered = Instant::now();
-        Ok(*self.reading.lock().insert(Reading {
-            time_ms,
+        Ok(Reading {
+            time_ms: response.time_ms,
             asked,
-            answered,
-        }))
+            answered: Instant::now(),
+            is_guess: response.is_time_guessed,
+        })
     }
 }
 
@@ -136,6 +163,7 @@ mod tests {
             time_ms: 1000,
             asked,
             answered,
+            is_guess: false,
         };
         let bounds = |at| (reading.earliest_ms(at), reading.latest_ms(at));
         assert_eq!([asked, answered].map(bounds), [(989, 1002), (1000, 1012)]);

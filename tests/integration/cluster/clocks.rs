@@ -40,11 +40,11 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
 }"#;
 
 /// The wall clock of one broker.
-struct WallClock(TempDir);
+pub(super) struct WallClock(TempDir);
 
 impl WallClock {
     /// Starts `broker` again, with a clock that is ahead by `error_s` seconds.
-    fn install(broker: &mut Broker, error_s: i64) -> Self {
+    pub(super) fn install(broker: &mut Broker, error_s: i64) -> Self {
         let clock = Self(TempDir::new().unwrap());
         let [source, library, link] =
             ["clock.c", "clock.so", "error"].map(|it| clock.0.path().join(it));

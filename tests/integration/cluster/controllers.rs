@@ -1,6 +1,6 @@
 //! Nodes with `process.roles=controller`, and `--bootstrap-controller`.
 
-use std::{collections::BTreeMap, fs, process::Command};
+use std::{collections::BTreeMap, fs, process::Command, time::Instant};
 
 use odradek_protocol::{Uuid, uuid_text};
 use odradek_tests::{
@@ -12,12 +12,13 @@ use serde_json::Value;
 
 use super::{
     address,
+    clocks::WallClock,
     followers::{admin_of, create_on},
     records::{Load, check_all_are_there},
 };
 use crate::{
-    admin::metric,
-    bucket::{Bucket, QUICK, append, numbers, wait_for_backup},
+    admin::{metric, status},
+    bucket::{Bucket, QUICK, append, numbers, tier_when, wait_for_backup},
     cli::said,
     client::{self, read_to_end},
 };
@@ -396,4 +397,29 @@ async fn a_controller_writes_the_backup_and_restores_it() {
     assert_eq!(read_to_end(&broker, "t", 0, &[]), numbers(0..5));
     controller.kill();
     document(&broker, "/v1/cluster", |it| it["controller"].is_null());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_controller_that_restarts_with_a_slow_clock_does_not_make_the_backup_younger() {
+    let (bucket, mut site) = (Bucket::new(), Site::new(0, &[]));
+    site.set("tier.url", &bucket.url());
+    site.keys
+        .extend(QUICK.iter().map(|&(key, value)| (key, value.to_owned())));
+    let mut controller = site.start(0, "controller", STANDALONE);
+    let broker = site.start(1, "broker", &[]);
+    let _clock = WallClock::install(&mut controller, -3600);
+    wait_for_backup(&broker);
+    bucket.fail();
+    let age_of = |tier: &Value| tier["backup_age_ms"].as_u64();
+    tier_when(&broker, "an old backup", |it| Some(1000) < age_of(it));
+    let stopped = Instant::now();
+    controller.kill();
+    tier_when(&broker, "an older backup", |it| Some(5000) < age_of(it));
+    controller.start_again();
+    tier_when(&controller, "an age", |it| age_of(it).is_some());
+    for node in [&controller, &broker] {
+        let least_ms = stopped.elapsed().as_millis() as u64;
+        let age_ms = age_of(&status(node)["tier"]).unwrap();
+        assert!(least_ms <= age_ms, "{age_ms} ms after {least_ms} ms");
+    }
 }

@@ -2,6 +2,7 @@
 //! proposes changes of mirrors.
 
 use odradek_protocol::messages::alter_tier::{AlterTierRequest, AlterTierResponse};
+use tokio::time::Instant;
 
 use crate::api::{context::RequestContext, error_code};
 
@@ -12,10 +13,15 @@ pub(in crate::api) async fn handle(
 ) -> AlterTierResponse {
     let metadata = &ctx.services.metadata;
     let altered = if request.mirror_changes.is_empty() {
+        let (told_ms, received) = (request.time_ms, Instant::now());
         let altered = metadata.alter_tier(request).await;
-        altered.map(|response| AlterTierResponse {
-            time_ms: ctx.services.tier.tell_time_ms(),
-            ..response
+        altered.map(|response| {
+            let (time_ms, is_time_guessed) = ctx.services.tier.answer_time(told_ms, received);
+            AlterTierResponse {
+                time_ms,
+                is_time_guessed,
+                ..response
+            }
         })
     } else {
         metadata.answer_mirror_changes(&request).await

@@ -47,6 +47,8 @@ message! {
         pub progress: Option<ProgressReport>, tag 0 in 0..;
         /// Changes of mirrors as `odradek-metadata` encodes them, in a request of their own.
         pub mirror_changes: Vec<Bytes>, tag 1 in 0..;
+        /// The cluster clock in milliseconds, for a controller that has only guessed it; else 0.
+        pub time_ms: i64, tag 2 in 0..;
     }
 
     /// Up to when the bucket has all records of a broker's partitions.
@@ -189,6 +191,8 @@ message! {
         pub time_ms: i64, tag 0 in 0..;
         /// One for each change of a mirror.
         pub mirror_results: Vec<MirrorResult>, tag 1 in 0..;
+        /// Whether `time_ms` comes from a wall clock whose error the controller does not know.
+        pub is_time_guessed: bool, tag 2 in 0..;
     }
 
     /// The result of one change of a mirror.
