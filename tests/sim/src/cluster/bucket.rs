@@ -115,7 +115,7 @@ impl Bucket {
             let ages = running.filter_map(|(it, id)| Some((it.broker()?.backup_age_ms()?, id)));
             if let Some((age_ms, id)) = ages.min() {
                 let blame = |it| format!("broker {id} calls the backup {age_ms} ms old, but {it}");
-                self.age.check(&objects, age_ms).map_err(blame)?;
+                self.age.check(&objects, image, age_ms).map_err(blame)?;
                 world.count(Event::BackupAge);
             }
         }

@@ -84,6 +84,8 @@ impl ObjectLoss {
 
     /// Checks the evictions since the last call.
     pub(super) fn check_evictions(&mut self, cloud: &Cloud, hosts: &[Host]) -> Result<(), String> {
+        // A replica that was moved away and back has a new log.
+        let last = std::mem::take(&mut self.replicas);
         for (host, machine) in hosts.iter().enumerate() {
             let Some(broker) = machine.broker() else {
                 continue;
@@ -93,8 +95,9 @@ impl ObjectLoss {
                 number: machine.starts(),
             };
             for now in broker.partitions() {
-                let local = now.local_start..now.log_end;
-                let before = self.replicas.insert((start, PartitionId::of(&now)), local);
+                let replica = (start, PartitionId::of(&now));
+                self.replicas.insert(replica, now.local_start..now.log_end);
+                let before = last.get(&replica).cloned();
                 // A log that starts above its old end was replaced by its leader.
                 let has_evicted =
                     |it: &Range<i64>| (it.start + 1..=it.end).contains(&now.local_start);

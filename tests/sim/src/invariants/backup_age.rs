@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use odradek_broker::simulation::MetadataImage;
 use odradek_tier::{bucket::Bucket, memory::MemoryStore};
 
 use super::PartitionId;
@@ -27,15 +28,26 @@ impl BackupAge {
         ends
     }
 
-    pub(crate) fn check(&self, objects: &MemoryStore, age_ms: u64) -> Result<(), String> {
+    /// `seen` is the newest metadata of a broker that serves.
+    pub(crate) fn check(
+        &self,
+        objects: &MemoryStore,
+        seen: &MetadataImage,
+        age_ms: u64,
+    ) -> Result<(), String> {
         let bucket = Bucket::new(Arc::new(objects.clone()), 0);
         let checkpoints = at_once(bucket.checkpoints()).map_err(|it| it.to_string())?;
         let &(name, _) = checkpoints.last().ok_or("the store has no checkpoint")?;
-        let (_, image) = at_once(bucket.checkpoint(name)).map_err(|it| it.to_string())?;
+        let (checkpoint, image) = at_once(bucket.checkpoint(name)).map_err(|it| it.to_string())?;
+        // A controller that starts or stops may have deleted a topic, and no other broker knows it.
+        let is_ahead = seen.tier.revision() < checkpoint.revision;
         for (id, end) in self.ends_before(age_ms) {
+            let topic = image.topic_by_id(id.topic_id()).map(|it| &it.name);
+            if topic.is_none() && is_ahead {
+                continue;
+            }
             let pointer = image.tier.pointer_or_new(id.topic_id(), id.partition);
             if pointer.backup_end() < end {
-                let topic = image.topic_by_id(id.topic_id()).map(|it| &it.name);
                 return Err(format!(
                     "{topic:?} had reached {end} by then, and has {pointer:?}"
                 ));
