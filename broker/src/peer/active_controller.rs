@@ -111,7 +111,8 @@ impl ActiveController {
     }
 
     async fn connection(&self) -> Result<(ReplicaKey, PeerConnection), AskError> {
-        let (leader, address) = leader(&self.quorum.status()).ok_or(AskError::Nobody)?;
+        let status = self.quorum.status();
+        let (leader, address) = leader(&status).ok_or(AskError::Nobody)?;
         let mut connected = self.connected.lock().await;
         if let Some((key, peer)) = &*connected
             && *key == leader
@@ -121,9 +122,14 @@ impl ActiveController {
         }
         let (to, timeout) = (Some(BrokerId(leader.node_id)), self.request_timeout);
         let dialled = self.dialler.dial(to, &address, self.purpose, timeout);
+        // The same controller may come back at another address, and the old one may be silent.
+        let moved = self.quorum.wait_for(|now| {
+            let is_elsewhere = self::leader(now).is_some_and(|it| it.1 != address);
+            is_elsewhere || now.leader.is_some() && now.epoch != status.epoch
+        });
         let peer = tokio::select! {
             biased; // A caller may have waited for the lock since an earlier controller.
-            () = self.replacement_of(Some(leader)) => return Err(AskError::Nobody),
+            Some(_) = moved => return Err(AskError::Nobody),
             peer = dialled => peer?,
         };
         *connected = Some((leader, peer.clone()));
@@ -136,4 +142,68 @@ fn leader(status: &QuorumStatus) -> Option<(ReplicaKey, Address)> {
     let leader = status.leader?;
     let member = status.members.iter().find(|member| member.key == leader)?;
     Some((leader, directory::address_of_member(member)?))
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use odradek_protocol::messages::{alter_tier::AlterTierRequest, peer_hello::CONTROLLER};
+    use odradek_quorum::Member;
+    use tokio::{net::TcpListener, sync::watch, time::timeout};
+    use uuid::Uuid;
+
+    use super::*;
+    use crate::metadata::test_support::dialler;
+
+    const fn key(node_id: i32) -> ReplicaKey {
+        let directory_id = Uuid::from_u128(1);
+        ReplicaKey {
+            node_id,
+            directory_id,
+        }
+    }
+
+    fn led_from(address: &str, epoch: u64) -> QuorumStatus {
+        let member = Member {
+            key: key(1),
+            address: address.to_owned().into(),
+            is_voter: true,
+            log_end: None,
+            last_contact: None,
+        };
+        QuorumStatus {
+            leader: Some(member.key),
+            epoch,
+            active_epoch: None,
+            log_end: 0,
+            high_watermark: 0,
+            applied_end: 0,
+            members: vec![member],
+        }
+    }
+
+    #[tokio::test]
+    async fn a_silent_dial_ends_when_the_same_controller_moves_or_is_elected_again() {
+        let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = silent.local_addr().unwrap().to_string();
+        for next in [led_from("127.0.0.1:1", 1), led_from(&address, 2)] {
+            let (teller, status) = watch::channel(led_from(&address, 1));
+            let (me, patience) = (key(2), Duration::from_hours(1));
+            let dialler = Dialler {
+                setup_timeout: patience,
+                ..dialler(me)
+            };
+            let quorum = KnownQuorum::Told { me, status };
+            let controller = ActiveController::new(dialler, quorum, CONTROLLER, patience);
+            let request = AlterTierRequest::default();
+            let ask = timeout(Duration::from_mins(1), controller.ask(&request));
+            let change = async {
+                let accepted = silent.accept().await.unwrap();
+                teller.send_replace(next);
+                accepted
+            };
+            let (answer, _accepted) = tokio::join!(ask, change);
+            assert!(matches!(answer, Ok(Err(AskError::Nobody))), "{answer:?}");
+        }
+    }
 }
