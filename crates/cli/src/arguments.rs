@@ -4,6 +4,9 @@ use std::path::Path;
 
 use crate::{suggest, tools::Tool};
 
+/// The length of a UUID in base64. Such an id may begin with a dash.
+const ID_LEN: usize = 22;
+
 /// The action that the command line requests.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Request {
@@ -67,9 +70,15 @@ pub(crate) fn read(arguments: Vec<String>) -> Result<Request, UnknownTool> {
     };
     let name = format!("kafka-{}", tool.name());
     // Kafka's storage tool has another parser, and a cluster id may begin with a dash.
-    let arguments = arguments.map(|argument| match tool {
-        Tool::Storage => argument,
-        _ => with_two_dashes(argument),
+    let mut follows_id_option = false;
+    let arguments = arguments.map(|argument| {
+        let is_id = follows_id_option && argument.len() == ID_LEN;
+        follows_id_option = argument == "-d" || argument.ends_with("-id");
+        if is_id || tool == Tool::Storage {
+            argument
+        } else {
+            with_two_dashes(argument)
+        }
     });
     Ok(Request::Tool(Invocation {
         tool,
@@ -153,6 +162,22 @@ mod tests {
         assert_eq!(of(&["odradek"]), Err(UnknownTool::None));
         assert_eq!(of(&["odradek", "--help"]), Ok(Request::Help));
         assert_eq!(of(&["odradek", "--version"]), Ok(Request::Version));
+    }
+
+    #[test]
+    fn an_id_that_begins_with_a_dash_is_no_option() {
+        let id = "-ynyMJgtSm6wutSGloF_lw";
+        for option in [
+            "-d",
+            "--controller-directory-id",
+            "-controller-directory-id",
+        ] {
+            let Ok(Request::Tool(found)) = of(&["kafka-metadata-quorum", option, id, "-dry-run"])
+            else {
+                panic!("{option} is refused");
+            };
+            assert_eq!(found.arguments[2..], [id, "--dry-run"]);
+        }
     }
 
     #[test]
