@@ -93,6 +93,11 @@ impl<'a> Tool<'a> {
     pub(super) async fn look_after(&mut self) -> Result<(), String> {
         self.check_status().await?;
         let (sites, image) = (self.caller.site.sites, self.caller.site.image());
+        // A paused mirror refuses a new copy.
+        if image.mirrors.get(NAME).is_some_and(|it| it.is_paused) {
+            let resumed = self.send(change(action::RESUME, &[])).await;
+            resumed.map_err(|code| format!("the mirror cannot be resumed: {code}"))?;
+        }
         for (name, index, _) in PARTITIONS {
             let id = image.topic(name).map_or_else(Uuid::nil, |it| it.id);
             let Some(cause) = image.mirrors.failure(id, index) else {
@@ -105,10 +110,6 @@ impl<'a> Tool<'a> {
             if !image.mirrors.topic(id).is_some_and(|it| it.is_forced()) {
                 self.copy_again(name, id).await;
             }
-        }
-        if image.mirrors.get(NAME).is_some_and(|it| it.is_paused) {
-            let resumed = self.send(change(action::RESUME, &[])).await;
-            resumed.map_err(|code| format!("the mirror cannot be resumed: {code}"))?;
         }
         sites.sleep(50..400).await;
         Ok(())
