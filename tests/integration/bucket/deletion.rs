@@ -5,9 +5,11 @@ use odradek_tests::{broker::Broker, wait};
 
 use super::{Bucket, TIERED, append, configure, numbers, offset_of, tool, wait_until_tiered};
 use crate::{
-    client::{create_topic, delete_topic, read_to_end, topic_id},
-    produce_raw::{batch_of, produce},
-    wire::Wire,
+    librdkafka::client::{create_topic, delete_topic, read_to_end, topic_id},
+    raw::{
+        produce::{batch_of, produce},
+        wire::Wire,
+    },
 };
 
 /// A broker whose topic `t` has the offsets 0 to 29 in at least three objects.

@@ -9,7 +9,7 @@ use super::{
     Bucket, TIERED, append, cluster_id, configure, numbers, offset_of, problem, tier_when,
     wait_for_backup, wait_until_tiered,
 };
-use crate::client::{create_topic, read_to_end};
+use crate::librdkafka::client::{create_topic, read_to_end};
 
 fn delete(bucket: &Bucket, suffix: &str) {
     for object in wait::until("there is an object", || {

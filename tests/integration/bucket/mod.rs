@@ -38,11 +38,13 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::{
-    client::topic_id,
-    list_offsets::look_up,
-    produce_raw::{now_ms, produce},
-    retention::segments,
-    wire::Wire,
+    librdkafka::client::topic_id,
+    raw::{
+        produce::{now_ms, produce},
+        wire::Wire,
+    },
+    records::list_offsets::look_up,
+    storage::retention::segments,
 };
 
 /// The keys of a topic whose records leave the disk as soon as they are uploaded.

@@ -9,7 +9,7 @@ use super::{
     Bucket, TIERED, append, cluster_id, configure, numbers, offset_of, problem, tier_when,
     wait_for_backup, wait_until_tiered,
 };
-use crate::client::{create_topic, delete_topic, read_to_end};
+use crate::librdkafka::client::{create_topic, delete_topic, read_to_end};
 
 /// A broker that sweeps soon, and whose topic `t` has its ten records only in the bucket.
 async fn original(bucket: &Bucket) -> Broker {

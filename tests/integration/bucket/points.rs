@@ -10,10 +10,12 @@ use super::{
     tier_when, tool, wait_for_backup, wait_until_tiered,
 };
 use crate::{
-    client::{create_topic, delete_topic, read_to_end},
-    offsets_raw::{Committed, Offsets, Position, commit_for, fetch, find_coordinator, is_loaded},
-    produce_raw::now_ms,
-    wire::Wire,
+    librdkafka::client::{create_topic, delete_topic, read_to_end},
+    raw::{
+        offsets::{Committed, Offsets, Position, commit_for, fetch, find_coordinator, is_loaded},
+        produce::now_ms,
+        wire::Wire,
+    },
 };
 
 /// A broker whose topic `t` has its ten records only in the bucket.

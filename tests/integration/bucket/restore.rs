@@ -14,9 +14,13 @@ use super::{
     tool, wait_for_backup, wait_until_tiered,
 };
 use crate::{
-    client::{create_topic, producer, read_to_end, send_all, topic_id, values, watermarks},
-    offsets_raw::{Committed, Offsets, Position, commit, fetch, find_coordinator, is_loaded},
-    wire::Wire,
+    librdkafka::client::{
+        create_topic, producer, read_to_end, send_all, topic_id, values, watermarks,
+    },
+    raw::{
+        offsets::{Committed, Offsets, Position, commit, fetch, find_coordinator, is_loaded},
+        wire::Wire,
+    },
 };
 
 /// Kills the broker when its backup is current. Returns its cluster id.

@@ -17,12 +17,14 @@ use super::{
     Bucket, TIERED, append, configure, numbers, offset_of, problem, tier_when, wait_until_tiered,
 };
 use crate::{
-    admin::metric,
+    broker::admin_port::metric,
     cli::said,
-    client::{create_topic, producer, read_to_end, send_all, topic_id, values},
-    fetch_raw::{batches, fetch},
-    produce_raw::{batch_at, now_ms, produce},
-    wire::Wire,
+    librdkafka::client::{create_topic, producer, read_to_end, send_all, topic_id, values},
+    raw::{
+        fetch::{batches, fetch},
+        produce::{batch_at, now_ms, produce},
+        wire::Wire,
+    },
 };
 
 #[tokio::test(flavor = "multi_thread")]

@@ -14,7 +14,7 @@ use rustix::fs::{CWD, Mode, OFlags};
 use tempfile::TempDir;
 
 use super::{Bucket, TIERED, append, cluster_id, tool, wait_for_backup, wait_until_tiered};
-use crate::client::{create_topic, delete_topic};
+use crate::librdkafka::client::{create_topic, delete_topic};
 
 /// The tool gets no variable of the machine.
 fn command(arguments: &str) -> Command {

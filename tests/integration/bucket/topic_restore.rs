@@ -21,11 +21,13 @@ use super::{
 };
 use crate::{
     cli::said,
-    client::{
+    librdkafka::client::{
         create_topic, delete_topic, producer, read_to_end, send_all, topic_id, values, watermarks,
     },
-    produce_raw::{now_ms, produce},
-    wire::Wire,
+    raw::{
+        produce::{now_ms, produce},
+        wire::Wire,
+    },
 };
 
 const RESTORE: &str = "backup restore-topic --topic t";

@@ -17,10 +17,14 @@ use rdkafka::{
 use super::{Cluster, bucket::start};
 use crate::{
     bucket::{Bucket, TIERED, cluster_id, tier_when, wait_for_backup, wait_until_tiered},
-    client::{config, delete_topic, producer, read_to_end, send_all, values},
-    closable::Closable,
-    offsets_raw::{Committed, Offsets, fetch, is_loaded},
-    wire::Wire,
+    librdkafka::{
+        client::{config, delete_topic, producer, read_to_end, send_all, values},
+        closable::Closable,
+    },
+    raw::{
+        offsets::{Committed, Offsets, fetch, is_loaded},
+        wire::Wire,
+    },
 };
 
 async fn create(cluster: &Cluster, name: &str, node: i32, keys: &[(&str, &str)]) {

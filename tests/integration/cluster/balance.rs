@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     cli::said_by,
-    client::{send_all, values},
+    librdkafka::client::{send_all, values},
 };
 
 async fn create(cluster: &Cluster, name: &str, partitions: i32, replicas: i16) {

@@ -7,9 +7,9 @@ use odradek_tests::wait;
 
 use super::{Cluster, NODES, place};
 use crate::{
-    admin::metric,
+    broker::admin_port::metric,
     bucket::{Bucket, QUICK, TIERED, cluster_id, tier_when, wait_for_backup, wait_until_tiered},
-    client::{read_to_end, send_all, values},
+    librdkafka::client::{read_to_end, send_all, values},
 };
 
 pub(super) fn start(bucket: &Bucket, more: &[(&'static str, &'static str)]) -> Cluster {

@@ -14,11 +14,13 @@ use tempfile::TempDir;
 
 use super::{Cluster, NODES, followers::admin_of};
 use crate::{
-    admin::{metric, status},
-    client::topic_id,
-    list_offsets::offset_at,
-    produce_raw::{batch_at, now_ms, produce},
-    wire::Wire,
+    broker::admin_port::{metric, status},
+    librdkafka::client::topic_id,
+    raw::{
+        produce::{batch_at, now_ms, produce},
+        wire::Wire,
+    },
+    records::list_offsets::offset_at,
 };
 
 const DAY_S: i64 = 24 * 3600;

@@ -17,10 +17,10 @@ use super::{
     records::{Load, check_all_are_there},
 };
 use crate::{
-    admin::{metric, status},
+    broker::admin_port::{metric, status},
     bucket::{Bucket, QUICK, append, numbers, tier_when, wait_for_backup},
     cli::said,
-    client::{self, read_to_end},
+    librdkafka::client::{self, read_to_end},
 };
 
 const SERVERS: &str = "controller.quorum.bootstrap.servers";

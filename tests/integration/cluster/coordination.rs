@@ -27,11 +27,11 @@ use rustix::process::Signal;
 
 use super::{Cluster, NODES, Plan};
 use crate::{
-    client::{self, send_all, values},
-    closable::Closable,
-    groups_raw::document,
-    offsets_raw::{self, Position},
-    wire::Wire,
+    librdkafka::{
+        client::{self, send_all, values},
+        closable::Closable,
+    },
+    raw::{self, groups::document, offsets::Position, wire::Wire},
 };
 
 /// Reads `count` records and commits the position after them.
@@ -79,7 +79,7 @@ async fn a_coordinator_shows_the_lag_of_a_partition_that_another_broker_leads() 
     });
     let mut wire = Wire::connect(broker);
     wait::until("the offset is committed", || {
-        let codes = offsets_raw::commit(&mut wire, &group, &[Position::at("read", 0, 3)]);
+        let codes = raw::offsets::commit(&mut wire, &group, &[Position::at("read", 0, 3)]);
         (codes == [ErrorCode::None]).then_some(())
     });
     let series =

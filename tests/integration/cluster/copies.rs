@@ -138,5 +138,7 @@ fn a_broker_stays_ready_without_a_controller() {
 }
 
 fn uptime_ms(broker: &Broker) -> u64 {
-    crate::admin::status(broker)["uptime_ms"].as_u64().unwrap()
+    crate::broker::admin_port::status(broker)["uptime_ms"]
+        .as_u64()
+        .unwrap()
 }

@@ -7,10 +7,7 @@ use odradek_protocol::ErrorCode;
 use odradek_tests::{broker::Broker, wait};
 
 use super::{Cluster, NODES, records::log_file};
-use crate::{
-    offsets_raw::{self, Position},
-    wire::Wire,
-};
+use crate::raw::{self, offsets::Position, wire::Wire};
 
 const OFFSETS: &str = "__consumer_offsets";
 
@@ -31,7 +28,7 @@ async fn start() -> Cluster {
 async fn commit(cluster: &Cluster, group: &str, offset: i64) {
     let mut wire = Wire::connect(cluster.broker(cluster.leader(OFFSETS).await));
     wait::until("the offset is committed", || {
-        let codes = offsets_raw::commit(&mut wire, group, &[Position::at("t", 0, offset)]);
+        let codes = raw::offsets::commit(&mut wire, group, &[Position::at("t", 0, offset)]);
         (codes == [ErrorCode::None]).then_some(())
     });
 }

@@ -21,13 +21,11 @@ use super::{
     records::{Load, check_all_are_there, log_file},
 };
 use crate::{
-    admin::metric,
+    broker::admin_port::metric,
     cli::said_by,
-    fetch_raw,
-    list_offsets::look_up,
-    produce_raw::{self, batch_of},
-    trace::Trace,
-    wire::Wire,
+    raw::{self, produce::batch_of, wire::Wire},
+    records::list_offsets::look_up,
+    storage::trace::Trace,
 };
 
 fn document(broker: &Broker, path: &str) -> Value {
@@ -88,10 +86,10 @@ async fn a_dead_broker_shows_in_metrics_and_documents_and_leads_again_by_itself(
         (99, ErrorCode::UnknownLeaderEpoch),
     ] {
         assert_eq!(error_of_latest(leader, "pair", epoch), error);
-        let mut asked = fetch_raw::asked(0, 0);
+        let mut asked = raw::fetch::asked(0, 0);
         asked.current_leader_epoch = epoch;
-        let request = fetch_raw::request(id, vec![asked]);
-        let answer: FetchResponse = wire.call(fetch_raw::VERSION, &request);
+        let request = raw::fetch::request(id, vec![asked]);
+        let answer: FetchResponse = wire.call(raw::fetch::VERSION, &request);
         assert_eq!(answer.responses[0].partitions[0].error_code, error);
     }
 
@@ -111,12 +109,12 @@ async fn a_record_that_too_few_replicas_have_is_neither_acknowledged_nor_counted
     let id = cluster.topic("pair").await.id;
     let mut wire = Wire::connect(cluster.broker(1));
     wait::until("a record is committed", || {
-        produce_raw::produce(&mut wire, id, 0, batch_of(1, 10)).ok()
+        raw::produce::produce(&mut wire, id, 0, batch_of(1, 10)).ok()
     });
     cluster.broker(2).signal(Signal::STOP);
-    let mut request = produce_raw::request(id, 0, batch_of(1, 10));
+    let mut request = raw::produce::request(id, 0, batch_of(1, 10));
     request.timeout_ms = 10_000;
-    let answer: ProduceResponse = wire.call(produce_raw::VERSION, &request);
+    let answer: ProduceResponse = wire.call(raw::produce::VERSION, &request);
     let error = answer.responses[0].partition_responses[0].error_code;
     assert_eq!(error, ErrorCode::NotEnoughReplicasAfterAppend);
 
@@ -172,7 +170,7 @@ async fn a_leader_whose_sync_fails_keeps_only_partitions_without_another_replica
     assert_eq!(said_by(&cluster.broker(1).bootstrap(), flush, "").0, 0);
     let id = cluster.topic("synced").await.id;
     let produce = |broker: &Broker| {
-        produce_raw::produce(&mut Wire::connect(broker), id, 0, batch_of(1, 10)).ok()
+        raw::produce::produce(&mut Wire::connect(broker), id, 0, batch_of(1, 10)).ok()
     };
     wait::until("a record is committed", || produce(cluster.broker(1)));
     let log = log_file(cluster.broker(1), "synced");
@@ -184,8 +182,9 @@ async fn a_leader_whose_sync_fails_keeps_only_partitions_without_another_replica
     failing.end();
 
     cluster.wait_for("unsynced", |it| it.isr == [2, 3]).await;
-    let request = fetch_raw::request(id, vec![fetch_raw::asked(0, 0)]);
-    let answer: FetchResponse = Wire::connect(cluster.broker(1)).call(fetch_raw::VERSION, &request);
+    let request = raw::fetch::request(id, vec![raw::fetch::asked(0, 0)]);
+    let answer: FetchResponse =
+        Wire::connect(cluster.broker(1)).call(raw::fetch::VERSION, &request);
     let read = &answer.responses[0].partitions[0];
     assert_eq!((read.error_code, read.high_watermark), (ErrorCode::None, 1));
 

@@ -10,7 +10,7 @@ use super::{
     operating::create,
     records::{Load, check_all_are_there, log_file},
 };
-use crate::client::{send_all, values};
+use crate::librdkafka::client::{send_all, values};
 
 /// Writes ten records, and returns the log of broker 2.
 async fn fill(cluster: &Cluster, topic: &str) -> Vec<u8> {

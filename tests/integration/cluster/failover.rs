@@ -16,8 +16,8 @@ use rustix::process::Signal;
 
 use super::{Cluster, NODES, operating::create};
 use crate::{
-    client::{send_all, values},
-    wire::Wire,
+    librdkafka::client::{send_all, values},
+    raw::wire::Wire,
 };
 
 /// The victim is the controller: that election is slow enough to send a request during it.

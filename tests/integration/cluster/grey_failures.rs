@@ -16,9 +16,8 @@ use super::{
     proxy::{BUSY_BYTES, Proxy},
 };
 use crate::{
-    admin::metric,
-    produce_raw::{self, batch_of},
-    wire::Wire,
+    broker::admin_port::metric,
+    raw::{self, produce::batch_of, wire::Wire},
 };
 
 /// No test may pass because a slow follower has left the ISR.
@@ -101,7 +100,7 @@ impl Proxied {
         let id = self.cluster.topic_on(leader, "t").await.id;
         let mut wire = Wire::connect(self.cluster.broker(leader));
         wait::until("a record is committed", || {
-            produce_raw::produce(&mut wire, id, partition, batch_of(1, bytes)).ok()
+            raw::produce::produce(&mut wire, id, partition, batch_of(1, bytes)).ok()
         });
     }
 

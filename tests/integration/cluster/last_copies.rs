@@ -12,11 +12,13 @@ use odradek_tests::{broker::Broker, wait};
 
 use super::{Cluster, NODES};
 use crate::{
-    admin::metric,
-    fetch_raw::fetch,
-    list_offsets::look_up,
-    produce_raw::{now_ms, produce},
-    wire::Wire,
+    broker::admin_port::metric,
+    raw::{
+        fetch::fetch,
+        produce::{now_ms, produce},
+        wire::Wire,
+    },
+    records::list_offsets::look_up,
 };
 
 /// Each record has a segment of its own.

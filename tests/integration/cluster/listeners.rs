@@ -7,10 +7,13 @@ use odradek_tests::{port, wait};
 
 use super::{Cluster, NODES};
 use crate::{
+    broker::quotas::configs,
     cli::said,
-    config_raw::{self, BROKER, SET, describe},
-    quotas::configs,
-    wire::Wire,
+    raw::{
+        self,
+        config::{BROKER, SET, describe},
+        wire::Wire,
+    },
 };
 
 #[test]
@@ -61,8 +64,8 @@ fn only_the_named_broker_takes_a_listener_change_however_its_id_is_written() {
             (format!("0{node}"), "need a restart"),
             ((node % 3 + 1).to_string(), "Send the request to it"),
         ] {
-            let change = config_raw::changes(BROKER, &name, &bad);
-            let (_, message) = &config_raw::alter(cluster.broker(node), vec![change], false)[0];
+            let change = raw::config::changes(BROKER, &name, &bad);
+            let (_, message) = &raw::config::alter(cluster.broker(node), vec![change], false)[0];
             assert!(message.contains(expected), "{name} at {node}: {message}");
         }
     }

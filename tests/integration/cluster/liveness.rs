@@ -21,9 +21,8 @@ use rustix::process::Signal;
 
 use super::{Cluster, NODES, Plan, operating::create};
 use crate::{
-    admin::metric,
-    produce_raw::{self, batch_of},
-    wire::Wire,
+    broker::admin_port::metric,
+    raw::{self, produce::batch_of, wire::Wire},
 };
 
 const SESSION: &str = "broker.session.timeout.ms";
@@ -173,7 +172,7 @@ async fn a_paused_follower_counts_as_a_shrink_and_then_as_an_expansion() {
     let id = cluster.topic("pair").await.id;
     let mut wire = Wire::connect(cluster.broker(leader));
     wait::until("a record is committed", || {
-        produce_raw::produce(&mut wire, id, 0, batch_of(1, 10)).ok()
+        raw::produce::produce(&mut wire, id, 0, batch_of(1, 10)).ok()
     });
     let wait_for_count = |change| {
         let name = format!("kafka_server_replicamanager_isr{change}_total");
@@ -182,8 +181,8 @@ async fn a_paused_follower_counts_as_a_shrink_and_then_as_an_expansion() {
         });
     };
     cluster.broker(follower).signal(Signal::STOP);
-    let request = produce_raw::request(id, 0, batch_of(1, 10));
-    wire.send(produce_raw::VERSION, &request);
+    let request = raw::produce::request(id, 0, batch_of(1, 10));
+    wire.send(raw::produce::VERSION, &request);
     wait_for_count("shrinks");
     cluster.broker(follower).signal(Signal::CONT);
     wait_for_count("expands");

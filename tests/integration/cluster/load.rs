@@ -8,8 +8,8 @@ use odradek_tests::{program, wait};
 use super::{Cluster, balance::ok};
 use crate::{
     cli::said_by,
-    client::{send_all, values},
     console::{confirmations::preview, visitor::Visitor},
+    librdkafka::client::{send_all, values},
 };
 
 /// Creates the topic `hot`, and writes 1 MB to each of its partitions.

@@ -7,7 +7,7 @@ use odradek_tests::{broker::Broker, wait};
 use rdkafka::producer::{FutureProducer, FutureRecord, Producer as _};
 
 use super::{Cluster, NODES, operating::create};
-use crate::client;
+use crate::librdkafka::client;
 
 const TOPIC: &str = "compacted";
 

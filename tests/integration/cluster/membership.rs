@@ -10,10 +10,13 @@ use odradek_tests::{broker::Setup, port, wait};
 
 use super::{Cluster, NODES, Plan};
 use crate::{
-    client::{send_all, values},
-    fetch_raw::{self, asked, request},
-    produce_raw::{batch_of, produce},
-    wire::Wire,
+    librdkafka::client::{send_all, values},
+    raw::{
+        self,
+        fetch::{asked, request},
+        produce::{batch_of, produce},
+        wire::Wire,
+    },
 };
 
 /// A plan in which node 1 has another port and the given directory id.
@@ -132,7 +135,7 @@ async fn a_client_that_poses_as_a_replica_is_refused() {
         ..request(topic.id, vec![asked(0, 0)])
     };
     let mut wire = Wire::connect(cluster.broker(leader));
-    let answer: FetchResponse = wire.call(fetch_raw::VERSION, &request);
+    let answer: FetchResponse = wire.call(raw::fetch::VERSION, &request);
     let partition = &answer.responses[0].partitions[0];
     assert_eq!(partition.error_code, ErrorCode::NotLeaderOrFollower);
 }
@@ -153,7 +156,7 @@ async fn whoever_asks_the_wrong_broker_is_told_the_leader() {
     assert_eq!(refused.current_leader.leader_id, leader);
 
     let request = request(topic.id, vec![asked(0, 0)]);
-    let answer: FetchResponse = wire.call(fetch_raw::VERSION, &request);
+    let answer: FetchResponse = wire.call(raw::fetch::VERSION, &request);
     let partition = &answer.responses[0].partitions[0];
     assert_eq!(partition.current_leader.leader_id, leader);
     let known = &answer.node_endpoints[0];

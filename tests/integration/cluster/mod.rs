@@ -84,7 +84,7 @@ use odradek_tests::{
 };
 use rdkafka::producer::FutureProducer;
 
-use crate::{client, closable::Closable};
+use crate::librdkafka::{client, closable::Closable};
 
 /// The node ids of the cluster's brokers.
 const NODES: [i32; 3] = [1, 2, 3];

@@ -5,11 +5,16 @@ use rustix::process::Signal;
 
 use super::{Cluster, NODES, operating::create};
 use crate::{
-    admin::status,
-    config_raw::{LOGGERS, SET, TOPIC, accepted, alter, changes, set, value},
-    produce_raw::{self, batch_of, produce},
-    traffic::{BYTES_OUT, series},
-    wire::Wire,
+    broker::{
+        admin_port::status,
+        traffic::{BYTES_OUT, series},
+    },
+    raw::{
+        self,
+        config::{LOGGERS, SET, TOPIC, accepted, alter, changes, set, value},
+        produce::{batch_of, produce},
+        wire::Wire,
+    },
 };
 
 #[tokio::test(flavor = "multi_thread")]
@@ -27,9 +32,9 @@ async fn a_leader_whose_writes_hang_says_so_and_stays_alive() {
     assert_eq!(series(leader, BYTES_OUT)["topic=pair"], 0, "a follower");
 
     cluster.broker(2).signal(Signal::STOP);
-    let mut request = produce_raw::request(id, 0, batch_of(1, 10));
+    let mut request = raw::produce::request(id, 0, batch_of(1, 10));
     request.timeout_ms = i32::MAX;
-    wire.send(produce_raw::VERSION, &request);
+    wire.send(raw::produce::VERSION, &request);
     let stalled = || series(leader, "odradek_requests_stalled")["reason=ProduceStalled"];
     wait::until("the stall", || (stalled() == 1).then_some(()));
     leader.wait_for_line("requests are stalled: produce requests wait");

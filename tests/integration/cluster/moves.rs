@@ -18,9 +18,11 @@ use super::{
     records::{Load, check_all_are_there},
 };
 use crate::{
-    client::{send_all, values},
-    produce_raw::{now_ms, produce},
-    wire::Wire,
+    librdkafka::client::{send_all, values},
+    raw::{
+        produce::{now_ms, produce},
+        wire::Wire,
+    },
 };
 
 /// Creates a topic with one partition, and returns its replicas.

@@ -16,11 +16,12 @@ use rdkafka::{
 
 use super::{Cluster, NODES};
 use crate::{
-    backpressure::{USED, gauge},
-    client::topic_id,
-    closable::Closable,
-    produce_raw::{batch_of, produce},
-    wire::Wire,
+    broker::backpressure::{USED, gauge},
+    librdkafka::{client::topic_id, closable::Closable},
+    raw::{
+        produce::{batch_of, produce},
+        wire::Wire,
+    },
 };
 
 /// Many times as long as a broker may be silent (`broker.session.timeout.ms`).

@@ -7,13 +7,15 @@ use odradek_tests::wait;
 
 use super::{Cluster, NODES};
 use crate::{
-    client::{read_to_end, topic_id},
-    produce_raw::{batch_of, now_ms, produce},
+    librdkafka::client::{read_to_end, topic_id},
     queues::{
         GROUP, STATE_TOPIC, allow_dead_letters, configure_group, coordinator, initialize,
         member::{ACCEPT, Member, REJECT, RELEASE, acquired},
     },
-    wire::Wire,
+    raw::{
+        produce::{batch_of, now_ms, produce},
+        wire::Wire,
+    },
 };
 
 #[tokio::test(flavor = "multi_thread")]

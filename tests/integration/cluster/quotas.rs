@@ -5,10 +5,12 @@ use odradek_tests::wait;
 
 use super::{Cluster, NODES};
 use crate::{
-    client::topic_id,
-    produce_raw::{batch_of, produce},
-    quotas::{configs, create, is_muted},
-    wire::Wire,
+    broker::quotas::{configs, create, is_muted},
+    librdkafka::client::topic_id,
+    raw::{
+        produce::{batch_of, produce},
+        wire::Wire,
+    },
 };
 
 #[tokio::test(flavor = "multi_thread")]

@@ -9,9 +9,11 @@ use rdkafka::{Message, Offset, TopicPartitionList, consumer::Consumer as _};
 
 use super::{Cluster, NODES};
 use crate::{
-    client::{self, send_all, values},
-    closable::Closable,
-    traffic::{BYTES_OUT, series},
+    broker::traffic::{BYTES_OUT, series},
+    librdkafka::{
+        client::{self, send_all, values},
+        closable::Closable,
+    },
 };
 
 /// Bytes of records that a broker has sent to consumers.

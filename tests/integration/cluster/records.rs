@@ -19,11 +19,15 @@ use tokio::task::JoinHandle;
 
 use super::{Cluster, NODES};
 use crate::{
-    client::{read, send_all, values},
-    closable::Closable,
-    fetch_raw::{batches, fetch},
-    produce_raw::{batch_of, produce},
-    wire::Wire,
+    librdkafka::{
+        client::{read, send_all, values},
+        closable::Closable,
+    },
+    raw::{
+        fetch::{batches, fetch},
+        produce::{batch_of, produce},
+        wire::Wire,
+    },
 };
 
 /// The longest allowed time without an acknowledgement after a leader was killed. It is less than

@@ -9,9 +9,9 @@ use tempfile::TempDir;
 
 use super::{Cluster, NODES, operating::create, records::log_file};
 use crate::{
-    admin::metric,
+    broker::admin_port::metric,
     cli::said_by,
-    client::{send_all, values},
+    librdkafka::client::{send_all, values},
 };
 
 /// Copies a folder, and replaces the target.

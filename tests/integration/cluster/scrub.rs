@@ -6,9 +6,8 @@ use odradek_tests::{broker::Broker, wait};
 
 use super::{Cluster, NODES, followers::create_on};
 use crate::{
-    admin::metric,
-    produce_raw::{self, batch_of},
-    wire::Wire,
+    broker::admin_port::metric,
+    raw::{self, produce::batch_of, wire::Wire},
 };
 
 const CORRUPT: &str = "odradek_log_corrupt_replicas";
@@ -31,7 +30,7 @@ async fn start() -> (Cluster, Vec<u8>) {
     let mut wire = Wire::connect(cluster.broker(1));
     for _ in 0..12 {
         wait::until("a record is committed", || {
-            produce_raw::produce(&mut wire, id, 0, batch_of(1, 300_000)).ok()
+            raw::produce::produce(&mut wire, id, 0, batch_of(1, 300_000)).ok()
         });
     }
     let sound = log(&cluster, 1);

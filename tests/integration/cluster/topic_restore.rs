@@ -19,7 +19,7 @@ use super::{
 use crate::{
     bucket::{Bucket, tier_when, wait_for_backup, wait_until_tiered},
     cli::said,
-    client::{delete_topic, producer, read_to_end, send_all, values},
+    librdkafka::client::{delete_topic, producer, read_to_end, send_all, values},
 };
 
 /// Repeats the request for the restore until its state is as wanted.

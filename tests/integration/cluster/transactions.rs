@@ -24,9 +24,11 @@ use rdkafka::{
 
 use super::{Cluster, NODES};
 use crate::{
-    client::{self, send_all, values},
-    closable::Closable,
-    wire::Wire,
+    librdkafka::{
+        client::{self, send_all, values},
+        closable::Closable,
+    },
+    raw::wire::Wire,
 };
 
 const PATIENCE: Duration = wait::PATIENCE;

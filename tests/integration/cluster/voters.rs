@@ -9,7 +9,7 @@ use super::{
     Cluster, NODES, Plan, place,
     records::{Load, check_all_are_there},
 };
-use crate::{cli::said_by, client::watermarks, golden};
+use crate::{cli::said_by, librdkafka::client::watermarks, released::golden};
 
 const LATER: &[&str] = &["--no-initial-controllers"];
 
@@ -139,7 +139,7 @@ async fn the_folder_of_an_old_single_broker_grows_into_a_cluster() {
     let mut plan = Plan::new();
     let setup = plan.setup(1).controller_port(plan.voters[0].1);
     let first = setup.start_on(golden::restore);
-    let status = crate::admin::status(&first);
+    let status = crate::broker::admin_port::status(&first);
     plan.cluster_id = status["cluster_id"].as_str().unwrap().to_owned();
     let before = watermarks(&first, "every-codec", 0);
     let others = [2, 3].map(|node| {

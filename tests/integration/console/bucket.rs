@@ -15,7 +15,7 @@ use crate::{
     bucket::{
         Bucket, TIERED, append, cluster_id, numbers, tier_when, wait_for_backup, wait_until_tiered,
     },
-    client::{create_topic, producer, send_all, values},
+    librdkafka::client::{create_topic, producer, send_all, values},
 };
 
 /// Only the bucket has the ten records of the topic `t`.

@@ -10,8 +10,8 @@ use odradek_tests::wait;
 
 use super::{PASSWORD, fill, open, protected, tool, visitor::Visitor};
 use crate::{
-    own_transactions::{cluster, producer},
-    wire::Wire,
+    client::transactions::{cluster, producer},
+    raw::wire::Wire,
 };
 
 #[tokio::test]

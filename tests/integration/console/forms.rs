@@ -3,7 +3,7 @@
 use odradek_client::{Admin, admin::acls::AclFilter};
 
 use super::{AUTHORIZER, fill, open, tool, visitor::Visitor};
-use crate::own_transactions::cluster;
+use crate::client::transactions::cluster;
 
 #[tokio::test]
 async fn an_acl_is_trimmed_or_refused_and_a_padded_one_can_be_deleted() {

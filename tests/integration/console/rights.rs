@@ -6,7 +6,7 @@ use odradek_protocol::messages::consumer_group_heartbeat::{
 use odradek_tests::wait;
 
 use super::{AUTHORIZER, PASSWORD, fill, open, protected, tool, visitor::Visitor};
-use crate::{cli::said, wire::Wire};
+use crate::{cli::said, raw::wire::Wire};
 
 const LISTS: [&str; 5] = [
     "/",

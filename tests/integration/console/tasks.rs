@@ -12,7 +12,7 @@ use odradek_protocol::records::Compression;
 use super::{
     confirmations::preview, fill, open, protected, records::send, said, tool, visitor::Visitor,
 };
-use crate::own_transactions::cluster;
+use crate::client::transactions::cluster;
 
 #[test]
 fn a_tombstone_reaches_each_partition_of_its_key_and_a_value_the_newest() {

@@ -20,7 +20,7 @@ use odradek_protocol::{
 };
 use odradek_tests::broker::Broker;
 
-use crate::fetch_raw::batches;
+use crate::raw::fetch::batches;
 
 /// The offsets that compaction has removed from every partition. Each batch must have one record.
 #[derive(Debug, Clone, Default)]

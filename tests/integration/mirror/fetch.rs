@@ -18,9 +18,11 @@ use super::{NAME, Pair, admin, disguise::Disguise, log, setup};
 use crate::{
     bucket::append,
     cli::said,
-    client::{create_topic, delete_topic, topic_id, watermarks},
-    produce_raw::{batch_of, now_ms, produce},
-    wire::Wire,
+    librdkafka::client::{create_topic, delete_topic, topic_id, watermarks},
+    raw::{
+        produce::{batch_of, now_ms, produce},
+        wire::Wire,
+    },
 };
 
 const COMPACTED: (&str, &str) = ("cleanup.policy", "compact");

@@ -23,10 +23,15 @@ use rdkafka::{Message as _, consumer::Consumer as _};
 use super::{NAME, Pair, admin, setup};
 use crate::{
     bucket::append,
-    client::{config, create_topic, delete_topic},
-    closable::Closable,
-    offsets_raw::{self, Committed, Offsets, Position, fetch_all, find_coordinator},
-    wire::Wire,
+    librdkafka::{
+        client::{config, create_topic, delete_topic},
+        closable::Closable,
+    },
+    raw::{
+        self,
+        offsets::{Committed, Offsets, Position, fetch_all, find_coordinator},
+        wire::Wire,
+    },
 };
 
 const HELD: Result<i64, ErrorCode> = Err(ErrorCode::CoordinatorLoadInProgress);
@@ -51,7 +56,7 @@ fn commit_at(broker: &Broker, group: &str, position: &[Position; 1]) {
     let mut wire = Wire::connect(broker);
     find_coordinator(&mut wire, group);
     wait::until("the commit", || {
-        (offsets_raw::commit(&mut wire, group, position) == [ErrorCode::None]).then_some(())
+        (raw::offsets::commit(&mut wire, group, position) == [ErrorCode::None]).then_some(())
     });
 }
 
@@ -108,7 +113,7 @@ async fn offsets_follow_the_source_until_the_group_commits_here() {
     // The epoch is dropped, because it is above ours.
     commit_at(&pair.source, "g", &[Position::at("t", 0, 2).epoch(5000)]);
     wait_for_offset(&pair.target, "g", Some(2));
-    offsets_raw::delete(&mut Wire::connect(&pair.source), "g", &[("t", 0)]).unwrap();
+    raw::offsets::delete(&mut Wire::connect(&pair.source), "g", &[("t", 0)]).unwrap();
     wait_for_offset(&pair.target, "g", None);
 
     commit(&pair.target, "g", 6);

@@ -21,9 +21,11 @@ use odradek_tests::{
 };
 
 use crate::{
-    client::{topic_id, watermarks},
-    fetch_raw::{batches, fetch},
-    wire::Wire,
+    librdkafka::client::{topic_id, watermarks},
+    raw::{
+        fetch::{batches, fetch},
+        wire::Wire,
+    },
 };
 
 /// The mirror that [`Pair::mirror`] creates.

@@ -15,9 +15,13 @@ use rdkafka::producer::Producer;
 use super::{NAME, Pair, admin, setup, status_when};
 use crate::{
     bucket::{append, numbers},
-    client::{create_topic, delete_topic, producer, read_to_end, send_all, topic_id, values},
-    produce_raw::{batch_of, produce},
-    wire::Wire,
+    librdkafka::client::{
+        create_topic, delete_topic, producer, read_to_end, send_all, topic_id, values,
+    },
+    raw::{
+        produce::{batch_of, produce},
+        wire::Wire,
+    },
 };
 
 async fn mirrored() -> Pair {

@@ -19,12 +19,16 @@ use rdkafka::producer::{FutureProducer, Producer};
 use super::{Pair, admin, log, setup};
 use crate::{
     bucket::{Bucket, TIERED, append, cluster_id, numbers, wait_for_backup, wait_until_tiered},
-    client::{create_topic, producer, read_to_end, send_all, topic_id, values, watermarks},
-    closable::Closable,
-    fetch_raw,
-    list_offsets::look_up,
-    produce_raw::{now_ms, produce},
-    wire::Wire,
+    librdkafka::{
+        client::{create_topic, producer, read_to_end, send_all, topic_id, values, watermarks},
+        closable::Closable,
+    },
+    raw::{
+        self,
+        produce::{now_ms, produce},
+        wire::Wire,
+    },
+    records::list_offsets::look_up,
 };
 
 /// Sends three records of the producer with id 0 to the topic `t`.
@@ -92,17 +96,17 @@ async fn a_mirror_topic_has_the_offsets_and_epochs_of_its_source_and_refuses_wri
     // A consumer that comes from the source must not reset its position.
     let id = topic_id(&mut wire, "t");
     assert!(
-        fetch_raw::fetch(&mut wire, id, 0, 10)
+        raw::fetch::fetch(&mut wire, id, 0, 10)
             .error_code
             .retriable()
     );
 
     for (is_mirror, witness) in [(false, -1), (true, epoch)] {
-        let mut request = fetch_raw::request(id, vec![fetch_raw::asked(0, 6)]);
+        let mut request = raw::fetch::request(id, vec![raw::fetch::asked(0, 6)]);
         request.is_mirror = is_mirror;
-        let response: FetchResponse = wire.call(fetch_raw::VERSION, &request);
+        let response: FetchResponse = wire.call(raw::fetch::VERSION, &request);
         assert_eq!(
-            fetch_raw::only_partition(&response).first_batch_epoch,
+            raw::fetch::only_partition(&response).first_batch_epoch,
             witness
         );
     }

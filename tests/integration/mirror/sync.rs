@@ -15,7 +15,7 @@ use odradek_protocol::acl::{ALLOW, ANY, EVERY_OPERATION, LITERAL, ResourceType};
 use super::{NAME, Pair, admin, promotion::wait_for_reason, setup};
 use crate::{
     bucket::{append, numbers},
-    client::{create_topic, delete_topic, read_to_end},
+    librdkafka::client::{create_topic, delete_topic, read_to_end},
 };
 
 async fn config(admin: &Admin, key: &str) -> String {

@@ -19,9 +19,11 @@ use super::{NAME, Pair, admin, groups::commit, setup};
 use crate::{
     bucket::{append, numbers},
     cli::said,
-    client::{create_topic, delete_topic, producer, read_to_end, send_all, values},
-    offsets_raw::{Committed, Offsets, fetch_all},
-    wire::Wire,
+    librdkafka::client::{create_topic, delete_topic, producer, read_to_end, send_all, values},
+    raw::{
+        offsets::{Committed, Offsets, fetch_all},
+        wire::Wire,
+    },
 };
 
 const WAIT: &str = "describe --wait --timeout 30";

@@ -9,10 +9,12 @@ use super::{
     redrive::{EXECUTE, tool},
 };
 use crate::{
-    client::{create_topic, topic_id},
-    fetch_raw,
-    produce_raw::{batch_of, now_ms},
-    wire::Wire,
+    librdkafka::client::{create_topic, topic_id},
+    raw::{
+        self,
+        produce::{batch_of, now_ms},
+        wire::Wire,
+    },
 };
 
 pub(super) const TOPIC: (&str, &str) = ("errors.deadletterqueue.topic.name", "dlq.jobs");
@@ -31,7 +33,7 @@ pub(super) fn records(broker: &Broker, topic: &str) -> Vec<Vec<String>> {
     let id = topic_id(&mut wire, topic);
     let text = |it: Option<&[u8]>| String::from_utf8_lossy(it.unwrap_or(b"null")).into_owned();
     let mut letters = Vec::new();
-    for batch in fetch_raw::batches(&fetch_raw::fetch(&mut wire, id, 0, 0)) {
+    for batch in raw::fetch::batches(&raw::fetch::fetch(&mut wire, id, 0, 0)) {
         for record in BatchRecords::read(&batch)
             .unwrap()
             .iter()

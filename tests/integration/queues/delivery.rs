@@ -17,10 +17,12 @@ use super::{
     member::{ACCEPT, REJECT, RELEASE, RENEW, acquired},
 };
 use crate::{
-    client::{producer, read_to_end, send_all, values},
-    produce_raw::{batch_at, batch_of, now_ms},
-    traffic::{BYTES_OUT, series},
-    wire::Wire,
+    broker::traffic::{BYTES_OUT, series},
+    librdkafka::client::{producer, read_to_end, send_all, values},
+    raw::{
+        produce::{batch_at, batch_of, now_ms},
+        wire::Wire,
+    },
 };
 
 #[tokio::test(flavor = "multi_thread")]

@@ -11,7 +11,7 @@ use super::{
     member::REJECT,
     redrive::{fails, tool},
 };
-use crate::{cli::said_by, client::topic_id, wire::Wire};
+use crate::{cli::said_by, librdkafka::client::topic_id, raw::wire::Wire};
 
 const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";

@@ -19,7 +19,7 @@ use odradek_tests::{broker::Broker, wait};
 use uuid::Uuid;
 
 use super::GROUP;
-use crate::wire::Wire;
+use crate::raw::wire::Wire;
 
 pub(crate) const ACCEPT: i8 = 1;
 pub(crate) const RELEASE: i8 = 2;

@@ -30,10 +30,12 @@ use odradek_tests::{broker::Broker, wait};
 use uuid::Uuid;
 
 use crate::{
-    admin::metric,
-    client::{create_topic, topic_id},
-    produce_raw::{batch_of, produce},
-    wire::Wire,
+    broker::admin_port::metric,
+    librdkafka::client::{create_topic, topic_id},
+    raw::{
+        produce::{batch_of, produce},
+        wire::Wire,
+    },
 };
 use member::Member;
 

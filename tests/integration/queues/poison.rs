@@ -11,9 +11,11 @@ use super::{
     member::{ACCEPT, Member, REJECT, RELEASE, acquired},
 };
 use crate::{
-    client::{create_topic, topic_id},
-    produce_raw::{batch_of, now_ms, produce},
-    wire::Wire,
+    librdkafka::client::{create_topic, topic_id},
+    raw::{
+        produce::{batch_of, now_ms, produce},
+        wire::Wire,
+    },
 };
 
 const GIVEN_UP: &str = "group_given_up_records_total";

@@ -14,9 +14,11 @@ use super::{
 };
 use crate::{
     cli::said,
-    client::{create_topic, topic_id},
-    produce_raw::{batch_of, now_ms, produce},
-    wire::Wire,
+    librdkafka::client::{create_topic, topic_id},
+    raw::{
+        produce::{batch_of, now_ms, produce},
+        wire::Wire,
+    },
 };
 
 const PREVIEW: &str = "redrive --topic dlq.jobs --source-topic jobs";

@@ -7,7 +7,7 @@ use super::{
     Jobs, configure_group,
     member::{ACCEPT, Member},
 };
-use crate::produce_raw::now_ms;
+use crate::raw::produce::now_ms;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_close_or_a_lost_connection_releases_records_after_the_current_back_off() {

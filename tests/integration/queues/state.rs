@@ -16,9 +16,11 @@ use super::{
 };
 use crate::{
     cli::said,
-    client::{delete_topic, watermarks},
-    produce_raw::{batch_at, batch_of, now_ms},
-    wire::Wire,
+    librdkafka::client::{delete_topic, watermarks},
+    raw::{
+        produce::{batch_at, batch_of, now_ms},
+        wire::Wire,
+    },
 };
 
 #[tokio::test(flavor = "multi_thread")]

@@ -36,12 +36,15 @@ use odradek_protocol::{
 use odradek_tests::{broker::Broker, port, wait};
 
 use crate::{
+    broker::quotas::create,
     cli::said,
-    client::topic_id,
-    fetch_raw::{self, asked, batches, only_partition},
-    produce_raw::{batch_of, now_ms, produce},
-    quotas::create,
-    wire::Wire,
+    librdkafka::client::topic_id,
+    raw::{
+        self,
+        fetch::{asked, batches, only_partition},
+        produce::{batch_of, now_ms, produce},
+        wire::Wire,
+    },
 };
 
 /// A broker with an authorizer, and the topic `secret` with one record.
@@ -97,7 +100,7 @@ impl Scene {
     fn new_session(&self) -> FetchRequest {
         FetchRequest {
             session_epoch: 0,
-            ..fetch_raw::request(self.secret, vec![asked(0, 0)])
+            ..raw::fetch::request(self.secret, vec![asked(0, 0)])
         }
     }
 

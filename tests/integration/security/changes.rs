@@ -13,7 +13,7 @@ use super::{
     sasl::{self, choose, connect, is_served, say},
     tls::{self, trusting},
 };
-use crate::{quotas::configs, wire::Wire};
+use crate::{broker::quotas::configs, raw::wire::Wire};
 
 const USERS: &str = "listener.name.sasl_plaintext.plain.sasl.jaas.config";
 const KEYSTORE: &str = "listener.name.ssl.ssl.keystore.location";

@@ -15,7 +15,7 @@ use super::{
     sasl::{self, choose, connect, failure, say},
     tls,
 };
-use crate::bad_input::cpu_seconds;
+use crate::broker::bad_input::cpu_seconds;
 
 /// Runs `client` `count` times, and checks the broker's processor time and memory. The limits are
 /// for a debug build on a slow machine.

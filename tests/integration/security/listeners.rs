@@ -8,7 +8,7 @@ use super::{
     admin, refusal,
     sasl::{self, choose, connect, login},
 };
-use crate::{cli::said, quotas::configs};
+use crate::{broker::quotas::configs, cli::said};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_listener_moves_with_its_logins_and_stays_moved_after_a_restart() {

@@ -32,7 +32,7 @@ use super::{
     sasl::{self, choose, connect, failure, is_served, say},
     write,
 };
-use crate::wire::Wire;
+use crate::raw::wire::Wire;
 
 const MODULE: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required";
 

@@ -22,7 +22,7 @@ use odradek_tests::{
 };
 
 use super::{Keys, admin, keys, refusal, refused};
-use crate::{cli::said, wire::Wire};
+use crate::{cli::said, raw::wire::Wire};
 
 const USERS: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required \
                      user_alice=\"wonderland\" user_bob=\"builder\";";

@@ -22,28 +22,28 @@ const LONG: &[(&str, &str)] = &[
         "damaged_files_are_repaired_or_refused_but_never_cause_a_panic",
     ),
     (
-        "tests/integration/administration.rs",
+        "tests/integration/admin/partitions.rs",
         "growth_is_checked_topic_by_topic_and_nothing_ever_shrinks",
     ),
     (
-        "tests/integration/bad_input.rs",
+        "tests/integration/broker/bad_input.rs",
         "batches_that_lie_are_refused_with_kafkas_codes_and_leave_no_trace",
     ),
     (
-        "tests/integration/cli_groups.rs",
+        "tests/integration/cli/groups.rs",
         "a_group_with_members_is_shown_with_them_and_is_left_alone",
     ),
-    ("tests/integration/full_disk.rs", "fill_up"),
+    ("tests/integration/storage/full_disk.rs", "fill_up"),
     (
-        "tests/integration/own_client.rs",
+        "tests/integration/client/interop.rs",
         "topics_are_created_described_grown_and_deleted",
     ),
     (
-        "tests/integration/own_groups.rs",
+        "tests/integration/client/groups.rs",
         "positions_are_committed_found_again_and_moved",
     ),
     (
-        "tests/integration/versions.rs",
+        "tests/integration/broker/versions.rs",
         "what_is_advertised_is_answered_in_every_version",
     ),
 ];

@@ -26,7 +26,7 @@ use crate::cluster::{
     operating::create,
     voters::quorum,
 };
-use crate::{cli::said_by, wire::Wire};
+use crate::{cli::said_by, raw::wire::Wire};
 
 const LATER: &[&str] = &["--no-initial-controllers"];
 

@@ -1,0 +1,10 @@
+//! One broker as a server: its connections, limits, API versions and admin port.
+
+pub(crate) mod admin_port;
+pub(crate) mod backpressure;
+pub(crate) mod bad_input;
+mod connection;
+mod limits;
+pub(crate) mod quotas;
+pub(crate) mod traffic;
+mod versions;

@@ -1,0 +1,9 @@
+//! The logs of one broker on its disk: flushes, crashes, recovery, retention and compaction.
+
+mod compaction;
+mod crash;
+mod durability;
+mod full_disk;
+pub(crate) mod recovery;
+pub(crate) mod retention;
+pub(crate) mod trace;
