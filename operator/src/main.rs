@@ -8,13 +8,15 @@ use clap::{Parser, Subcommand};
 use k8s_openapi::{api::coordination::v1::Lease, jiff::Timestamp};
 use kube::{Api, Client, Config, runtime::events::Recorder};
 use odradek_operator::{
-    access::Keyring,
+    brokers::kafka::KafkaBrokers,
     cluster::{Context, model::validate::OperatorEnvironment},
     crd,
-    kafka_brokers::KafkaBrokers,
+    credentials::access::Keyring,
     kubernetes::lease::Election,
-    run::{self, Scope},
-    telemetry::{self, Listen, Metrics},
+    run::{
+        self, Scope,
+        telemetry::{self, Listen, Metrics},
+    },
 };
 use tokio::signal::unix::{SignalKind, signal};
 use uuid::Uuid;

@@ -4,7 +4,7 @@ use k8s_openapi::jiff::Timestamp;
 use kube::{Client, runtime::events::Recorder};
 
 use super::model::validate::OperatorEnvironment;
-use crate::{access::Keyring, brokers::Brokers, crd::cluster::KafkaCluster};
+use crate::{brokers::Brokers, crd::cluster::KafkaCluster, credentials::access::Keyring};
 
 /// The services that a reconciliation uses.
 pub struct Context<B> {

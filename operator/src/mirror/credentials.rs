@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 
 use super::error::MirrorError;
 use crate::{
-    client_properties::{PLAIN_MODULE, SCRAM_MODULE, jaas, property},
     crd::mirror::{Source, SourceSasl, SourceTls},
+    credentials::client_properties::{PLAIN_MODULE, SCRAM_MODULE, jaas, property},
     kubernetes::secret::entry,
 };
 

@@ -6,7 +6,7 @@ use super::{
     owner::{Owner, digest},
     promotion,
 };
-use crate::{crd::mirror::KafkaMirrorSpec, mirrors::MirrorChange};
+use crate::{brokers::mirrors::MirrorChange, crd::mirror::KafkaMirrorSpec};
 
 /// The changes in their order. Each needs the success of those before it. `principals` have
 /// KafkaUsers, whose reconciliation would delete copied ACLs and quotas.

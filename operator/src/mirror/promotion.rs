@@ -7,8 +7,8 @@ use odradek_mirror::Selection;
 
 use super::error::MirrorError;
 use crate::{
+    brokers::mirrors::MirrorChange,
     crd::mirror::{Promote, PromotionMode},
-    mirrors::MirrorChange,
 };
 
 /// The topics of a request. One mistyped pattern fails all, because they may share transactions.

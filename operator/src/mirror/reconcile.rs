@@ -19,7 +19,7 @@ use super::{
     status::{Observed, status},
 };
 use crate::{
-    brokers::Brokers,
+    brokers::{Brokers, mirrors::MirrorChange},
     cluster::{
         Context, model::names::Names, observe::objects::api, resources::apply::FIELD_MANAGER,
     },
@@ -34,7 +34,6 @@ use crate::{
         status::apply_status,
         stored::Stored,
     },
-    mirrors::MirrorChange,
     user::principals,
 };
 

@@ -5,7 +5,8 @@ use std::{fmt::Display, time::Duration};
 
 use tokio::time::{Instant, timeout};
 
-use crate::{crd::conditions::Progress, telemetry::Metrics, topic::resources::Key};
+use super::telemetry::Metrics;
+use crate::{crd::conditions::Progress, topic::resources::Key};
 
 /// The time limit of a reconciliation. If it takes longer, an answer was lost, and it starts again.
 const RECONCILIATION_MAX: Duration = Duration::from_mins(1);

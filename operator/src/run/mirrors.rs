@@ -21,6 +21,7 @@ use super::{
     agenda::Agenda,
     attempt::attempt,
     store::{ConstantBackoff, empty_without_crd},
+    telemetry::Metrics,
 };
 use crate::{
     brokers::Brokers,
@@ -28,7 +29,6 @@ use crate::{
     crd::{cluster::KafkaCluster, mirror::KafkaMirror},
     kubernetes::stored::Stored,
     mirror::{self, MirrorError},
-    telemetry::Metrics,
     topic::resources::Key,
 };
 

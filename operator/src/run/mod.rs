@@ -9,12 +9,14 @@
 //! - [`mod@attempt`]: the time limit, log line and metrics of every reconciliation
 //! - [`store`]: a copy of all clusters
 //! - [`pulse`]: polls brokers for changes that cause no Kubernetes event
+//! - [`telemetry`]: the log, the metrics and the health of the operator
 
 mod agenda;
 mod attempt;
 mod mirrors;
 mod pulse;
 mod store;
+pub mod telemetry;
 mod topics;
 mod users;
 mod volumes;
@@ -43,12 +45,14 @@ use kube::{
 };
 use tokio::time::sleep;
 
-use self::attempt::{Failed, attempt};
+use self::{
+    attempt::{Failed, attempt},
+    telemetry::Metrics,
+};
 use crate::{
     brokers::Brokers,
     cluster::{self, Context, model::names::CLUSTER},
     crd::{cluster::KafkaCluster, conditions::Progress},
-    telemetry::Metrics,
 };
 
 /// Events that come together, such as those of starting pods, cause one reconciliation.

@@ -15,13 +15,15 @@ use kube::{ResourceExt, runtime::reflector::Store};
 use tokio::time::sleep;
 
 use crate::{
-    brokers::{Brokers, Stall, Trouble},
+    brokers::{
+        Brokers, Stall, Trouble,
+        tier::{Tier, TierState},
+    },
     cluster::{
         Context,
         model::names::{ADMIN_PORT, Names},
     },
     crd::cluster::KafkaCluster,
-    tier::{Tier, TierState},
 };
 
 /// How often one broker of each cluster is asked.

@@ -22,6 +22,7 @@ use super::{
     agenda::Agenda,
     attempt::{attempt, waiting_for_brokers, waiting_for_cluster},
     store::{ConstantBackoff, empty_without_crd},
+    telemetry::Metrics,
 };
 use crate::{
     brokers::Brokers,
@@ -33,7 +34,6 @@ use crate::{
         topic::KafkaTopic,
     },
     kubernetes::stored::Stored,
-    telemetry::Metrics,
     topic::{
         self, SyncError,
         declared::{Declared, Key},

@@ -31,9 +31,9 @@ use super::{
     agenda::Agenda,
     attempt::attempt,
     store::{ConstantBackoff, empty_without_crd, parsed},
+    telemetry::Metrics,
 };
 use crate::{
-    access::Access,
     brokers::Brokers,
     cluster::Context,
     crd::{
@@ -42,8 +42,8 @@ use crate::{
         conditions::{ConditionStatus, Progress, STALLED},
         user::KafkaUser,
     },
+    credentials::access::Access,
     kubernetes::stored::Stored,
-    telemetry::Metrics,
     topic::resources::Key,
     user::{self, Departures, Inputs, Reconciled, UserError, Users},
 };

@@ -16,9 +16,9 @@ use super::{
     owners::{Owners, Room},
 };
 use crate::{
+    brokers::topics::{Existing, Step},
     cluster::model::names::Names,
     crd::namespaces::AllowedNamespaces,
-    step::{Existing, Step},
 };
 
 /// The topics that the brokers create when they first need them.

@@ -14,6 +14,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::{
+    brokers::topics::MIN_IN_SYNC,
     crd::{
         admission::cluster_key,
         conditions::{ConditionStatus, STALLED},
@@ -21,7 +22,6 @@ use crate::{
         topic_restore::TopicRestoreStatus,
     },
     kubernetes::stored::Stored,
-    step::MIN_IN_SYNC,
 };
 
 /// Namespace and name of a resource.

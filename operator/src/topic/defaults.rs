@@ -6,9 +6,9 @@
 use std::collections::BTreeSet;
 
 use crate::{
+    brokers::topics::Existing,
     cluster::model::{pools::Pools, zones::Layout},
     crd::{cluster::KafkaCluster, topic_numbers::TopicNumbers},
-    step::Existing,
 };
 
 /// A new topic gets this many replicas, unless the cluster is smaller.

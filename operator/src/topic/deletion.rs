@@ -19,7 +19,7 @@ use super::{
     queue::Deletion,
 };
 use crate::{
-    brokers::Brokers,
+    brokers::{Brokers, topics::Existing},
     cluster::observe::objects::namespaces,
     crd::{
         admission::{Kind, admit},
@@ -28,7 +28,6 @@ use crate::{
         topic_deletion::CONFIRMATION,
     },
     kubernetes::{definition::Definition, pages},
-    step::Existing,
 };
 
 /// The controller applies the deletions of one request at once.

@@ -9,7 +9,7 @@ use odradek_client::{Uuid, parse_uuid};
 use tokio::time::Instant;
 
 use super::declared::Declared;
-use crate::step::{Existing, Retention};
+use crate::brokers::topics::{Existing, Retention};
 
 /// The metadata of one broker may lag, so a topic counts as deleted after it was missing this long.
 const MISSING_MIN: Duration = Duration::from_secs(5);

@@ -13,10 +13,9 @@ use serde::Deserialize;
 
 use super::{Sync, SyncError};
 use crate::{
-    brokers::Brokers,
+    brokers::{Brokers, topics::Existing},
     crd::mirror::{KafkaMirror, KafkaMirrorSpec},
     kubernetes::stored::Stored,
-    step::Existing,
 };
 
 /// The topics that wait, each with the message for its status.

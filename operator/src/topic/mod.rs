@@ -59,11 +59,13 @@ use self::{
     status::Failure,
 };
 use crate::{
-    brokers::Brokers,
+    brokers::{
+        Brokers,
+        topics::{Existing, Step},
+    },
     cluster::model::names::{ADMIN_PORT, Names},
     crd::{cluster::KafkaCluster, conditions::Progress},
     kubernetes::events::warn_of_all,
-    step::{Existing, Step},
 };
 
 /// The longest time until a change of a topic appears in the status of its resource.

@@ -20,7 +20,7 @@ use k8s_openapi::jiff::Timestamp;
 use odradek_client::{Uuid, cluster::image::Topic, uuid_text};
 use serde_json::{Map, Value};
 
-use crate::{crd::conditions::TIME, step::Existing};
+use crate::{brokers::topics::Existing, crd::conditions::TIME};
 
 /// How long no other namespace gets the name of a deleted topic. Clients of the old topic may still
 /// run, and its KafkaTopic may be applied again.

@@ -21,10 +21,12 @@ use super::{
     refusal, restore_rules,
 };
 use crate::{
+    brokers::{
+        dynamic_configs::{THROTTLED_REPLICAS, means_the_same},
+        topics::{Existing, MIN_IN_SYNC, MOVES_AT_ONCE, Step},
+    },
     cluster::model::names::Names,
     crd::namespaces::AllowedNamespaces,
-    dynamic_configs::{THROTTLED_REPLICAS, means_the_same},
-    step::{Existing, MIN_IN_SYNC, MOVES_AT_ONCE, Step},
 };
 
 /// One pass plans no further topic once it has this many new partitions. Their assignments take

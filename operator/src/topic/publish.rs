@@ -11,6 +11,7 @@ use serde_json::json;
 
 use super::{SyncError, declared::Declared, status};
 use crate::{
+    brokers::topics::Existing,
     cluster::resources::apply::FIELD_MANAGER,
     crd::{
         cluster::KafkaCluster,
@@ -21,7 +22,6 @@ use crate::{
         events::{announce, warn_distinctly},
         status::apply_status,
     },
-    step::Existing,
 };
 
 /// How much attention a condition of the cluster needs.

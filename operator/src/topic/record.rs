@@ -12,13 +12,13 @@ use serde_json::{Value, json};
 
 use super::owners::Owners;
 use crate::{
+    brokers::topics::Existing,
     cluster::{
         model::{names::Names, validate::origin},
         observe::objects::api,
     },
     crd::cluster::{DeletionPolicy, KafkaCluster},
     kubernetes::manifest::{Kind, Manifest},
-    step::Existing,
 };
 
 /// The ConfigMap of one cluster.

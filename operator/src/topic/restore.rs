@@ -24,13 +24,12 @@ use super::{
     restore_rules, save,
 };
 use crate::{
-    brokers::Brokers,
+    brokers::{Brokers, topics::Existing},
     cluster::model::names::Names,
     crd::{
         conditions::{MESSAGE_MAX, Progress, shortened},
         topic_restore::TopicRestoreStatus,
     },
-    step::Existing,
 };
 
 /// The time for all restores of a pass. A store that hangs must not stop the other topics.

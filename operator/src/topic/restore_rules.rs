@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use odradek_client::{admin::restores::TopicRestore, uuid_text};
 
 use super::declared::Declared;
-use crate::step::Existing;
+use crate::brokers::topics::Existing;
 
 /// A higher value of these configs keeps more records. `-1` is the highest.
 const LIMITS: [&str; 5] = [

@@ -16,6 +16,7 @@ use super::{
     refusal::REFUSED,
 };
 use crate::{
+    brokers::topics::{Existing, MIN_IN_SYNC, Step},
     cluster::model::names::Names,
     crd::{
         cluster::KafkaCluster,
@@ -25,7 +26,6 @@ use crate::{
         topic_restore::TopicRestoreStatus,
         warnings::{self, Warning},
     },
-    step::{Existing, MIN_IN_SYNC, Step},
 };
 
 /// Why a step was not carried out.

@@ -8,11 +8,13 @@ use serde_json::{Value, json};
 
 use super::names::user_name;
 use crate::{
-    access::Access,
-    client_properties::{SCRAM_MODULE, jaas, property},
     crd::{
         security::{Authentication, Listener},
         user::{Credential, KafkaUser},
+    },
+    credentials::{
+        access::Access,
+        client_properties::{SCRAM_MODULE, jaas, property},
     },
     kubernetes::secret::{encode, entry},
     pki::{

@@ -19,7 +19,7 @@ use super::{
     names::{is_tenant, namespace},
 };
 use crate::{
-    accounts::Account,
+    brokers::accounts::Account,
     crd::user::{Credential, KafkaUser},
 };
 

@@ -13,7 +13,7 @@ use odradek_protocol::acl::{
 
 use super::names::principal;
 use crate::{
-    accounts::{Account, Change},
+    brokers::accounts::{Account, Change},
     crd::user::{Acl, AclOperation, AclResourceType, Credential, KafkaUser},
 };
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use odradek_client::Error;
-use odradek_operator::accounts::{Account, Accounts, Change};
+use odradek_operator::brokers::accounts::{Account, Accounts, Change};
 use odradek_protocol::ErrorCode;
 
 use super::brokers::MemoryBrokers;

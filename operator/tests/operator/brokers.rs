@@ -12,14 +12,14 @@ use odradek_client::{
     cluster::image::{Partition, Topic},
 };
 use odradek_operator::{
-    access::Access,
-    accounts::{Account, Change},
     brokers::{
         Brokers, Duty, Leaderless, Membership, Order, Quorum, RecordDeletions, Recovery,
         RestartSafety, Stall, Trouble, Voter,
+        accounts::{Account, Change},
+        tier::Tier,
+        topics::{Existing, Step},
     },
-    step::{Existing, Step},
-    tier::Tier,
+    credentials::access::Access,
 };
 use parking_lot::Mutex;
 use serde_json::Value;

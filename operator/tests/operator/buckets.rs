@@ -7,8 +7,7 @@ use kube::runtime::controller::Action;
 use odradek_operator::{
     cluster::reconcile,
     kubernetes::secret::encode,
-    run::{Scope, reconcile_all},
-    telemetry::Metrics,
+    run::{Scope, reconcile_all, telemetry::Metrics},
 };
 use serde_json::{Value, json};
 use tokio::time::sleep;

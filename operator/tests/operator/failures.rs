@@ -7,8 +7,7 @@ use http::{Request, Response};
 use kube::{Client, client::Body};
 use odradek_operator::{
     cluster::{Context, reconcile},
-    run::{Scope, reconcile_all},
-    telemetry::Metrics,
+    run::{Scope, reconcile_all, telemetry::Metrics},
 };
 use serde_json::json;
 use tokio::time::sleep;

@@ -1,7 +1,7 @@
 //! Volumes that grow by themselves.
 
 use http::StatusCode;
-use odradek_operator::loads::FileSystem;
+use odradek_operator::brokers::loads::FileSystem;
 use serde_json::{Value, json};
 
 use super::{replication::CLAIMS, world::World};

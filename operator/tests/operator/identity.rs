@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use odradek_operator::{
-    access::Access,
     cluster::{Context, reconcile},
+    credentials::access::Access,
     kubernetes::secret::{encode, entry},
     pki::authority::Identity,
 };

@@ -113,8 +113,8 @@ mod world;
 
 use kube::{Client, runtime::events::Recorder};
 use odradek_operator::{
-    access::Keyring,
     cluster::{Context, model::validate::OperatorEnvironment},
+    credentials::access::Keyring,
 };
 
 use self::{api_server::ApiServer, brokers::MemoryBrokers};

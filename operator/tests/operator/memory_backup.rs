@@ -6,7 +6,7 @@ use odradek_client::{
     Error, ErrorCode,
     admin::restores::{BackupTopic, GroupRestore, RestoreSource, TopicRestore},
 };
-use odradek_operator::{brokers::Backups, step::Step};
+use odradek_operator::brokers::{Backups, topics::Step};
 
 use super::{brokers::MemoryBrokers, memory_topics};
 

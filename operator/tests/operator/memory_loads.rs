@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use odradek_client::{Error, TopicPartition};
-use odradek_operator::loads::{FileSystem, Loads};
+use odradek_operator::brokers::loads::{FileSystem, Loads};
 use odradek_placement::{
     load::{Broker, Cluster, Partition, Traffic},
     space::Disk,

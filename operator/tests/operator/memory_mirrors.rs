@@ -6,7 +6,7 @@ use odradek_client::{
     Error, ErrorCode,
     admin::mirrors::{MirrorState, MirrorStatus, Promotion},
 };
-use odradek_operator::mirrors::{MirrorChange, Mirrors};
+use odradek_operator::brokers::mirrors::{MirrorChange, Mirrors};
 
 use super::brokers::MemoryBrokers;
 

@@ -10,7 +10,7 @@ use std::{
 };
 
 use odradek_client::{Error, ErrorCode, Uuid, cluster::image::Topic};
-use odradek_operator::step::{Existing, MIN_IN_SYNC, Step};
+use odradek_operator::brokers::topics::{Existing, MIN_IN_SYNC, Step};
 
 use super::brokers::partitions;
 

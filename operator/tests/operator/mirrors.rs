@@ -8,8 +8,8 @@ use odradek_client::admin::mirrors::{
     MirrorPartition, MirrorProblem, MirrorSpec, MirrorState, MirrorStatus, MirrorTopic, Promotion,
 };
 use odradek_operator::{
+    brokers::mirrors::{MirrorChange, Mirrors},
     kubernetes::secret::{encode, entry},
-    mirrors::{MirrorChange, Mirrors},
     run::Scope,
 };
 use serde_json::{Value, json};

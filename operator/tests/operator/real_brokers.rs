@@ -14,7 +14,10 @@ use std::{
     time::Duration,
 };
 
-use odradek_operator::{access::Access, brokers::Brokers, kafka_brokers::KafkaBrokers};
+use odradek_operator::{
+    brokers::{Brokers, kafka::KafkaBrokers},
+    credentials::access::Access,
+};
 use tokio::time::{Instant, sleep};
 
 use super::{api_server::ApiServer, brokers::MemoryBrokers, operator};

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use odradek_client::TopicPartition;
 use odradek_operator::{
+    brokers::loads::{FileSystem, Loads},
     cluster::reconcile,
-    loads::{FileSystem, Loads},
 };
 use serde_json::{Value, json};
 

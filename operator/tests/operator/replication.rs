@@ -3,7 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use odradek_operator::{brokers::RestartSafety, cluster::reconcile, step::Existing};
+use odradek_operator::{
+    brokers::{RestartSafety, topics::Existing},
+    cluster::reconcile,
+};
 use serde_json::{Value, json};
 
 use super::{operator, world::World};

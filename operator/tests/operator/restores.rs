@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use kube::runtime::controller::Action;
-use odradek_operator::{accounts::Change, brokers::Quorum};
+use odradek_operator::brokers::{Quorum, accounts::Change};
 use serde_json::{Value, json};
 
 use super::{

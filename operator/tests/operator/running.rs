@@ -2,10 +2,7 @@
 
 use std::{future::Future, sync::Arc, time::Duration};
 
-use odradek_operator::{
-    run::{Scope, reconcile_all},
-    telemetry::Metrics,
-};
+use odradek_operator::run::{Scope, reconcile_all, telemetry::Metrics};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 

@@ -4,8 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use odradek_operator::{
     cluster::status::stalls::REQUESTS_PROGRESSING,
-    run::{Scope, reconcile_all},
-    telemetry::Metrics,
+    run::{Scope, reconcile_all, telemetry::Metrics},
 };
 use serde_json::{Value, json};
 use tokio::time::sleep;

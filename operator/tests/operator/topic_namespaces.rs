@@ -4,10 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use http::StatusCode;
-use odradek_operator::{
-    run::{Scope, reconcile_all},
-    telemetry::Metrics,
-};
+use odradek_operator::run::{Scope, reconcile_all, telemetry::Metrics};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 

@@ -7,10 +7,12 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use k8s_openapi::jiff::Timestamp;
 use kube::runtime::watcher::Event;
 use odradek_operator::{
-    brokers::Brokers,
+    brokers::{
+        Brokers,
+        topics::{Existing, Step},
+    },
     crd::{cluster::KafkaCluster, topic::KafkaTopic},
     kubernetes::{definition::QUIET_PERIOD, stored::Stored},
-    step::{Existing, Step},
     topic::{Sync, SyncError, Synced, publish::Publisher, resources::Resources},
 };
 use serde_json::{Value, json};

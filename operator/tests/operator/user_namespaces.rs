@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use odradek_operator::{accounts::Change, run::Scope};
+use odradek_operator::{brokers::accounts::Change, run::Scope};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 

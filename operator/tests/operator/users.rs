@@ -6,10 +6,9 @@ use std::{sync::Arc, time::Duration};
 use http::StatusCode;
 use odradek_client::admin::quotas::QuotaKind;
 use odradek_operator::{
-    accounts::{Account, Change},
+    brokers::accounts::{Account, Change},
     kubernetes::secret::{encode, entry},
-    run::{Scope, reconcile_all},
-    telemetry::Metrics,
+    run::{Scope, reconcile_all, telemetry::Metrics},
 };
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};

@@ -3,10 +3,7 @@
 use std::{ops::Range, sync::Arc, time::Duration};
 
 use http::StatusCode;
-use odradek_operator::{
-    run::{Scope, reconcile_all},
-    telemetry::Metrics,
-};
+use odradek_operator::run::{Scope, reconcile_all, telemetry::Metrics};
 use serde_json::json;
 use tokio::time::sleep;
 

@@ -63,6 +63,21 @@ const LAYERS: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "operator/src",
+        &[
+            "run",
+            "mirror",
+            "user",
+            "topic",
+            "cluster",
+            "brokers",
+            "credentials",
+            "pki",
+            "kubernetes",
+            "crd",
+        ],
+    ),
+    (
         "operator/src/cluster",
         &[
             "reconcile",

@@ -18,13 +18,13 @@ use super::{
     restore::RestoreSettings,
 };
 use crate::{
+    brokers::dynamic_configs::is_dynamic,
     crd::{
         bucket::{Bucket, Restore},
         cluster::{KafkaClusterSpec, PodSettings, Resources},
         scalar::Scalar,
         topic_numbers::{self, TopicNumbers},
     },
-    dynamic_configs::is_dynamic,
 };
 
 /// The annotation of pods, and of the template that they are made from, with their [`Startup`].

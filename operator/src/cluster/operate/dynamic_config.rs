@@ -13,7 +13,10 @@ use odradek_client::{Error, ErrorCode};
 
 use super::reassignments::is_task_throttled;
 use crate::{
-    brokers::Brokers,
+    brokers::{
+        Brokers,
+        dynamic_configs::{THROTTLED_RATES, is_dynamic, means_the_same, value_when_unset},
+    },
     cluster::{
         Context,
         model::{
@@ -24,7 +27,6 @@ use crate::{
         resources::{build::protection, plan::startup},
     },
     crd::cluster::KafkaCluster,
-    dynamic_configs::{THROTTLED_RATES, is_dynamic, means_the_same, value_when_unset},
     kubernetes::events::tell,
 };
 

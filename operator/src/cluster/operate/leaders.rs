@@ -6,7 +6,7 @@ use k8s_openapi::jiff::{SignedDuration, Timestamp};
 use odradek_client::TopicPartition;
 use odradek_placement::moves::{Goal, Host, Partition, plan};
 
-use crate::{cluster::observe::pods::BrokerPod, step::Existing};
+use crate::{brokers::topics::Existing, cluster::observe::pods::BrokerPod};
 
 /// The most elections in one reconciliation. Each makes clients refresh their metadata.
 pub(super) const ELECTIONS_AT_ONCE: usize = 200;

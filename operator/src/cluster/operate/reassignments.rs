@@ -13,7 +13,10 @@ use odradek_placement::{
 };
 
 use crate::{
-    brokers::Brokers,
+    brokers::{
+        Brokers,
+        topics::{Existing, MOVES_AT_ONCE},
+    },
     cluster::{
         Context,
         model::{
@@ -25,7 +28,6 @@ use crate::{
         observe::objects::Observed,
     },
     crd::cluster::KafkaCluster,
-    step::{Existing, MOVES_AT_ONCE},
 };
 
 pub(super) const UNANSWERED: &str = "BrokersUnreachable";

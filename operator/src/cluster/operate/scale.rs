@@ -21,7 +21,7 @@ use super::{
     rebuild, succession,
 };
 use crate::{
-    brokers::{Brokers, Order, waits_for_unfencing},
+    brokers::{Brokers, Order, topics::Existing, waits_for_unfencing},
     cluster::{
         Context,
         input::StageInput,
@@ -45,7 +45,6 @@ use crate::{
     },
     crd::cluster::KafkaCluster,
     kubernetes::events::tell,
-    step::Existing,
 };
 
 const REMOVING: &str = "RemovingBrokers";

@@ -7,7 +7,10 @@ use futures_util::future::join_all;
 
 use super::failures::has_same_words;
 use crate::{
-    brokers::Brokers,
+    brokers::{
+        Brokers,
+        tier::{Problem, Tier, TierState},
+    },
     cluster::{
         Context,
         model::obstacle::Obstacle,
@@ -17,7 +20,6 @@ use crate::{
         cluster::KafkaCluster,
         conditions::{Condition, ConditionStatus, Finding},
     },
-    tier::{Problem, Tier, TierState},
 };
 
 /// `BucketUsable`: no broker has a problem with the bucket.

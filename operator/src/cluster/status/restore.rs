@@ -7,12 +7,12 @@ use k8s_openapi::jiff::Timestamp;
 
 use super::bucket::{Answer, reports, unknown};
 use crate::{
+    brokers::tier::RestoreReport,
     cluster::model::obstacle::Obstacle,
     crd::{
         bucket::{Restore, RestoreStatus},
         conditions::{Finding, MESSAGE_MAX, TIME, shortened},
     },
-    tier::RestoreReport,
 };
 
 /// `Restored`: the cluster has served with the data of a backup.

@@ -6,7 +6,6 @@ use serde_json::Value;
 
 use super::addresses::BrokerIds;
 use crate::{
-    access::Access,
     cluster::{
         model::{names::Names, network::Network},
         observe::objects::Observed,
@@ -15,6 +14,7 @@ use crate::{
         cluster::KafkaClusterSpec,
         security::{Listener, ListenerType},
     },
+    credentials::access::Access,
     kubernetes::manifest::{Kind, Origin},
     pki::renewal::Renewal,
 };

@@ -22,7 +22,6 @@ use super::{
     token, trusted,
 };
 use crate::{
-    access::Access,
     cluster::{
         Context, ReconcileError,
         model::{
@@ -39,6 +38,7 @@ use crate::{
         },
     },
     crd::cluster::{KafkaCluster, KafkaClusterSpec},
+    credentials::access::Access,
     kubernetes::{events::warn, manifest::Kind},
     pki::{
         authority::{Authority, Identity, Subject},

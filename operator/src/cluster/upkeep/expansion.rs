@@ -7,13 +7,13 @@
 use serde_json::json;
 
 use crate::{
+    brokers::loads::FileSystem,
     cluster::{
         observe::{claim_size::Resize, objects::Claim},
         resources::write::Write,
     },
     crd::{upkeep::AutoGrow, warnings::Warning},
     kubernetes::difference::thousandths,
-    loads::FileSystem,
 };
 
 const GIB: u128 = 1 << 30;

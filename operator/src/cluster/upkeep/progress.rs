@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use odradek_client::TopicPartition;
 use odradek_placement::moves::{Move, take_next};
 
-use crate::{crd::auto_rebalance::PlannedMove, step::Existing};
+use crate::{brokers::topics::Existing, crd::auto_rebalance::PlannedMove};
 
 /// The partitions that one broker copies at a time. They share its throttle, and hot partitions
 /// that together get more records than that would never catch up.

@@ -31,9 +31,7 @@ use super::{
     tenant::Tenant,
 };
 use crate::{
-    access::Access,
-    accounts::Account,
-    brokers::Brokers,
+    brokers::{Brokers, accounts::Account},
     cluster::{
         Context,
         model::{names::Names, validate::origin},
@@ -46,6 +44,7 @@ use crate::{
         user::{KafkaUser, KafkaUserStatus},
         warnings,
     },
+    credentials::access::Access,
     kubernetes::{
         difference::differs,
         manifest::{Kind, Manifest},

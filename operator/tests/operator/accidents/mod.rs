@@ -9,8 +9,7 @@ use std::{collections::BTreeSet, fs, sync::Arc, time::Duration};
 use kube::Api;
 use odradek_operator::{
     kubernetes::lease::Election,
-    run::{Scope, reconcile_all},
-    telemetry::Metrics,
+    run::{Scope, reconcile_all, telemetry::Metrics},
 };
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};

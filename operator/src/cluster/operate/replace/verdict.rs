@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use odradek_client::TopicPartition;
 use odradek_placement::moves::{self, Goal, Host};
 
-use crate::{
-    brokers::RestartSafety,
-    step::{Existing, MOVES_AT_ONCE},
+use crate::brokers::{
+    RestartSafety,
+    topics::{Existing, MOVES_AT_ONCE},
 };
 
 /// The state of the cluster, with regard to one broker.

@@ -11,10 +11,8 @@ use odradek_client::{
     },
 };
 
-use crate::{
-    accounts::{Account, Accounts, Change},
-    kafka_brokers::KafkaBrokers,
-};
+use super::KafkaBrokers;
+use crate::brokers::accounts::{Account, Accounts, Change};
 
 /// Kafka's minimum. Random passwords gain nothing from more.
 const SCRAM_ITERATIONS: u32 = 4096;

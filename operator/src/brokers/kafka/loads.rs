@@ -5,10 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use odradek_client::{Error, ErrorCode, TopicPartition, admin::reassignments::Reassignment};
 use odradek_placement::load::Cluster;
 
-use crate::{
-    kafka_brokers::KafkaBrokers,
-    loads::{FileSystem, Loads},
-};
+use super::KafkaBrokers;
+use crate::brokers::loads::{FileSystem, Loads};
 
 impl Loads for KafkaBrokers {
     async fn load(&self, bootstrap: &str) -> Result<Cluster, Error> {

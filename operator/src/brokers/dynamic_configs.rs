@@ -197,7 +197,7 @@ mod tests {
     /// The document is generated from the broker's table of keys.
     #[test]
     fn every_dynamic_key_is_dynamic_in_the_broker_and_has_the_same_default() {
-        let document = include_str!("../../docs/reference/configuration.md");
+        let document = include_str!("../../../docs/reference/configuration.md");
         let says = |key: &str, text: &str| {
             let start = format!("| `{key}` |");
             document
@@ -224,7 +224,7 @@ mod tests {
 
     #[test]
     fn every_dynamic_key_of_the_broker_is_known_unless_config_must_not_set_it() {
-        let rows = include_str!("../../docs/reference/configuration.md").lines();
+        let rows = include_str!("../../../docs/reference/configuration.md").lines();
         let rows = rows.filter(|row| row.contains("; *running*"));
         let keys = rows.filter_map(|row| row.split('`').nth(1));
         let others: Vec<_> = keys.filter(|key| !is_dynamic(key)).collect();

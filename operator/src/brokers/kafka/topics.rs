@@ -14,7 +14,7 @@ use odradek_client::{
     },
 };
 
-use crate::step::{Existing, MIN_IN_SYNC, RETENTION_KEYS, Step};
+use crate::brokers::topics::{Existing, MIN_IN_SYNC, RETENTION_KEYS, Step};
 
 /// Partitions in one request; a broker applies them all at once.
 const PARTITIONS_PER_REQUEST: usize = 2_000;

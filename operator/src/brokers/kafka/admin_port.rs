@@ -6,7 +6,7 @@ use http::{HeaderValue, Request, StatusCode, Uri, header::AUTHORIZATION};
 use kube::{Client, Config, Error};
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 
-use crate::access::Access;
+use crate::credentials::access::Access;
 
 /// The time limit for connecting, and again for the answer.
 const ANSWER_MAX: Duration = Duration::from_secs(3);

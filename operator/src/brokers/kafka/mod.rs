@@ -1,5 +1,14 @@
 //! Sends requests to real brokers, by Kafka's protocol and at their admin ports. Checks
 //! configurations with the broker program in the operator's own image.
+//!
+//! - `accounts`, `loads`, `mirrors`, `topics`: the requests about each of these subjects
+//! - `admin_port`: HTTP requests to one broker
+
+mod accounts;
+mod admin_port;
+mod loads;
+mod mirrors;
+mod topics;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -25,17 +34,14 @@ use odradek_client::{
 use serde::{Deserialize, de::DeserializeOwned};
 use tokio::{io::AsyncWriteExt, process::Command};
 
-use crate::{
-    access::Access,
-    admin_port::send,
-    brokers::{
-        Backups, Brokers, Duty, Leaderless, Membership, Order, PendingElection, Quorum,
-        RecordDeletions, Recovery, RestartSafety, Stall, Trouble, Voter,
-    },
-    dynamic_configs, kafka_topics,
-    step::{Existing, Step},
+use self::admin_port::send;
+use super::{
+    Backups, Brokers, Duty, Leaderless, Membership, Order, PendingElection, Quorum,
+    RecordDeletions, Recovery, RestartSafety, Stall, Trouble, Voter, dynamic_configs,
     tier::Tier,
+    topics::{Existing, Step},
 };
+use crate::credentials::access::Access;
 
 /// Asks real brokers.
 #[derive(Debug, Clone)]
@@ -300,7 +306,7 @@ impl Brokers for KafkaBrokers {
     }
 
     async fn read(&self, bootstrap: &str, topics: &[String]) -> Result<Existing, Error> {
-        kafka_topics::read(&self.admin(bootstrap)?, topics).await
+        topics::read(&self.admin(bootstrap)?, topics).await
     }
 
     async fn carry_out(
@@ -308,7 +314,7 @@ impl Brokers for KafkaBrokers {
         bootstrap: &str,
         steps: BTreeMap<String, Step>,
     ) -> Result<BTreeMap<String, Error>, Error> {
-        Ok(kafka_topics::carry_out(&self.admin(bootstrap)?, steps).await)
+        Ok(topics::carry_out(&self.admin(bootstrap)?, steps).await)
     }
 
     async fn delete(

@@ -2,10 +2,8 @@
 
 use odradek_client::{Error, ErrorCode, admin::mirrors::MirrorStatus};
 
-use crate::{
-    kafka_brokers::KafkaBrokers,
-    mirrors::{MirrorChange, Mirrors},
-};
+use super::KafkaBrokers;
+use crate::brokers::mirrors::{MirrorChange, Mirrors};
 
 impl Mirrors for KafkaBrokers {
     async fn mirrors(&self, bootstrap: &str) -> Result<Vec<MirrorStatus>, Error> {

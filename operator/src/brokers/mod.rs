@@ -1,5 +1,19 @@
-//! The operator's requests to brokers. [`KafkaBrokers`](crate::kafka_brokers::KafkaBrokers) sends
-//! them to real brokers.
+//! The operator's requests to brokers, as traits, and their answers. [`kafka`] implements the
+//! traits for real brokers.
+//!
+//! - this file: the requests about a cluster, its topics and its backup
+//! - [`accounts`], [`loads`], [`mirrors`]: the requests about users, load and mirrors
+//! - [`topics`]: the state of a cluster's topics, and the next step for each topic
+//! - [`tier`]: a broker's report about its bucket
+//! - `dynamic_configs`: the keys that change while brokers run
+
+pub mod accounts;
+pub(crate) mod dynamic_configs;
+pub mod kafka;
+pub mod loads;
+pub mod mirrors;
+pub mod tier;
+pub mod topics;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,14 +28,14 @@ use odradek_client::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    access::Access,
+use self::{
     accounts::Accounts,
     loads::Loads,
     mirrors::Mirrors,
-    step::{Existing, Step},
     tier::Tier,
+    topics::{Existing, Step},
 };
+use crate::credentials::access::Access;
 
 /// A broker's report about its data folder.
 #[derive(Debug, Clone, Deserialize)]
