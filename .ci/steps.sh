@@ -9,13 +9,13 @@ step_format() {
 
 step_shellcheck() {
   shellcheck --external-sources .ci/* scripts/* bin/{odradek-broker,kubectl-odradek,programs.sh} \
-    packaging/debian/{postinst,prerm} tests/golden/write tests/e2e/chart/offline \
+    packaging/debian/{postinst,prerm} tests/golden/write tests/e2e/scenarios/chart/offline \
     crates/security/src/tls/test_data/make operator/tests/operator/authorities/make \
     operator/plugin/tests/plugin/kubectl xtask/src/mirror/*.sh
   grep -rlZ '^#!/bin/bash' packaging/image | xargs -0 shellcheck --external-sources tests/image/*
   # The runner starts scenarios with `bash -e`, and they source commands that it takes from the docs.
   shellcheck --shell=bash --external-sources --check-sourced --severity=warning \
-    --exclude=SC1090,SC2120,SC2164 tests/e2e/*/steps tests/e2e/{logs,report,reset}
+    --exclude=SC1090,SC2120,SC2164 tests/e2e/scenarios/*/steps tests/e2e/lib/{logs,report,reset}
 }
 
 need_go() { from_conda go go-nocgo 1.26 || skip "install Go or micromamba"; }
@@ -38,7 +38,7 @@ step_runner() { .ci/self-test; }
 step_chart() {
   from_conda helm kubernetes-helm 4.2.0 || skip "install helm or micromamba"
   unpack_promtool || true
-  tests/e2e/chart/offline
+  tests/e2e/scenarios/chart/offline
 }
 
 step_dependencies() {

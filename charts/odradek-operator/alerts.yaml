@@ -1,4 +1,4 @@
-# tests/e2e/chart/alerts.yaml tests these rules.
+# tests/e2e/scenarios/chart/alerts.yaml tests these rules.
 groups:
   - name: odradek
     rules:

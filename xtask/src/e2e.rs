@@ -1,5 +1,5 @@
-//! Tests the operator on a real Kubernetes. Each folder of `tests/e2e` is a scenario, and its
-//! script `steps` has the actions and the checks.
+//! Tests the operator on a real Kubernetes. Each folder of `tests/e2e/scenarios` is a scenario, and
+//! its script `steps` has the actions and the checks. `tests/e2e/lib` has the shared scripts.
 //!
 //! A scenario also fails if a broker or an operator logs an unexpected ERROR. Each line of its file
 //! `allowed-errors` is a part of an ERROR line that may appear.
@@ -34,7 +34,7 @@ const JAVA_IMAGE: &str = "localhost/odradek-java:test";
 /// The image of an S3 server, for the scenarios that need `s3`.
 const S3_IMAGE: &str = "localhost/odradek-s3:test";
 
-/// The exit code of `tests/e2e/needs` if a need is not met. It prints the reason first.
+/// The exit code of `tests/e2e/lib/needs` if a need is not met. It prints the reason first.
 const SKIPPED: i32 = 77;
 
 /// The time limit of a script, for `timeout`. A scenario may have to build an earlier commit.
@@ -42,7 +42,7 @@ const TIME_LIMIT: &str = "60m";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Arguments {
-    /// The scenarios, by their folders in tests/e2e. The default is all scenarios.
+    /// The scenarios, by their folders in tests/e2e/scenarios. The default is all scenarios.
     scenarios: Vec<String>,
     /// The kubeconfig of the cluster to use. Its nodes must have the images already. Scenarios
     /// delete resources: never use a cluster that other people need.
@@ -96,7 +96,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
 /// The cluster and the folders that all scenarios use.
 struct Stage {
     kubernetes: Kubernetes,
-    /// The folder of the scenarios.
+    /// The folder `tests/e2e`.
     folder: PathBuf,
     /// The folder for the files of one run.
     work: PathBuf,
@@ -119,7 +119,7 @@ impl Stage {
             reset.context("reset the cluster after an earlier failure")?;
             self.needs_reset = false;
         }
-        let needs = needs::declared(&self.folder, &format!("{scenario}/steps"))?;
+        let needs = needs::declared(&self.folder, &format!("scenarios/{scenario}/steps"))?;
         if let Some(reason) = self.unmet(&needs)? {
             return Ok(Outcome::Skipped(reason));
         }
@@ -144,13 +144,13 @@ impl Stage {
 
     fn reset(&self, verb: &str) -> anyhow::Result<()> {
         let objects = self.work.join("objects");
-        workspace::run(self.bash().args(["tests/e2e/reset", verb]).arg(objects))
+        workspace::run(self.bash().args(["tests/e2e/lib/reset", verb]).arg(objects))
     }
 
     /// The reason to skip a scenario with these needs, if there is one.
     fn unmet(&self, needs: &BTreeSet<String>) -> anyhow::Result<Option<String>> {
         let mut ask = self.bash();
-        ask.args(["-c", r#"source "$0"; needs "$@""#, "tests/e2e/needs"]);
+        ask.args(["-c", r#"source "$0"; needs "$@""#, "tests/e2e/lib/needs"]);
         let answer = ask.args(needs).stderr(Stdio::inherit()).output()?;
         match answer.status.code() {
             Some(0) => Ok(None),
@@ -184,9 +184,10 @@ impl Stage {
         let report = self.work.join("report.json");
         fs::write(&report, "{}")?;
         let log = self.work.join(format!("{scenario}.log"));
+        let folder = self.folder.join("scenarios").join(scenario);
         let mut steps = self.bash();
         steps
-            .arg(self.folder.join(scenario).join("steps"))
+            .arg(folder.join("steps"))
             .env("README_COMMANDS", self.work.join("readme"))
             .env("REPORT", &report)
             .env("LOG", &log)
@@ -206,21 +207,21 @@ impl Stage {
             self.needs_reset = true;
             // Print the cluster's state now, because the cluster may be deleted soon.
             let mut state = self.kubernetes.command("bash");
-            let _ = workspace::run(state.arg(self.folder.join("report")));
+            let _ = workspace::run(state.arg(self.folder.join("lib/report")));
             bail!("{hint}: {status}");
         }
-        let allowed = fs::read_to_string(self.folder.join(scenario).join("allowed-errors"));
+        let allowed = fs::read_to_string(folder.join("allowed-errors"));
         let printed = fs::read_to_string(&log)?;
         check_errors(&printed, &allowed.unwrap_or_default()).context(hint)?;
         let report: Value = serde_json::from_str(&fs::read_to_string(report)?)?;
         Ok(report["longest_gap_ms"].as_u64())
     }
 
-    /// Starts `tests/e2e/logs`, which copies the logs of brokers and operators into `file`.
+    /// Starts `tests/e2e/lib/logs`, which copies the logs of brokers and operators into `file`.
     fn follow_logs(&self, file: &Path) -> anyhow::Result<Child> {
         let mut script = self.kubernetes.command("bash");
         script
-            .arg(self.folder.join("logs"))
+            .arg(self.folder.join("lib/logs"))
             .process_group(0)
             .stdin(Stdio::piped())
             .stdout(fs::File::create(file)?)
@@ -246,7 +247,7 @@ fn check_errors(printed: &str, allowed: &str) -> anyhow::Result<()> {
 /// The scenarios that were asked for.
 fn chosen(folder: &Path, wanted: &[String]) -> anyhow::Result<Vec<String>> {
     let mut all = Vec::new();
-    for entry in fs::read_dir(folder)? {
+    for entry in fs::read_dir(folder.join("scenarios"))? {
         let entry = entry?;
         if entry.path().join("steps").exists() {
             all.push(entry.file_name().to_string_lossy().into_owned());
@@ -291,7 +292,7 @@ mod tests {
     fn each_scenario_declares_the_images_and_programs_that_it_uses() -> anyhow::Result<()> {
         let folder = workspace::root().join("tests/e2e");
         for scenario in chosen(&folder, &[])? {
-            let script = format!("{scenario}/steps");
+            let script = format!("scenarios/{scenario}/steps");
             let steps = fs::read_to_string(folder.join(&script))?;
             let needs = needs::declared(&folder, &script)?;
             for (text, need) in [

@@ -128,7 +128,7 @@ impl Kubernetes {
     }
 
     /// A command with the environment for this cluster and its programs. `MAKER` tells scenarios
-    /// how to reach the nodes (`tests/e2e/machines`).
+    /// how to reach the nodes (`tests/e2e/lib/machines`).
     pub(crate) fn command(&self, program: &str) -> Command {
         let mut command = Command::new("env");
         command.env("KUBECONFIG", &self.kubeconfig).arg(program);

@@ -1,4 +1,4 @@
-//! Reads what a scenario needs. `tests/e2e/needs` defines the words.
+//! Reads what a scenario needs. `tests/e2e/lib/needs` defines the words.
 
 use std::{collections::BTreeSet, fs, path::Path};
 
