@@ -18,10 +18,11 @@ pub(super) fn ask(setup: &Setup, seed: Option<u64>) -> anyhow::Result<String> {
     workspace::output(command.args([seed.to_string(), cells.to_string()]))
 }
 
-/// Prints and counts the differences that docs/compatibility.md does not list. A listed difference
-/// is a table row that begins with the request, our answer and Kafka's answer.
+/// Prints and counts the differences that the page does not list. A listed difference is a table
+/// row that begins with the request, our answer and Kafka's answer.
 pub(super) fn compare(ours: &str, theirs: &str) -> anyhow::Result<usize> {
-    let document = fs::read_to_string(workspace::root().join("docs/compatibility.md"))?;
+    let page = "docs/internals/compatibility-tests.md";
+    let document = fs::read_to_string(workspace::root().join(page))?;
     let cells = ours.lines().count();
     ensure!(
         0 < cells && cells == theirs.lines().count(),
