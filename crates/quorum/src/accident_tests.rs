@@ -98,7 +98,9 @@ impl World {
         let (machine, port) = (Lines::default(), Port(self.clone(), host));
         let syncs = Blocking::Here(Delays::new(|| Duration::from_millis(1)));
         let (files, lines) = (Arc::new(disk.clone()), Box::new(machine.clone()));
-        let (quorum, running) = open(files, config, lines, port, syncs).await.unwrap();
+        let (quorum, running) = open(files, config, lines, Box::new(port), syncs)
+            .await
+            .unwrap();
         let process = Process {
             quorum,
             machine,

@@ -32,7 +32,6 @@ use crate::{
         network::{Network, Occupant},
     },
     state_file::ReplicaKey,
-    transport::Transport,
     view::{IN_TOUCH_WITHIN, Member, QuorumView},
 };
 
@@ -58,10 +57,10 @@ const ANSWERS_WAIT_MAX: Duration = Duration::from_secs(10);
 const ALONE_PAUSE: Duration = Duration::from_secs(2);
 
 /// See the module's documentation.
-pub(crate) struct Discovery<T> {
+pub(crate) struct Discovery {
     pub(crate) raft: Raft,
     pub(crate) view: QuorumView,
-    pub(crate) network: Network<T>,
+    pub(crate) network: Network,
     pub(crate) addresses: Addresses,
     pub(crate) changes: Changes,
     pub(crate) lost: LostEntries,
@@ -90,7 +89,7 @@ impl Warnings {
     }
 }
 
-impl<T: Transport> Discovery<T> {
+impl Discovery {
     /// Runs until the library has stopped.
     pub(crate) async fn run(self) {
         let mut metrics = self.raft.metrics();

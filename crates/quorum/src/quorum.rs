@@ -39,7 +39,7 @@ use crate::{
     state_file::ReplicaKey,
     state_machine::StateMachine,
     supervisor::Supervisor,
-    transport::Transport,
+    transport::{DynTransport, Transport},
     view::QuorumView,
     writer::Write,
 };
@@ -96,6 +96,15 @@ impl Quorum {
         machine: impl StateMachine,
         transport: impl Transport,
     ) -> Result<Self, StartError> {
+        Self::start_thread(disk, config, Box::new(machine), Box::new(transport))
+    }
+
+    fn start_thread(
+        disk: Arc<dyn Disk>,
+        config: &QuorumConfig,
+        machine: Box<dyn StateMachine>,
+        transport: Box<dyn DynTransport>,
+    ) -> Result<Self, StartError> {
         let runtime = Builder::new_current_thread()
             .enable_all()
             .thread_name("quorum-disk")
@@ -105,13 +114,7 @@ impl Quorum {
         let config = config.clone();
         let run = move || {
             runtime.block_on(async {
-                let opened = open(
-                    disk,
-                    &config,
-                    Box::new(machine),
-                    transport,
-                    Blocking::Threads,
-                );
+                let opened = open(disk, &config, machine, transport, Blocking::Threads);
                 match opened.await {
                     Ok((quorum, running)) => {
                         // The caller of `start` waits for this message.
@@ -353,7 +356,7 @@ pub(crate) async fn open(
     disk: Arc<dyn Disk>,
     config: &QuorumConfig,
     machine: Box<dyn StateMachine>,
-    transport: impl Transport,
+    transport: Box<dyn DynTransport>,
     blocking: Blocking,
 ) -> Result<(Quorum, Running), StartError> {
     let found = find(&disk, config)?;

@@ -42,7 +42,13 @@ impl World {
             let disks = world.clone();
             let syncs = Blocking::Here(Delays::new(move || disks.draw(|it| &it.sync_ms)));
             let (config, machine) = (config(key), Box::new(Lines::default()));
-            let opened = open(Arc::new(disk()), &config, machine, world.clone(), syncs);
+            let opened = open(
+                Arc::new(disk()),
+                &config,
+                machine,
+                Box::new(world.clone()),
+                syncs,
+            );
             let (quorum, running) = opened.await.unwrap();
             tokio::spawn(running.run());
             world.0.lock().voters.insert(key, quorum);

@@ -38,7 +38,7 @@ use crate::{
     state_file::ReplicaKey,
     state_machine::StateMachine,
     timers::Timers,
-    transport::Transport,
+    transport::DynTransport,
     view::QuorumView,
     writer::{self, Write},
 };
@@ -143,14 +143,14 @@ pub(crate) fn find(disk: &Arc<dyn Disk>, config: &QuorumConfig) -> Result<Found,
     })
 }
 
-pub(crate) async fn start_raft<T: Transport>(
+pub(crate) async fn start_raft(
     found: Found,
     disk: Arc<dyn Disk>,
     config: &QuorumConfig,
     machine: Box<dyn StateMachine>,
-    transport: T,
+    transport: Box<dyn DynTransport>,
     blocking: Blocking,
-) -> Result<(Raft, Parts, Network<T>), StartError> {
+) -> Result<(Raft, Parts, Network), StartError> {
     let lost = found.log.state().lost;
     let health = QuorumHealth::default();
     let room = Arc::new(AtomicU64::new(found.log.room()));
@@ -214,10 +214,10 @@ pub(crate) async fn start_raft<T: Transport>(
 
 /// Starts the timers and the discovery. The only voter of a quorum leads when this returns, unless
 /// it must first ask its bootstrap servers.
-pub(crate) async fn start_tasks<T: Transport>(
+pub(crate) async fn start_tasks(
     raft: &Raft,
     parts: &Parts,
-    network: Network<T>,
+    network: Network,
     config: &QuorumConfig,
     is_alone: bool,
 ) -> Result<(), StartError> {

@@ -33,7 +33,6 @@ use crate::{
     patience::Patience,
     raft::{Raft, Runtime, TypeConfig, network::Network},
     state_file::{ReplicaKey, Vote},
-    transport::Transport,
 };
 
 /// Longer stalls of this process are capped at this value, because one SIGSTOP does not mean that
@@ -46,10 +45,10 @@ const STALL_MAX: Duration = Duration::from_millis(500);
 const UNANIMOUS_FOR: Duration = Duration::from_secs(3);
 
 /// The timers of one voter.
-pub(crate) struct Timers<T> {
+pub(crate) struct Timers {
     pub(crate) raft: Raft,
     pub(crate) me: ReplicaKey,
-    pub(crate) network: Network<T>,
+    pub(crate) network: Network,
     pub(crate) memory: Arc<MemoryLog>,
     pub(crate) patience: Patience,
     pub(crate) addresses: Addresses,
@@ -57,7 +56,7 @@ pub(crate) struct Timers<T> {
     pub(crate) blocking: Blocking,
 }
 
-impl<T: Transport> Timers<T> {
+impl Timers {
     /// Runs until the library has stopped.
     pub(crate) async fn run(self) {
         tokio::select! {

@@ -3,6 +3,7 @@
 use std::{future::Future, io};
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use thiserror::Error;
 
 use crate::{
@@ -57,6 +58,34 @@ pub trait Transport: Send + Sync + 'static {
         lane: Lane,
         request: PeerRequest,
     ) -> impl Future<Output = Result<PeerResponse, TransportError>> + Send;
+}
+
+/// A [`Transport`] as a trait object. The Raft library is generic over its network, so with a type
+/// parameter each user of this crate would compile that library again.
+pub(crate) trait DynTransport: Send + Sync {
+    fn detects_silence(&self) -> bool;
+
+    fn send_boxed<'a>(
+        &'a self,
+        address: &'a Bytes,
+        lane: Lane,
+        request: PeerRequest,
+    ) -> BoxFuture<'a, Result<PeerResponse, TransportError>>;
+}
+
+impl<T: Transport> DynTransport for T {
+    fn detects_silence(&self) -> bool {
+        T::DETECTS_SILENCE
+    }
+
+    fn send_boxed<'a>(
+        &'a self,
+        address: &'a Bytes,
+        lane: Lane,
+        request: PeerRequest,
+    ) -> BoxFuture<'a, Result<PeerResponse, TransportError>> {
+        Box::pin(self.send(address, lane, request))
+    }
 }
 
 /// The transport of a single voter, which never sends anything.

@@ -39,7 +39,7 @@ use crate::{
     message::{Candidacy, Location, PeerMessage, PeerRequest, PeerResponse, SnapshotChunk},
     patience::{ALLOWANCE_MAX, Patience},
     state_file::ReplicaKey,
-    transport::{Lane, Transport, TransportError},
+    transport::{DynTransport, Lane, TransportError},
 };
 
 /// The time limit of a call, in addition to the time for its bytes. Includes a sync of the
@@ -66,10 +66,11 @@ const ANYBODY: ReplicaKey = ReplicaKey {
 };
 
 /// Creates a [`Peer`] for each member. Clones share their state.
-pub(crate) struct Network<T>(Arc<Shared<T>>);
+#[derive(Clone)]
+pub(crate) struct Network(Arc<Shared>);
 
-struct Shared<T> {
-    transport: T,
+struct Shared {
+    transport: Box<dyn DynTransport>,
     me: ReplicaKey,
     /// The configured address of this voter.
     address: Bytes,
@@ -80,8 +81,8 @@ struct Shared<T> {
 }
 
 /// Sends to one member.
-pub(crate) struct Peer<T> {
-    shared: Arc<Shared<T>>,
+pub(crate) struct Peer {
+    shared: Arc<Shared>,
     to: ReplicaKey,
     /// The stored address when this value was created. The library keeps a peer after a move.
     first_address: Bytes,
@@ -127,13 +128,7 @@ impl Occupant {
     }
 }
 
-impl<T> Clone for Network<T> {
-    fn clone(&self) -> Self {
-        Self(Arc::clone(&self.0))
-    }
-}
-
-impl<T> Shared<T> {
+impl Shared {
     fn request(&self, to: ReplicaKey, message: PeerMessage) -> PeerRequest {
         PeerRequest {
             from: self.me,
@@ -144,9 +139,9 @@ impl<T> Shared<T> {
     }
 }
 
-impl<T: Transport> Network<T> {
+impl Network {
     pub(crate) fn new(
-        transport: T,
+        transport: Box<dyn DynTransport>,
         config: &QuorumConfig,
         patience: Patience,
         addresses: Addresses,
@@ -173,7 +168,10 @@ impl<T: Transport> Network<T> {
         moved: Option<(ReplicaKey, Bytes)>,
     ) -> Occupant {
         let request = self.0.request(ANYBODY, PeerMessage::Locate { moved });
-        let answer = self.0.transport.send(address, Lane::Discovery, request);
+        let answer = self
+            .0
+            .transport
+            .send_boxed(address, Lane::Discovery, request);
         let node_id = self.0.me.node_id;
         match timeout(LOCATE_TIME_MAX, answer).await {
             Ok(Ok(PeerResponse::Located(location))) => Occupant::Voter(location),
@@ -183,11 +181,11 @@ impl<T: Transport> Network<T> {
         }
     }
 
-    pub(crate) fn heartbeat_peer(&self, to: ReplicaKey, address: &Bytes) -> Peer<T> {
+    pub(crate) fn heartbeat_peer(&self, to: ReplicaKey, address: &Bytes) -> Peer {
         self.peer(to, address, Lane::Heartbeat)
     }
 
-    fn peer(&self, to: ReplicaKey, address: &Bytes, replication: Lane) -> Peer<T> {
+    fn peer(&self, to: ReplicaKey, address: &Bytes, replication: Lane) -> Peer {
         Peer {
             shared: Arc::clone(&self.0),
             to,
@@ -197,19 +195,19 @@ impl<T: Transport> Network<T> {
     }
 }
 
-impl<T: Transport> RaftNetworkFactory<TypeConfig> for Network<T> {
-    type Network = Peer<T>;
+impl RaftNetworkFactory<TypeConfig> for Network {
+    type Network = Peer;
 
-    async fn new_client(&mut self, to: ReplicaKey, address: &Bytes) -> Peer<T> {
+    async fn new_client(&mut self, to: ReplicaKey, address: &Bytes) -> Peer {
         self.peer(to, address, Lane::Replication)
     }
 
-    async fn new_heartbeat_client(&mut self, to: ReplicaKey, address: &Bytes) -> Peer<T> {
+    async fn new_heartbeat_client(&mut self, to: ReplicaKey, address: &Bytes) -> Peer {
         self.heartbeat_peer(to, address)
     }
 }
 
-impl<T: Transport> Peer<T> {
+impl Peer {
     /// The address at which the member is now.
     fn address(&self) -> Bytes {
         let stored = self.shared.metrics.get().and_then(|metrics| {
@@ -237,7 +235,7 @@ impl<T: Transport> Peer<T> {
         let request = self.shared.request(self.to, message);
         let (shared, address, sent) = (Arc::clone(&self.shared), self.address(), Instant::now());
         let mut answer = Box::pin(async move {
-            let answer = shared.transport.send(&address, lane, request).await;
+            let answer = shared.transport.send_boxed(&address, lane, request).await;
             answer.inspect(|_| shared.patience.note_delay(sent.elapsed()))
         });
         match timeout(time_max + self.shared.patience.allowance(), &mut answer).await {
@@ -259,7 +257,7 @@ impl<T: Transport> Peer<T> {
         message: PeerMessage,
         bytes: usize,
     ) -> Result<PeerResponse, Failed> {
-        if !T::DETECTS_SILENCE || bytes <= SMALL_BYTES_MAX {
+        if !self.shared.transport.detects_silence() || bytes <= SMALL_BYTES_MAX {
             return self.call(lane, message, time_for(bytes)).await;
         }
         let epoch = || {
@@ -270,7 +268,7 @@ impl<T: Transport> Peer<T> {
         };
         let (address, began_in) = (self.address(), epoch());
         let request = self.shared.request(self.to, message);
-        let mut answer = pin!(self.shared.transport.send(&address, lane, request));
+        let mut answer = pin!(self.shared.transport.send_boxed(&address, lane, request));
         loop {
             match timeout(CALL_TIME_MAX, &mut answer).await {
                 Ok(Ok(PeerResponse::Refused(refusal))) => return Err(Failed::new(&refusal)),
@@ -366,7 +364,7 @@ fn unexpected() -> Failed {
     Failed::from_string("the answer does not belong to the request")
 }
 
-impl<T: Transport> RaftNetworkV2<TypeConfig> for Peer<T> {
+impl RaftNetworkV2<TypeConfig> for Peer {
     type SnapshotData = Bytes;
 
     async fn append_entries(
