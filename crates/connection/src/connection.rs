@@ -21,7 +21,7 @@ use std::{
 
 use bytes::Bytes;
 use odradek_protocol::{
-    Decoder, EncodeError, Message, RequestHeader, ResponseHeader, frame, request::Request,
+    ApiKey, Decoder, Message, RequestHeader, ResponseHeader, frame, request::Request,
 };
 use parking_lot::Mutex;
 use tokio::{
@@ -152,12 +152,25 @@ struct Outgoing {
 #[derive(Debug)]
 #[must_use]
 pub struct PendingAnswer<R> {
+    pending: PendingFrame,
+    response: PhantomData<fn() -> R>,
+}
+
+/// The part of a [`PendingAnswer`] that is the same for all APIs, and so is compiled only once.
+#[derive(Debug)]
+struct PendingFrame {
     connection: Connection,
     answer: oneshot::Receiver<Bytes>,
-    version: i16,
+    header: SentHeader,
     sent_at: Instant,
     after: Duration,
-    response: PhantomData<fn() -> R>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct SentHeader {
+    api: ApiKey,
+    version: i16,
+    correlation_id: i32,
 }
 
 impl Connection {
@@ -270,7 +283,9 @@ impl Connection {
         request: &R,
         timeout: Duration,
     ) -> Result<R::Response, CallError> {
-        self.send(request, timeout).await?.wait().await
+        let version = self.version_of::<R>()?;
+        let encoded = self.encode(request, version)?;
+        self.decode(&self.exchange(encoded, timeout).await?, version)
     }
 
     /// Like [`call`](Self::call), but uses at most `version_max`. Higher versions may be only for
@@ -282,7 +297,8 @@ impl Connection {
     ) -> Result<R::Response, CallError> {
         let version = self.version_of::<R>()?.min(version_max);
         let timeout = self.shared.request_timeout;
-        self.send_in(version, request, timeout).await?.wait().await
+        let encoded = self.encode(request, version)?;
+        self.decode(&self.exchange(encoded, timeout).await?, version)
     }
 
     /// Queues a request after the earlier ones, and does not wait for its response. It waits only
@@ -294,21 +310,29 @@ impl Connection {
         request: &R,
         timeout: Duration,
     ) -> Result<PendingAnswer<R::Response>, CallError> {
-        let version = self.version_of::<R>()?;
-        self.send_in(version, request, timeout).await
+        let encoded = self.encode(request, self.version_of::<R>()?)?;
+        Ok(PendingAnswer {
+            pending: self.send_frame(encoded, timeout).await?,
+            response: PhantomData,
+        })
     }
 
-    async fn send_in<R: Request>(
+    async fn exchange(
         &self,
-        version: i16,
-        request: &R,
+        encoded: (SentHeader, Vec<u8>),
         timeout: Duration,
-    ) -> Result<PendingAnswer<R::Response>, CallError> {
-        let correlation_id = self.next_correlation_id();
-        let frame = self.encode(request, version, correlation_id)?;
+    ) -> Result<Bytes, CallError> {
+        self.send_frame(encoded, timeout).await?.wait().await
+    }
+
+    async fn send_frame(
+        &self,
+        (header, frame): (SentHeader, Vec<u8>),
+        timeout: Duration,
+    ) -> Result<PendingFrame, CallError> {
         let (answer, receiver) = oneshot::channel();
         let waiter = Waiter {
-            correlation_id,
+            correlation_id: header.correlation_id,
             undelivered_bytes: frame.len(),
             answer,
         };
@@ -318,13 +342,12 @@ impl Connection {
             written: None,
         })
         .await?;
-        Ok(PendingAnswer {
+        Ok(PendingFrame {
             connection: self.clone(),
             answer: receiver,
-            version,
+            header,
             sent_at: Instant::now(),
             after: timeout,
-            response: PhantomData,
         })
     }
 
@@ -332,7 +355,7 @@ impl Connection {
     /// request is in the socket, so that a close afterwards does not drop it.
     pub async fn send_unanswered<R: Request>(&self, request: &R) -> Result<(), CallError> {
         let version = self.version_of::<R>()?;
-        let frame = self.encode(request, version, self.next_correlation_id())?;
+        let (_, frame) = self.encode(request, version)?;
         let (written, is_written) = oneshot::channel();
         self.enqueue(Outgoing {
             frame,
@@ -353,22 +376,56 @@ impl Connection {
         &self,
         request: &R,
         version: i16,
-        correlation_id: i32,
-    ) -> Result<Vec<u8>, CallError> {
+    ) -> Result<(SentHeader, Vec<u8>), CallError> {
         let header = RequestHeader {
             api_key: R::KEY,
             api_version: version,
-            correlation_id,
+            correlation_id: self.next_correlation_id(),
             client_id: Some(self.shared.client_id.clone()),
         };
-        let encoded = frame::encode_request_into(self.shared.spare.take(), &header, request);
-        let error = |source: EncodeError| CallError::Encode {
+        let sent = SentHeader {
             api: R::KEY,
-            source,
+            version,
+            correlation_id: header.correlation_id,
         };
-        let frame = encoded.map_err(error)?;
-        debug_assert!(frame.gaps.is_empty(), "requests hold all their bytes");
-        Ok(frame.bytes)
+        match frame::encode_request_into(self.shared.spare.take(), &header, request) {
+            Ok(frame) => {
+                debug_assert!(frame.gaps.is_empty(), "requests hold all their bytes");
+                Ok((sent, frame.bytes))
+            }
+            Err(source) => Err(CallError::Encode {
+                api: R::KEY,
+                source,
+            }),
+        }
+    }
+
+    fn decode<R: Message>(&self, frame: &Bytes, version: i16) -> Result<R, CallError> {
+        let mut decoder = Decoder::new(frame);
+        let decoded = match ResponseHeader::decode(&mut decoder, R::KEY, version) {
+            Ok(_) => <R as Message>::decode(&mut decoder, version),
+            Err(error) => Err(error),
+        };
+        match decoded {
+            Ok(mut response) => {
+                self.throttle(response.throttle_time_ms_mut().copied());
+                Ok(response)
+            }
+            Err(error) => {
+                // After a malformed response, the connection is not used again.
+                self.lose(Lost::Decode(error));
+                Err(self.lost_error())
+            }
+        }
+    }
+
+    fn throttle(&self, time_ms: Option<i32>) {
+        if !self.shared.between_brokers
+            && let Some(time_ms @ 1..) = time_ms
+        {
+            let until = Instant::now() + Duration::from_millis(time_ms as u64);
+            self.shared.in_flight.throttle(until);
+        }
     }
 
     async fn enqueue(&self, outgoing: Outgoing) -> Result<(), CallError> {
@@ -392,26 +449,14 @@ impl Connection {
 impl<R: Message> PendingAnswer<R> {
     /// Waits for the response.
     pub async fn wait(mut self) -> Result<R, CallError> {
-        let frame = self.frame().await?;
-        let connection = &self.connection;
-        let mut decoder = Decoder::new(&frame);
-        let decoded = ResponseHeader::decode(&mut decoder, R::KEY, self.version)
-            .and_then(|_| Message::decode(&mut decoder, self.version));
-        let mut response: R = decoded.map_err(|error| {
-            // After a malformed response, the connection is not used again.
-            connection.lose(Lost::Decode(error));
-            connection.lost_error()
-        })?;
-        if !connection.shared.between_brokers
-            && let Some(time_ms @ 1..) = response.throttle_time_ms_mut().copied()
-        {
-            let until = Instant::now() + Duration::from_millis(time_ms as u64);
-            connection.shared.in_flight.throttle(until);
-        }
-        Ok(response)
+        let frame = self.pending.wait().await?;
+        let version = self.pending.header.version;
+        self.pending.connection.decode(&frame, version)
     }
+}
 
-    async fn frame(&mut self) -> Result<Bytes, CallError> {
+impl PendingFrame {
+    async fn wait(&mut self) -> Result<Bytes, CallError> {
         let connection = &self.connection;
         let mut since = self.sent_at;
         loop {
@@ -430,7 +475,7 @@ impl<R: Message> PendingAnswer<R> {
             }
         }
         connection.lose(Lost::TimedOut {
-            api: R::KEY,
+            api: self.header.api,
             after: self.after,
         });
         Err(connection.lost_error())
