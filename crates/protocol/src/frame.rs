@@ -72,7 +72,7 @@ pub fn encode_request_into<R: Message>(
     request: &R,
 ) -> Result<EncodedFrame, EncodeError> {
     debug_assert_eq!(header.api_key, R::KEY, "the header names another API");
-    encode_frame(Encoder::reusing(buffer), |encoder| {
+    encode_frame(Encoder::reusing(buffer), &|encoder| {
         header.encode(encoder)?;
         Message::encode(request, encoder, header.api_version)
     })
@@ -84,7 +84,7 @@ pub fn encode_response<R: Message>(
     version: i16,
     response: &R,
 ) -> Result<EncodedFrame, EncodeError> {
-    encode_frame(Encoder::with_capacity(CAPACITY), |encoder| {
+    encode_frame(Encoder::with_capacity(CAPACITY), &|encoder| {
         ResponseHeader { correlation_id }.encode(encoder, R::KEY, version);
         Message::encode(response, encoder, version)
     })
@@ -97,7 +97,7 @@ pub fn encode_response_of(
     version: i16,
     response: &impl crate::Wire,
 ) -> Result<EncodedFrame, EncodeError> {
-    encode_frame(Encoder::with_capacity(CAPACITY), |encoder| {
+    encode_frame(Encoder::with_capacity(CAPACITY), &|encoder| {
         ResponseHeader { correlation_id }.encode(encoder, api, version);
         response.encode(encoder, api.format(version))
     })
@@ -105,7 +105,7 @@ pub fn encode_response_of(
 
 fn encode_frame(
     mut encoder: Encoder,
-    write: impl FnOnce(&mut Encoder) -> Result<(), EncodeError>,
+    write: &dyn Fn(&mut Encoder) -> Result<(), EncodeError>,
 ) -> Result<EncodedFrame, EncodeError> {
     encoder.write_i32(0);
     write(&mut encoder)?;

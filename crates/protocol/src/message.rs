@@ -170,6 +170,7 @@ macro_rules! message {
 
         #[cfg(feature = "test-util")]
         impl $crate::primitives::Sample for $name {
+            #[inline] // Only the tests that call it then compile it.
             fn sample(
                 source: &mut $crate::primitives::SampleSource,
                 format: $crate::Format,

@@ -239,7 +239,7 @@ impl<'a> Decoder<'a> {
         let mut elements = Vec::new();
         for _ in 0..count {
             if elements.len() == elements.capacity() {
-                self.reserve(&mut elements, count)?;
+                elements.reserve_exact(self.charge(size_of::<T>(), elements.len(), count)?);
             }
             elements.push(T::decode(self, format)?);
         }
@@ -254,6 +254,14 @@ impl<'a> Decoder<'a> {
     pub fn read_tagged_fields(
         &mut self,
         mut known: impl FnMut(&mut Self, u32) -> Result<bool, DecodeError>,
+    ) -> Result<(), DecodeError> {
+        self.read_tagged_block(&mut known)
+    }
+
+    /// Not generic, because each of the hundreds of structures would get its own copy.
+    fn read_tagged_block(
+        &mut self,
+        known: &mut dyn FnMut(&mut Self, u32) -> Result<bool, DecodeError>,
     ) -> Result<(), DecodeError> {
         let at = self.position;
         let count = self.read_unsigned_varint()?;
@@ -308,16 +316,21 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    /// Makes room for more of the `count` elements of an array.
+    /// Returns how many more elements to reserve, when `read` of `count` fill an array.
     ///
     /// The first call reserves as many elements as would fit into the rest of the frame at their
     /// size in memory. Later calls double the capacity. Each reservation is deducted from
     /// `element_bytes_left`, so that a frame of many tiny elements cannot take a hundred times its
     /// size in memory.
-    fn reserve<T>(&mut self, elements: &mut Vec<T>, count: usize) -> Result<(), DecodeError> {
-        let element_len = size_of::<T>().max(1);
-        let wanted = (self.remaining() / element_len).max(elements.len()).max(4);
-        let additional = wanted.min(count - elements.len());
+    fn charge(
+        &mut self,
+        element_len: usize,
+        read: usize,
+        count: usize,
+    ) -> Result<usize, DecodeError> {
+        let element_len = element_len.max(1);
+        let wanted = (self.remaining() / element_len).max(read).max(4);
+        let additional = wanted.min(count - read);
         let charge = additional.saturating_mul(element_len);
         match self.element_bytes_left.checked_sub(charge) {
             Some(left) => self.element_bytes_left = left,
@@ -327,8 +340,7 @@ impl<'a> Decoder<'a> {
                 });
             }
         }
-        elements.reserve_exact(additional);
-        Ok(())
+        Ok(additional)
     }
 
     /// Moves past `len` bytes and returns where they start, unless fewer remain.

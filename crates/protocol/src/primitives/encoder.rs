@@ -180,10 +180,10 @@ impl Encoder {
         format: Format,
     ) -> Result<(), EncodeError> {
         self.write_length(elements.map(<[T]>::len), format)?;
-        elements
-            .unwrap_or_default()
-            .iter()
-            .try_for_each(|element| element.encode(self, format))
+        for element in elements.unwrap_or_default() {
+            element.encode(self, format)?;
+        }
+        Ok(())
     }
 
     /// Writes the length of a byte field whose `len` bytes come from elsewhere, and notes the gap.
