@@ -1,9 +1,9 @@
 # shellcheck shell=bash
-# Keeps the build directory between runs, and removes from it whatever may be stale.
+# Keeps the build directory between runs, also for a new clone.
 #
-# Cargo alone would reuse too much. It compares mtimes and not contents, and it does not notice that
-# another clone compiled a crate, with that clone's path in env!("CARGO_MANIFEST_DIR"). Crates from
-# a registry never change, so they always stay.
+# Cargo compares mtimes and not contents, and a crate contains the path at which it was compiled. So
+# the steps run in a copy of the clone, at a path that never changes. There a file keeps its mtime
+# for as long as it keeps its content.
 
 lock_cache() {
   CARGO_TARGET_DIR=$(realpath -m "${CARGO_TARGET_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/odradek}")
@@ -21,40 +21,58 @@ clean_own_crates() {
     CARGO_TARGET_DIR=$2 xargs cargo clean --quiet --locked --manifest-path "$1/Cargo.toml" "${@:3}"
 }
 
-checksums() {
+# The files as they would be committed now.
+files_of_clone() {
   local file
   git ls-files -z --cached --others --exclude-standard | while IFS= read -r -d '' file; do
     if [ -f "$file" ]; then printf '%s\0' "$file"; fi
-  done | xargs -0 sha256sum -- | sort
+  done
 }
 
-# Whether the last run was in this clone, and nobody has compiled anything since its end.
-is_own_cache() {
-  [ "$(cat "$cache_state/clone" 2>/dev/null)" = "$PWD" ] &&
-    [ -z "$(find "$CARGO_TARGET_DIR" -maxdepth 4 -name '*.d' -newer "$cache_state/clone" -print -quit)" ]
+# A step may have removed files from the copy.
+checksums() { { env --chdir "$1" xargs -0 sha256sum -- <"$cache_state/files" 2>/dev/null || true; } | sort; }
+
+# Makes the copy, and changes into it.
+enter_copy() {
+  local copy=$cache_state/copy new=$cache_state/copy.new old_sums new_sums
+  rm -rf "$new"
+  mkdir -p "$copy" "$new" target
+  old_sums=$(if [ -f "$cache_state/files" ]; then checksums "$copy"; fi)
+  files_of_clone >"$cache_state/files"
+  xargs -0 cp --parents --target-directory "$new" -- <"$cache_state/files"
+  new_sums=$(checksums "$new")
+  comm -12 <(echo "$old_sums") <(echo "$new_sums") | cut -c 67- | (cd "$copy" &&
+    xargs -r -d '\n' cp --attributes-only --preserve=timestamps --parents --target-directory "$new" --)
+  # The builds of clients in other languages keep the output of deleted files.
+  if grep -qE ' (tests/compat|xtask/(clients|peer))/' <<<"$(comm -3 <(echo "$old_sums") <(echo "$new_sums"))"; then
+    rm -rf "$CARGO_TARGET_DIR"/{compat,peer}
+  fi
+  echo "gitdir: $(git rev-parse --absolute-git-dir)" >"$new/.git"
+  # The Dockerfile takes the image from the clone.
+  ln -s "$PWD/target" "$new/target"
+  rm -rf "$copy"
+  mv "$new" "$copy"
+  cd "$copy" || return
+}
+
+# Whether nobody has compiled anything since the end of the last run. Cargo would not notice that it
+# was done in another folder.
+is_untouched() {
+  [ -e "$cache_state/end" ] &&
+    [ -z "$(find "$CARGO_TARGET_DIR" -maxdepth 4 -type f -name '*.d' -newer "$cache_state/end" -print -quit)" ]
 }
 
 invalidate_cache() {
-  local target=$CARGO_TARGET_DIR before=$cache_state/checksums now=$cache_state/checksums.new
-  touch "$before"
-  checksums >"$now"
-  if is_own_cache; then
-    comm -13 "$before" "$now" | cut -c 67- | xargs -r -d '\n' touch --
-  else
+  local target=$CARGO_TARGET_DIR simulator
+  if ! is_untouched; then
     clean_own_crates . "$target"
-    local simulator
     for simulator in sim sim-quorum; do
       clean_own_crates "tests/$simulator" "$target/$simulator" --release
       clean_own_crates "tests/$simulator" "$target/clippy-sim"
     done
     rm -rf "$target/fuzz"
   fi
-  # The builds of clients in other languages keep the output of deleted files.
-  if grep -qE ' (tests/compat|xtask/(clients|peer))/' <<<"$(comm -3 "$before" "$now")"; then
-    rm -rf "$target"/{compat,peer}
-  fi
-  rm -rf "$target"/{bucket,chaos,upgrade} "$cache_state/clone"
-  mv "$now" "$before"
+  rm -rf "$target"/{bucket,chaos,upgrade} "$cache_state/end"
 }
 
-release_cache() { echo "$PWD" >"$cache_state/clone"; }
+release_cache() { touch "$cache_state/end"; }
