@@ -3,13 +3,15 @@
 //! The API includes each type of our other crates that a user can reach through the client. It is
 //! read from rustdoc's JSON, whose format is fixed by the compiler in `rust-toolchain.toml`.
 //!
-//! - [`facts`]: one line for each thing on which a program can rely
+//! - [`facts`]: each thing on which a program can rely
+//! - [`lines`]: the format of the list
 //! - [`syntax`]: types and signatures as text
 
 mod facts;
+mod lines;
 mod syntax;
 
-use std::{collections::BTreeSet, fs, path::Path};
+use std::{fs, path::Path};
 
 use anyhow::{Context, ensure};
 use serde_json::Value;
@@ -34,18 +36,17 @@ pub(crate) struct Arguments {
 
 pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let today = facts::of(&document()?);
-    let released = workspace::read(LIST)?;
-    let released: BTreeSet<_> = released.lines().skip(1).map(str::to_owned).collect();
+    let released = lines::read(&workspace::read(LIST)?);
     let lost: Vec<_> = released.difference(&today).map(String::as_str).collect();
     ensure!(
         lost.is_empty(),
-        "these lines of {LIST} are no longer true. Keep the released item beside a new one:\n{}",
+        "these facts of {LIST} are no longer true. Keep the released item beside a new one:\n{}",
         lost.join("\n")
     );
     println!("{} released facts about the client hold", released.len());
     if arguments.release {
-        let lines = Vec::from_iter(today).join("\n");
-        fs::write(workspace::root().join(LIST), format!("{TITLE}\n{lines}\n"))?;
+        let lines = lines::write(&today);
+        fs::write(workspace::root().join(LIST), format!("{TITLE}\n{lines}"))?;
     }
     Ok(())
 }
@@ -78,7 +79,7 @@ fn read(path: &Path) -> anyhow::Result<Value> {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
-    use std::process::Command;
+    use std::{collections::BTreeSet, process::Command};
 
     use super::*;
 
@@ -142,6 +143,16 @@ mod tests {
             "lower::Key has only Fetch",
         ];
         assert_eq!(lost, expected);
+    }
+
+    #[test]
+    fn the_list_has_one_line_for_a_type_and_keeps_every_fact() {
+        let facts = facts_after(&[]);
+        let text = lines::write(&facts);
+        let key =
+            "lower::Key | enum | has only Fetch | impl Send | impl Sync | ::Fetch unit variant";
+        assert!(text.lines().any(|it| it == key), "{text}");
+        assert_eq!(lines::read(&text), facts);
     }
 
     #[test]
