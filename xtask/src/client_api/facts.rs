@@ -23,6 +23,10 @@ const UNPROMISED: [&str; 6] = [
 /// Prefixes of the items with which users fill `Security`. No signature of the client names them.
 const ALSO_EXPOSED: [&str; 2] = ["security::tls::TlsSettings", "connection::oauth::"];
 
+/// A function with a bound takes each type that implements the trait, so an exposed trait exposes
+/// these types. This trait does not: the broker's stored records have it, and no client takes them.
+const EXPOSES_NO_TYPES: &str = "protocol::Wire";
+
 /// The public paths of each item, by its definition.
 type Exports<'a> = BTreeMap<Vec<&'a str>, Vec<String>>;
 
@@ -63,8 +67,28 @@ pub(super) fn of(crates: &[Value]) -> BTreeSet<String> {
             facts.describe(&path, it);
         }
         pending.extend(facts.syntax.named.take());
+        if it["inner"]["trait"].is_object() {
+            pending.extend(crates.iter().flat_map(|it| implementors(it, &defined)));
+        }
     }
     lines
+}
+
+/// The types for which this crate implements a trait. rustdoc omits private ones.
+fn implementors<'a>(krate: &'a Value, of_trait: &[&str]) -> Vec<Vec<&'a str>> {
+    let types = Syntax::new(krate);
+    for (_, it) in krate["index"].as_object().into_iter().flatten() {
+        let Some(block) = it["inner"].get("impl") else {
+            continue;
+        };
+        if block["blanket_impl"].is_null()
+            && definition(krate, &block["trait"]["id"]) == of_trait
+            && Syntax::new(krate).path(&block["trait"]) != EXPOSES_NO_TYPES
+        {
+            types.kind(&block["for"]);
+        }
+    }
+    types.named.take()
 }
 
 fn item<'a>(krate: &'a Value, id: &Value) -> &'a Value {
@@ -160,7 +184,7 @@ impl<'a> Facts<'a, '_> {
         if block["trait"].is_null() {
             return self.members(path, "::", &block["items"], true);
         }
-        // An implementation exposes no type: a user must have the type already to use it.
+        // An implementation exposes only its associated types: a user needs the others to use it.
         let syntax = Syntax::new(self.syntax.krate);
         let name = syntax.path(&block["trait"]);
         let is_promised = block["blanket_impl"].is_null() && !UNPROMISED.contains(&name.as_str());

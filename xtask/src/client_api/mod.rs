@@ -1,7 +1,8 @@
 //! Compares the public API of the Rust client with the released one, `tests/released/client.txt`.
 //!
-//! The API includes each type of our other crates that a user can reach through the client. It is
-//! read from rustdoc's JSON, whose format is fixed by the compiler in `rust-toolchain.toml`.
+//! The API includes each type of our other crates that a user can reach through the client: by a
+//! signature, a field, or a trait that the type implements. It is read from rustdoc's JSON, whose
+//! format is fixed by the compiler in `rust-toolchain.toml`.
 //!
 //! - [`facts`]: each thing on which a program can rely
 //! - [`lines`]: the format of the list
@@ -87,12 +88,18 @@ mod tests {
         mod private { pub struct Client(u8); }
         pub use private::Client;
         impl Client { pub fn call(&self, times: u32) -> Option<lower::Error> { None } }
+        impl Client { pub fn send<R: lower::Request>(&self, it: R) -> Option<R::Answer> { None } }
         #[derive(Clone)] pub struct Config { pub id: i32 }
         #[non_exhaustive] pub enum Open { One }
         pub trait Listener { fn hear(&self); }";
     const LOWER: &str = "
         pub enum Error { Read { path: String }, Unknown(Key) }
         pub enum Key { Fetch }
+        pub trait Request { type Answer; }
+        impl Request for Ask { type Answer = Reply; }
+        pub struct Ask { pub topics: Vec<Topic> }
+        pub struct Topic { pub name: String }
+        pub struct Reply { pub code: i16 }
         pub enum Unexposed { First }";
 
     /// The facts of the two crates after these replacements in their sources.
@@ -143,6 +150,21 @@ mod tests {
             "lower::Key has only Fetch",
         ];
         assert_eq!(lost, expected);
+    }
+
+    #[test]
+    fn a_new_field_loses_a_fact_in_a_type_that_only_a_bound_exposes() {
+        let changed = facts_after(&[
+            ("pub topics", "pub is_mirror: bool, pub topics"),
+            ("pub name", "pub id: u8, pub name"),
+            ("pub code", "pub message: String, pub code"),
+        ]);
+        let expected = [
+            "lower::Ask has only topics",
+            "lower::Reply has only code",
+            "lower::Topic has only name",
+        ];
+        assert_eq!(Vec::from_iter(&facts_after(&[]) - &changed), expected);
     }
 
     #[test]
