@@ -2,7 +2,7 @@
 //! still true. The README there describes the lists.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     env, fs,
     path::{Path, PathBuf},
     process::{Command, Stdio},
@@ -10,14 +10,12 @@ use std::{
 
 use odradek_tests::{
     broker::{self, Broker},
-    http, program,
+    http, program, wait,
 };
 use serde_json::Value;
 
-use crate::{
-    bucket::{Bucket, wait_for_backup},
-    cli::said,
-};
+use super::data::run;
+use crate::bucket::{Bucket, wait_for_backup};
 
 /// With this variable the tests add the interfaces of today to the lists.
 const RELEASE: &str = "ODRADEK_RELEASE";
@@ -140,14 +138,99 @@ fn released_keys_keep_their_effect_type_and_default() {
     assert_kept("keys.txt", &today);
 }
 
-#[test]
-fn released_metrics_keep_their_type_and_labels() {
-    let mut today = Facts::new();
-    for row in rows(&read("docs/reference/metrics.md")) {
-        let name = row[0].trim_end_matches('`');
-        today.insert(format!("{name} {}", row[1]));
-        today.extend(in_backticks(row[2]).map(|label| format!("{name} label {label}")));
+/// One line for each metric: its type, its labels in the reference, and each set of labels in the
+/// scrape. The reference alone does not show whether a total has other series beside it.
+fn describe_metrics(reference: &str, scrape: &str) -> Facts {
+    let (mut sets, mut metric) = (BTreeMap::<_, Facts>::new(), "");
+    for line in scrape.lines() {
+        if let Some(declared) = line.strip_prefix("# TYPE ") {
+            metric = declared.split(' ').next().unwrap();
+        } else if !line.starts_with('#') {
+            let pairs = line.split(['{', ',']).filter_map(|it| it.split_once("=\""));
+            let labels = pairs.map(|(label, _)| label).filter(|it| *it != "le");
+            let set = format!(" {{{}}}", sorted(labels));
+            sets.entry(metric).or_default().insert(set);
+        }
     }
+    let describe = |row: Vec<&str>| {
+        let (name, labels) = (row[0].trim_end_matches('`'), sorted(in_backticks(row[2])));
+        let series = String::from_iter(sets.remove(name).unwrap_or_default());
+        format!("{name} {} [{labels}]{series}", row[1])
+    };
+    let facts = rows(reference).map(describe).collect();
+    assert!(sets.is_empty(), "the reference lacks {sets:?}");
+    facts
+}
+
+fn sorted<'a>(labels: impl Iterator<Item = &'a str>) -> String {
+    Vec::from_iter(labels.collect::<BTreeSet<_>>()).join(",")
+}
+
+#[test]
+fn a_new_set_of_labels_changes_the_line_of_a_metric_even_if_the_reference_hides_it() {
+    let (plain, labelled) = ("| `in` | counter |  | .", "| `in` | counter | `topic` | .");
+    let (total, topic) = ("in 1\n", "in{topic=\"a\"} 1\n");
+    for (reference, series, line) in [
+        (plain, [total, ""], "in counter [] {}"),
+        (plain, [total, topic], "in counter [] {topic} {}"),
+        (labelled, [total, ""], "in counter [topic] {}"),
+        (labelled, [total, topic], "in counter [topic] {topic} {}"),
+        (labelled, [topic, topic], "in counter [topic] {topic}"),
+    ] {
+        let scrape = format!("# TYPE in counter\n{}", series.concat());
+        let facts = describe_metrics(reference, &scrape);
+        assert_eq!(facts, Facts::from([line.to_owned()]));
+    }
+}
+
+/// A broker with a bucket, a topic and a group.
+fn broker_in_use(bucket: &Bucket) -> Broker {
+    let broker = Broker::start_with(&[
+        ("group.initial.rebalance.delay.ms", "0"),
+        ("offsets.topic.num.partitions", "1"),
+        ("share.coordinator.state.topic.num.partitions", "1"),
+        ("metrics.partitions.max", "2"),
+        ("tier.url", &bucket.url()),
+        ("tier.backup.interval.ms", "100"),
+    ]);
+    for command in [
+        "topics --create --topic plain",
+        "console-producer --topic plain",
+        "console-consumer --topic plain --group readers --from-beginning --max-messages 1",
+    ] {
+        run(&broker, command, "one\n");
+    }
+    wait_for_backup(&broker);
+    broker
+}
+
+#[test]
+fn released_metrics_keep_their_type_and_exactly_their_sets_of_labels() {
+    let (bucket, source) = (Bucket::new(), Broker::start());
+    let broker = broker_in_use(&bucket);
+    run(&source, "topics --create --topic copied", "");
+    let mirror = format!("--mirror old --source {}", source.bootstrap());
+    // These commands give series to the metrics of errors, large topics, share groups and mirrors.
+    for command in [
+        "topics --create --topic plain --if-not-exists",
+        "topics --create --topic beyond-the-limit --partitions 3",
+        "configs --alter --group workers --add-config share.auto.offset.reset=earliest",
+        "console-share-consumer --topic plain --group workers --max-messages 1",
+        &format!("mirror create {mirror} --topics copied"),
+    ] {
+        run(&broker, command, "");
+    }
+    // The broker finds these values in the background.
+    let late = [
+        "odradek_consumer_group_lag{",
+        "odradek_share_group_lag{",
+        "odradek_mirror_lag_records{",
+    ];
+    let scrape = wait::until("the lags are known", || {
+        let (_, scrape) = http::get(broker.admin_port(), "/metrics").unwrap();
+        late.iter().all(|it| scrape.contains(it)).then_some(scrape)
+    });
+    let today = describe_metrics(&read("docs/reference/metrics.md"), &scrape);
     assert_kept("metrics.txt", &today);
 }
 
@@ -178,21 +261,13 @@ fn describe_json(path: &str, value: &Value, facts: &mut Facts) {
 #[test]
 fn released_routes_answer_with_their_fields() {
     let bucket = Bucket::new();
-    let broker = Broker::start_with(&[
-        ("group.initial.rebalance.delay.ms", "0"),
-        ("offsets.topic.num.partitions", "1"),
-        ("tier.url", &bucket.url()),
-        ("tier.backup.interval.ms", "100"),
-    ]);
-    for command in [
-        "topics --create --topic plain",
-        "console-producer --topic plain",
-        "console-consumer --topic plain --group readers --from-beginning --max-messages 1",
-    ] {
-        let (code, _, error) = said(&broker, command, "one\n");
-        assert_eq!(code, 0, "{command}: {error}");
-    }
-    wait_for_backup(&broker);
+    let broker = broker_in_use(&bucket);
+    let deletion = r#"{"partitions": [{"topic": "plain", "partition": 0, "offset": 1}]}"#;
+    run(
+        &broker,
+        "delete-records --offset-json-file /dev/stdin",
+        deletion,
+    );
     let lines = released("routes.txt");
     let requests = lines.iter().map(|line| line.split(' ').take(2).collect());
     let mut today = Facts::new();
