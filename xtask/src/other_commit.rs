@@ -9,14 +9,6 @@ use anyhow::Context;
 
 use crate::workspace;
 
-/// An optimised build, for benchmarks. Its worktree is kept, so the next run builds only changes.
-#[derive(Debug)]
-pub(crate) struct OtherCommit {
-    root: PathBuf,
-    /// The path of the built broker.
-    pub(crate) broker: PathBuf,
-}
-
 /// The debug build of a commit's broker, for tests. Each commit is built only once.
 pub(crate) fn debug_broker(commit: &str) -> anyhow::Result<PathBuf> {
     let mut script = Command::new(workspace::root().join("scripts/build-commit"));
@@ -26,44 +18,36 @@ pub(crate) fn debug_broker(commit: &str) -> anyhow::Result<PathBuf> {
     Ok(PathBuf::from(workspace::output(&mut script)?.trim_end()).join("odradek-broker"))
 }
 
-impl OtherCommit {
-    /// Checks the commit out and builds its broker. `name` is any git revision, such as `main` or
-    /// `HEAD~3`.
-    pub(crate) fn build(name: &str) -> anyhow::Result<Self> {
-        let git = |arguments: &[&str]| {
-            let mut git = Command::new("git");
-            git.current_dir(workspace::root()).args(arguments);
-            workspace::output(&mut git)
-        };
-        let commit = git(&["rev-parse", "--verify", &format!("{name}^{{commit}}")])?;
-        let commit = commit.trim();
-        println!(
-            "the other commit is {}",
-            git(&["log", "-1", "--format=%h %s", commit])?.trim()
-        );
+/// The optimised build of a commit's broker, for benchmarks. `name` is any git revision, such as
+/// `main` or `HEAD~3`. Its worktree is kept, so the next run builds only changes.
+pub(crate) fn release_broker(name: &str) -> anyhow::Result<PathBuf> {
+    let git = |arguments: &[&str]| {
+        let mut git = Command::new("git");
+        git.current_dir(workspace::root()).args(arguments);
+        workspace::output(&mut git)
+    };
+    let commit = git(&["rev-parse", "--verify", &format!("{name}^{{commit}}")])?;
+    let commit = commit.trim();
+    println!(
+        "the other commit is {}",
+        git(&["log", "-1", "--format=%h %s", commit])?.trim()
+    );
 
-        let root = workspace::target_folder("other-commit")?;
-        let path = root
-            .to_str()
-            .context("the path of the worktree is not UTF-8")?;
-        // Makes git forget the worktree if `target` was removed.
-        git(&["worktree", "prune"])?;
-        if root.join(".git").exists() {
-            git(&[
-                "-C", path, "checkout", "--quiet", "--force", "--detach", commit,
-            ])?;
-        } else {
-            git(&[
-                "worktree", "add", "--quiet", "--force", "--detach", path, commit,
-            ])?;
-        }
-        println!("building its broker");
-        let broker = workspace::build_release_in(&root, &root.join("target"), "odradek-broker")?;
-        Ok(Self { root, broker })
+    let root = workspace::target_folder("other-commit")?;
+    let path = root
+        .to_str()
+        .context("the path of the worktree is not UTF-8")?;
+    // Makes git forget the worktree if `target` was removed.
+    git(&["worktree", "prune"])?;
+    if root.join(".git").exists() {
+        git(&[
+            "-C", path, "checkout", "--quiet", "--force", "--detach", commit,
+        ])?;
+    } else {
+        git(&[
+            "worktree", "add", "--quiet", "--force", "--detach", path, commit,
+        ])?;
     }
-
-    /// Builds its command-line tools.
-    pub(crate) fn build_cli(&self) -> anyhow::Result<PathBuf> {
-        workspace::build_release_in(&self.root, &self.root.join("target"), "odradek")
-    }
+    println!("building its broker");
+    workspace::build_release_in(&root, &root.join("target"), "odradek-broker")
 }

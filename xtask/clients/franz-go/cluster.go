@@ -1,6 +1,6 @@
 // Jobs for three brokers:
 //
-//	load cluster -brokers LIST -topic TOPIC -job create|batches|steady|pause [FLAGS]
+//	load -brokers LIST -topic TOPIC -job create|batches|steady|pause [FLAGS]
 //
 // disk.go has the jobs sustained, history and set-quota. groups.go has jobs for one broker.
 //
@@ -46,9 +46,9 @@ type job struct {
 
 type figures map[string]float64
 
-func runOnCluster(arguments []string) error {
+func run(arguments []string) error {
 	j := job{input: bufio.NewScanner(os.Stdin)}
-	flags := flag.NewFlagSet("load cluster", flag.ExitOnError)
+	flags := flag.NewFlagSet("load", flag.ExitOnError)
 	brokers := flags.String("brokers", "", "addresses, separated by commas")
 	name := flags.String("job", "", "create, batches, steady, pause, or one of disk.go or groups.go")
 	flags.StringVar(&j.topic, "topic", "", "the topic")
@@ -115,13 +115,13 @@ func (j *job) client(options ...kgo.Opt) (*kgo.Client, error) {
 func (j *job) steps(steps ...func() (figures, error)) error {
 	for _, step := range steps {
 		j.input.Scan()
-		clock := start()
+		begin, cpu := time.Now(), cpuSeconds()
 		report, err := step()
 		if err != nil {
 			return err
 		}
-		report["seconds"] = time.Since(clock.begin).Seconds()
-		report["client_cpu_seconds"] = cpuSeconds() - clock.cpu
+		report["seconds"] = time.Since(begin).Seconds()
+		report["client_cpu_seconds"] = cpuSeconds() - cpu
 		if err := json.NewEncoder(os.Stdout).Encode(report); err != nil {
 			return err
 		}

@@ -1,17 +1,10 @@
-// Load on a broker by franz-go, for `cargo xtask bench --rows clients`:
-//
-//	load BROKER produce TOPIC WARM_UP_BYTES BYTES BATCH_BYTES
-//	load BROKER consume TOPIC WARM_UP_BYTES BYTES
-//
-// It prints what the BYTES took, as JSON; those of the warm-up come before the clock starts.
-// cluster.go has the jobs for three brokers, which begin with `load cluster`.
+// Load by franz-go, for `cargo xtask bench`. cluster.go has the jobs and their flags.
 package main
 
 import (
 	"context"
 	"fmt"
 	"os"
-	"strconv"
 	"sync"
 	"syscall"
 	"time"
@@ -20,9 +13,8 @@ import (
 )
 
 const (
-	valueBytes  = 1024
-	lingerTime  = 5 * time.Millisecond
-	bufferBytes = 256 << 20
+	valueBytes = 1024
+	lingerTime = 5 * time.Millisecond
 )
 
 func main() {
@@ -30,55 +22,6 @@ func main() {
 		fmt.Fprintln(os.Stderr, "load:", err)
 		os.Exit(1)
 	}
-}
-
-func run(arguments []string) error {
-	if len(arguments) > 0 && arguments[0] == "cluster" {
-		return runOnCluster(arguments[1:])
-	}
-	if len(arguments) < 5 {
-		return fmt.Errorf("usage: BROKER produce|consume TOPIC WARM_UP_BYTES BYTES [BATCH_BYTES]")
-	}
-	broker, job, topic := arguments[0], arguments[1], arguments[2]
-	var numbers []int
-	for _, text := range arguments[3:] {
-		number, err := strconv.Atoi(text)
-		if err != nil {
-			return err
-		}
-		numbers = append(numbers, number)
-	}
-	if job == "produce" && len(numbers) == 3 {
-		return produce(broker, topic, numbers[0], numbers[1], numbers[2])
-	}
-	return consume(broker, topic, numbers[0], numbers[1])
-}
-
-func produce(broker, topic string, warmUp, bytes, batchBytes int) error {
-	client, err := kgo.NewClient(
-		kgo.SeedBrokers(broker),
-		kgo.DefaultProduceTopic(topic),
-		kgo.ProducerLinger(lingerTime),
-		kgo.ProducerBatchMaxBytes(int32(batchBytes)),
-		kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.MaxBufferedBytes(bufferBytes),
-		kgo.MaxBufferedRecords(bufferBytes/valueBytes),
-	)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	value := incompressible(valueBytes)
-	if err := send(client, value, warmUp/valueBytes); err != nil {
-		return err
-	}
-	records := (bytes + valueBytes - 1) / valueBytes
-	clock := start()
-	if err := send(client, value, records); err != nil {
-		return err
-	}
-	clock.report(records, records*valueBytes)
-	return nil
 }
 
 // Sends so many records, and waits until all are acknowledged.
@@ -100,60 +43,6 @@ func send(client *kgo.Client, value []byte, records int) error {
 	mutex.Lock()
 	defer mutex.Unlock()
 	return failure
-}
-
-func consume(broker, topic string, warmUp, bytes int) error {
-	client, err := kgo.NewClient(
-		kgo.SeedBrokers(broker),
-		kgo.ConsumeTopics(topic),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-	)
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	if _, _, err := read(client, warmUp); err != nil {
-		return err
-	}
-	clock := start()
-	records, read, err := read(client, bytes)
-	if err != nil {
-		return err
-	}
-	clock.report(records, read)
-	return nil
-}
-
-// Reads at least so many bytes of values.
-func read(client *kgo.Client, wanted int) (records, bytes int, err error) {
-	for bytes < wanted {
-		patience, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-		fetches := client.PollFetches(patience)
-		cancel()
-		for _, failure := range fetches.Errors() {
-			return records, bytes, failure.Err
-		}
-		fetches.EachRecord(func(record *kgo.Record) {
-			records++
-			bytes += len(record.Value)
-		})
-	}
-	return records, bytes, nil
-}
-
-type clock struct {
-	begin time.Time
-	cpu   float64
-}
-
-func start() clock {
-	return clock{begin: time.Now(), cpu: cpuSeconds()}
-}
-
-func (c clock) report(records, bytes int) {
-	seconds, cpu := time.Since(c.begin).Seconds(), cpuSeconds()
-	fmt.Printf("{\"records\": %d, \"bytes\": %d, \"seconds\": %f, ", records, bytes, seconds)
-	fmt.Printf("\"client_cpu_seconds\": %f, \"process_cpu_seconds\": %f}\n", cpu-c.cpu, cpu)
 }
 
 func cpuSeconds() float64 {

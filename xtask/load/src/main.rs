@@ -3,12 +3,11 @@
 //!
 //! - [`topics`]: creates topics.
 //! - [`produce`]: as many records as fast as possible.
-//! - [`consume`]: reads them back as fast as possible.
+//! - [`consume`]: the consumers of the checks.
 //! - [`digest`]: the checksum of a whole topic.
 //! - [`samples`]: a few known records in committed and aborted transactions.
-//! - [`own`]: produces and consumes with this project's own client, for comparison.
+//! - [`own`]: produces and consumes with this project's own client.
 //! - [`latency`]: time to acknowledgement at a fixed rate, by an open loop.
-//! - [`first_ack`]: the time when a starting broker acknowledges its first record.
 //! - [`steady`]: records at a fixed rate through a disturbance, and the proof that none is lost.
 //! - [`flights`]: real records, keyed, and the proof that each arrived once and in order.
 //! - [`layout`]: the leader and the replicas of each partition.
@@ -25,7 +24,6 @@
 mod client;
 mod consume;
 mod digest;
-mod first_ack;
 mod flights;
 mod history;
 mod latency;
@@ -42,6 +40,7 @@ mod transfers;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+use odradek_client::Properties;
 
 /// Puts load on a broker with librdkafka. Some commands use our own client, and say so.
 #[derive(Debug, Parser)]
@@ -49,9 +48,6 @@ struct Arguments {
     /// The broker, as host:port. Separate several brokers with commas.
     #[arg(long)]
     broker: String,
-    /// For the commands `own-…`: use TLS, and trust the authority in this file.
-    #[arg(long)]
-    truststore: Option<String>,
     #[command(subcommand)]
     command: Command,
 }
@@ -62,22 +58,16 @@ enum Command {
     Topics(topics::Arguments),
     /// Produces with acks=all as fast as possible.
     Produce(produce::Arguments),
-    /// Consumes a topic from its beginning to its end.
-    Consume(consume::Arguments),
     /// Prints the number and the checksum of the committed records of a topic.
     Digest(digest::Arguments),
     /// Writes committed and aborted records with chosen timestamps, and prints them.
     Samples(samples::Arguments),
     /// As `produce`, with this project's own client.
     OwnProduce(produce::Arguments),
-    /// As `consume`, with this project's own client.
-    OwnConsume(consume::Arguments),
-    /// Opens and closes connections as fast as possible, with this project's own client.
-    OwnConnect,
+    /// Consumes a topic from its beginning, with this project's own client.
+    OwnConsume(own::Arguments),
     /// Measures the time to acknowledgement at a fixed rate.
     Latency(latency::Arguments),
-    /// Waits for a broker to acknowledge one record.
-    FirstAck(first_ack::Arguments),
     /// Produces at a fixed rate, and reports the longest gap and the lost acknowledged records.
     Steady(steady::Arguments),
     /// Produces flights from a CSV file, consumes them and compares.
@@ -110,23 +100,16 @@ fn main() -> ExitCode {
 }
 
 fn run(arguments: Arguments) -> anyhow::Result<serde_json::Value> {
-    let Arguments {
-        broker,
-        truststore,
-        command,
-    } = arguments;
-    let cluster = own::cluster(&broker, truststore);
+    let Arguments { broker, command } = arguments;
+    let cluster = Properties::default().with("bootstrap.servers", &broker);
     match command {
         Command::Topics(arguments) => topics::run(&broker, &arguments),
         Command::Produce(arguments) => produce::run(&broker, &arguments),
-        Command::Consume(arguments) => consume::run(&broker, &arguments),
         Command::Digest(arguments) => digest::run(&broker, &arguments),
         Command::Samples(arguments) => samples::run(&broker, &arguments),
         Command::OwnProduce(arguments) => own::produce(cluster, &arguments),
         Command::OwnConsume(arguments) => own::consume(cluster, &arguments),
-        Command::OwnConnect => own::connect(cluster),
         Command::Latency(arguments) => latency::run(&broker, &arguments),
-        Command::FirstAck(arguments) => first_ack::run(&broker, &arguments),
         Command::Steady(arguments) => steady::run(&broker, &arguments),
         Command::Flights(arguments) => flights::run(&broker, &arguments),
         Command::Layout(arguments) => layout::run(&broker, &arguments),

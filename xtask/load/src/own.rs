@@ -1,4 +1,4 @@
-//! Load through this project's own client, to compare it with librdkafka and others.
+//! Load through this project's own client.
 
 use std::{
     collections::VecDeque,
@@ -9,57 +9,27 @@ use std::{
 use anyhow::ensure;
 use bytes::Bytes;
 use odradek_client::{
-    ClientConfig, Consumer, Producer, Properties, TopicPartition,
+    Consumer, Producer, Properties, TopicPartition,
     consumer::config::ConsumerConfig,
     producer::{config::ProducerConfig, delivery::Delivery, record::ProducerRecord},
 };
-use odradek_connection::{Connection, ConnectionOptions};
-use serde_json::{Value, json};
-use tokio::task::JoinSet;
+use serde_json::Value;
 
 use crate::{client, consume, produce};
 
 /// The maximum number of deliveries that are not checked yet: more than `buffer.memory` holds.
 const DELIVERIES_MAX: usize = 500_000;
 
-/// How long `connect` runs, and how many connections it opens at a time.
-const CONNECT_TIME: Duration = Duration::from_secs(5);
-const CONNECT_TASKS: usize = 8;
-
-/// The connection properties, with TLS if there is a truststore.
-pub(crate) fn cluster(brokers: &str, truststore: Option<String>) -> Properties {
-    let cluster = Properties::default().with("bootstrap.servers", brokers);
-    match truststore {
-        Some(file) => cluster
-            .with("security.protocol", "SSL")
-            .with("ssl.truststore.location", file),
-        None => cluster,
-    }
-}
-
-/// Counts connections that get a response to ApiVersions.
-pub(crate) fn connect(cluster: Properties) -> anyhow::Result<Value> {
-    let config = ClientConfig::from_properties(cluster)?;
-    let options = ConnectionOptions {
-        security: config.security,
-        ..ConnectionOptions::default()
-    };
-    let (runtime, mut tasks) = (tokio::runtime::Runtime::new()?, JoinSet::new());
-    let begin = Instant::now();
-    for address in config.bootstrap_servers.iter().cycle().take(CONNECT_TASKS) {
-        let (address, options) = (address.clone(), options.clone());
-        let task = async move {
-            let mut count = 0_u64;
-            while begin.elapsed() < CONNECT_TIME {
-                Connection::open(&address, &options).await?;
-                count += 1;
-            }
-            anyhow::Ok(count)
-        };
-        tasks.spawn_on(task, runtime.handle());
-    }
-    let count: anyhow::Result<u64> = runtime.block_on(tasks.join_all()).into_iter().sum();
-    Ok(json!({"connections": count?, "seconds": begin.elapsed().as_secs_f64()}))
+#[derive(Debug, clap::Args)]
+pub(crate) struct Arguments {
+    #[arg(long)]
+    topic: String,
+    /// Bytes of values to consume.
+    #[arg(long)]
+    bytes: u64,
+    /// How many partitions the topic has.
+    #[arg(long, default_value_t = 6)]
+    partitions: i32,
 }
 
 pub(crate) fn produce(
@@ -82,14 +52,7 @@ async fn produce_all(cluster: Properties, arguments: &produce::Arguments) -> any
     let producer = Producer::new(ProducerConfig::from_properties(properties)?);
     let value = Bytes::from(produce::incompressible(arguments.size));
     let topic = Arc::from(arguments.topic.as_str());
-    send(
-        &producer,
-        &topic,
-        &value,
-        arguments.records_of(arguments.warm_up),
-    )
-    .await?;
-    let records = arguments.records_of(arguments.bytes);
+    let records = arguments.records();
     let (begin, cpu) = (Instant::now(), client::cpu_seconds()?);
     send(&producer, &topic, &value, records).await?;
     client::report(records, records * arguments.size as u64, begin, cpu)
@@ -119,23 +82,19 @@ async fn send(
     Ok(())
 }
 
-pub(crate) fn consume(
-    cluster: Properties,
-    arguments: &consume::Arguments,
-) -> anyhow::Result<Value> {
+pub(crate) fn consume(cluster: Properties, arguments: &Arguments) -> anyhow::Result<Value> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()?;
     runtime.block_on(consume_all(cluster, arguments))
 }
 
-async fn consume_all(cluster: Properties, arguments: &consume::Arguments) -> anyhow::Result<Value> {
+async fn consume_all(cluster: Properties, arguments: &Arguments) -> anyhow::Result<Value> {
     let properties = cluster.with("auto.offset.reset", "earliest");
     let mut consumer = Consumer::new(ConsumerConfig::from_properties(properties)?);
     let partitions =
         (0..arguments.partitions).map(|it| TopicPartition::new(arguments.topic.as_str(), it));
     consumer.assign(&partitions.collect::<Vec<_>>())?;
-    read(&mut consumer, arguments.warm_up).await?;
     let (begin, cpu) = (Instant::now(), client::cpu_seconds()?);
     let (records, bytes) = read(&mut consumer, arguments.bytes).await?;
     client::report(records, bytes, begin, cpu)

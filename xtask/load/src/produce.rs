@@ -23,9 +23,6 @@ pub(crate) struct Arguments {
     /// Total bytes of values, rounded up to whole records.
     #[arg(long)]
     pub(crate) bytes: u64,
-    /// Bytes to produce before the measurement starts, because the first gigabytes are slower.
-    #[arg(long, default_value_t = 0)]
-    pub(crate) warm_up: u64,
     /// Bytes of one value.
     #[arg(long, default_value_t = 1024)]
     pub(crate) size: usize,
@@ -39,9 +36,8 @@ pub(crate) struct Arguments {
 }
 
 impl Arguments {
-    /// The number of records needed for at least `bytes` bytes.
-    pub(crate) fn records_of(&self, bytes: u64) -> u64 {
-        bytes.div_ceil(self.size as u64)
+    pub(crate) fn records(&self) -> u64 {
+        self.bytes.div_ceil(self.size as u64)
     }
 }
 
@@ -80,9 +76,7 @@ pub(crate) fn run(broker: &str, arguments: &Arguments) -> anyhow::Result<Value> 
         .fetch_metadata(Some(&arguments.topic), Duration::from_secs(30))?;
 
     let value = incompressible(arguments.size);
-    let warm_up = arguments.records_of(arguments.warm_up);
-    send_all(&producer, &arguments.topic, &value, warm_up)?;
-    let records = arguments.records_of(arguments.bytes);
+    let records = arguments.records();
     let (begin, cpu) = (Instant::now(), client::cpu_seconds()?);
     send_all(&producer, &arguments.topic, &value, records)?;
     let report = client::report(records, records * arguments.size as u64, begin, cpu);
@@ -91,7 +85,7 @@ pub(crate) fn run(broker: &str, arguments: &Arguments) -> anyhow::Result<Value> 
     let failed = deliveries.failed.load(Ordering::Relaxed);
     let acknowledged = deliveries.acknowledged.load(Ordering::Relaxed);
     ensure!(
-        failed == 0 && acknowledged == warm_up + records,
+        failed == 0 && acknowledged == records,
         "{failed} of {records} records failed"
     );
     report

@@ -19,7 +19,7 @@ use std::{
 use anyhow::{Context, bail, ensure};
 use serde::Deserialize;
 
-use super::rows::warm;
+use super::rows::{GB, warm_bytes};
 use crate::{
     cluster::{Cluster, Program},
     dialogue::Dialogue,
@@ -189,7 +189,7 @@ fn measure(
         let _load = match (fault, program) {
             (Fault::Drain, Program::Kafka(_)) => continue,
             (Fault::Drain, _) => {
-                warm()?;
+                warm_bytes(4 * GB)?;
                 Some(failover.start_load()?)
             }
             _ => None,

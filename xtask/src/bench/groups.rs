@@ -13,11 +13,10 @@ use anyhow::{Context, ensure};
 use serde_json::Value;
 
 use super::{
-    clients::build_franz_go,
     loads::{CPU_PER_GB, CPU_SHARE},
     report::{COMPILER, Figures, OTHERS, Table},
     results::Results,
-    rows::number,
+    rows::{build_franz_go, number},
     usage::{Meter, Reading},
 };
 use crate::{
@@ -259,7 +258,7 @@ impl Subject<'_> {
 
     fn command(&self, flags: &[&str]) -> Command {
         let mut command = Command::new(self.client);
-        command.args(["cluster", "-brokers", &self.broker.bootstrap_servers()]);
+        command.args(["-brokers", &self.broker.bootstrap_servers()]);
         command.arg(format!("-bytes={}000000", self.queue_mb));
         command.args(flags);
         command

@@ -29,14 +29,12 @@ struct Figure {
     values: BTreeMap<String, Vec<f64>>,
 }
 
-/// The kind of subjects that a table compares.
+/// The table that shows a figure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Table {
-    /// Brokers, or tools: Odradek, and Apache Kafka or another commit of ours.
+    /// Odradek, and Apache Kafka or another commit of ours.
     Products,
-    /// Clients of one broker.
-    Clients,
     /// The state of the machine during the rows. Its figures are not compared.
     Conditions,
 }
@@ -61,7 +59,6 @@ pub(super) const BASELINE: &str = "baseline";
 pub(super) const OTHER_COMMIT: &str = "other-commit";
 /// Higher is better for the figures whose names end with `/s`, and lower for all others.
 pub(super) const THROUGHPUT: &str = "MB/s";
-pub(super) const CONNECTION_RATE: &str = "connections/s";
 
 impl Table {
     /// The table for a figure of three brokers.
@@ -73,25 +70,15 @@ impl Table {
             _ => Self::Products,
         }
     }
-
-    /// The ids and the names of the subjects.
-    fn subjects(self) -> &'static [(&'static str, &'static str)] {
-        match self {
-            Self::Products | Self::Conditions => &[
-                ("odradek", "Odradek"),
-                ("kafka", "Apache Kafka"),
-                (OTHER_COMMIT, "Other commit"),
-                (MACHINE, "Minimal program"),
-            ],
-            Self::Clients => &[
-                ("odradek", "Odradek"),
-                ("librdkafka", "librdkafka"),
-                ("franz-go", "franz-go"),
-                ("java", "Java"),
-            ],
-        }
-    }
 }
+
+/// The ids and the names of the subjects.
+const SUBJECTS: [(&str, &str); 4] = [
+    ("odradek", "Odradek"),
+    ("kafka", "Apache Kafka"),
+    (OTHER_COMMIT, "Other commit"),
+    (MACHINE, "Minimal program"),
+];
 
 impl Figures {
     pub(super) fn add(
@@ -198,7 +185,7 @@ impl Figures {
     /// Markdown tables with the median and the range of the runs. Products also get the ratio of
     /// the medians, and a column that shows whether Odradek was better or worse in every run.
     pub(super) fn tables(&self) -> String {
-        let tables = [Table::Conditions, Table::Products, Table::Clients];
+        let tables = [Table::Conditions, Table::Products];
         let tables = tables.into_iter().filter_map(|table| self.table(table));
         tables.collect::<Vec<_>>().join("\n")
     }
@@ -207,7 +194,7 @@ impl Figures {
         let figures: Vec<_> = self.figures.iter().filter(|f| f.table == table).collect();
         let is_measured =
             |id| id == "odradek" || figures.iter().any(|it| it.values.contains_key(id));
-        let subjects = table.subjects().iter().filter(|(id, _)| is_measured(*id));
+        let subjects = SUBJECTS.iter().filter(|(id, _)| is_measured(*id));
         let (ids, names): (Vec<&str>, Vec<&str>) = subjects.copied().unzip();
         if figures.is_empty() {
             return None;
@@ -372,18 +359,5 @@ mod tests {
                 .baseline_table("abc", &["s"])
                 .ends_with("| row | s | 2.00† | 0.50 |  |\n")
         );
-    }
-
-    #[test]
-    fn clients_have_a_table_of_their_own() {
-        let mut figures = Figures::default();
-        figures.add(Table::Products, "produce", "MB/s", "odradek", 1.0);
-        figures.add(Table::Clients, "produce", "MB/s", "odradek", 2.0);
-        figures.add(Table::Clients, "produce", "MB/s", "franz-go", 3.0);
-        let tables = figures.tables();
-        let lines: Vec<_> = tables.lines().collect();
-        assert_eq!(lines[2], "| produce | MB/s | 1.00 |");
-        assert_eq!(lines[4], "| Row | Figure | Odradek | franz-go |");
-        assert_eq!(lines[6], "| produce | MB/s | 2.00 | 3.00 |");
     }
 }

@@ -131,8 +131,7 @@ impl Results {
             figures,
             ..
         } = self;
-        let tables = [Table::Products, Table::Clients].map(|table| figures.table(table));
-        let tables = tables.into_iter().flatten().collect::<Vec<_>>().join("\n");
+        let tables = figures.table(Table::Products).unwrap_or_default();
         let (megabytes, twice) = (seconds * MEGABYTES_PER_SECOND, 2 * seconds);
         let [limit, tls_limit] =
             [LIMIT, TLS_LIMIT].map(|row| spread(figures.values(row, CPU_PER_GB, MACHINE)));

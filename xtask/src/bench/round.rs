@@ -55,13 +55,6 @@ const BASELINE_ROWS: [Row; 4] = [
     Row::WideRecords,
 ];
 
-/// All rows for three brokers.
-pub(super) fn rows() -> Vec<Row> {
-    let loads = PLAINTEXT.iter().chain(TLS).map(|(row, ..)| *row);
-    let failovers = FAILOVERS.map(|(row, _)| row);
-    loads.chain([Row::Sustained]).chain(failovers).collect()
-}
-
 pub(super) struct Rounds<'a> {
     pub(super) bench: &'a Bench,
     pub(super) client: &'a Path,

@@ -101,7 +101,7 @@ impl Testbed {
     /// A job on the row's topic. A later flag overrides an earlier one.
     pub(super) fn command(&self, job: &str, row: Row, seconds: f64) -> Command {
         let mut command = Command::new(&self.client);
-        command.args(["cluster", "-job", job, "-brokers"]);
+        command.args(["-job", job, "-brokers"]);
         command.arg(self.cluster.bootstrap_servers());
         command.args([format!("-topic={row:?}"), format!("-for={seconds:.3}s")]);
         command.args(self.authority.iter().map(|file| format!("-ca={file}")));

@@ -148,10 +148,7 @@ const CRATES: &[(&str, &[&str])] = &[
             "odradek-security",
         ],
     ),
-    (
-        "odradek-load",
-        &["odradek-client", "odradek-connection", "odradek-features"],
-    ),
+    ("odradek-load", &["odradek-client", "odradek-features"]),
     ("xtask", &[]),
 ];
 
