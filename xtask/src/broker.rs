@@ -60,11 +60,6 @@ impl Odradek {
         }
     }
 
-    /// Renames the broker, to tell two compared brokers apart.
-    pub(crate) fn named(self, name: &'static str) -> Self {
-        Self { name, ..self }
-    }
-
     fn command(&self) -> Command {
         let mut command = Command::new(&self.program);
         let mut set = |setting: &str| {

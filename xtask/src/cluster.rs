@@ -370,14 +370,6 @@ impl Cluster {
         self.node_mut(id)?.running()?.resume()
     }
 
-    /// Sends a verb such as `drain` to the admin port of the node.
-    pub(crate) fn change_duty(&self, id: i32, verb: &str) -> anyhow::Result<()> {
-        let path = format!("/v1/brokers/{id}/{verb}");
-        let answer = program::request(self.node(id)?.admin(), "POST", &path)?;
-        ensure!(answer.starts_with("HTTP/1.1 2"), "{path}: {answer}");
-        Ok(())
-    }
-
     /// Drops the packets that broker `from` sends to the ports of broker `to`, until
     /// [`network::mend`].
     pub(crate) fn cut(&self, from: i32, to: i32) -> anyhow::Result<()> {

@@ -26,13 +26,6 @@ pub(crate) struct Cpu {
 }
 
 impl Cpu {
-    pub(crate) fn since(self, earlier: Self) -> Self {
-        Self {
-            user: self.user - earlier.user,
-            system: self.system - earlier.system,
-        }
-    }
-
     pub(crate) fn total(self) -> f64 {
         self.user + self.system
     }

@@ -1,8 +1,7 @@
-//! Code that all clients share: configuration, shutdown, and their own processor time.
+//! Code that all clients share: configuration, shutdown, and the report.
 
-use std::{fs, ops::Deref, thread, time::Instant};
+use std::{ops::Deref, thread, time::Instant};
 
-use anyhow::Context;
 use rdkafka::ClientConfig;
 use serde_json::{Value, json};
 
@@ -55,22 +54,7 @@ impl<T: Send> Drop for Detached<T> {
     }
 }
 
-/// Processor seconds of this process so far, user and system.
-pub(crate) fn cpu_seconds() -> anyhow::Result<f64> {
-    let text = fs::read_to_string("/proc/self/stat")?;
-    let (_, fields) = text.rsplit_once(')').context("read /proc/self/stat")?;
-    let ticks = fields.split_whitespace().skip(11).take(2);
-    let ticks: f64 = ticks.filter_map(|ticks| ticks.parse::<f64>().ok()).sum();
-    Ok(ticks / rustix::param::clock_ticks_per_second() as f64)
-}
-
-/// The report of a load: records, bytes, elapsed time and processor time.
-pub(crate) fn report(records: u64, bytes: u64, begin: Instant, cpu: f64) -> anyhow::Result<Value> {
-    Ok(json!({
-        "records": records,
-        "bytes": bytes,
-        "seconds": begin.elapsed().as_secs_f64(),
-        "client_cpu_seconds": cpu_seconds()? - cpu,
-        "process_cpu_seconds": cpu_seconds()?,
-    }))
+/// The report of a load that began at `begin`.
+pub(crate) fn report(records: u64, bytes: u64, begin: Instant) -> Value {
+    json!({"records": records, "bytes": bytes, "seconds": begin.elapsed().as_secs_f64()})
 }

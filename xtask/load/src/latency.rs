@@ -30,9 +30,6 @@ pub(crate) struct Arguments {
     /// Records per second.
     #[arg(long, default_value_t = 5000)]
     rate: u32,
-    /// The producer's `linger.ms`.
-    #[arg(long, default_value_t = 0)]
-    linger_ms: u32,
     /// Seconds of measurement.
     #[arg(long, default_value_t = 15)]
     seconds: u32,
@@ -78,7 +75,7 @@ pub(crate) fn run(broker: &str, arguments: &Arguments) -> anyhow::Result<Value> 
         measured: std::sync::Mutex::new(measured),
     };
     let producer: ThreadedProducer<Deliveries> = client::producer_config(broker)
-        .set("linger.ms", arguments.linger_ms.to_string())
+        .set("linger.ms", "0")
         .create_with_context(context)?;
     producer
         .client()
@@ -88,7 +85,7 @@ pub(crate) fn run(broker: &str, arguments: &Arguments) -> anyhow::Result<Value> 
     let interval = Duration::from_secs(1) / arguments.rate;
     let warm = u64::from(arguments.rate) * u64::from(arguments.warm_seconds);
     let records = warm + u64::from(arguments.rate) * u64::from(arguments.seconds);
-    let (begin, cpu) = (Instant::now(), client::cpu_seconds()?);
+    let begin = Instant::now();
     for number in 0..records {
         let due = begin + interval * number as u32;
         sleep(due.saturating_duration_since(Instant::now()));
@@ -112,7 +109,6 @@ pub(crate) fn run(broker: &str, arguments: &Arguments) -> anyhow::Result<Value> 
         "p50_ms": percentile(0.5),
         "p99_ms": percentile(0.99),
         "p999_ms": percentile(0.999),
-        "client_cpu_seconds": client::cpu_seconds()? - cpu,
         "max_ms": measured.latencies_us.max() as f64 / 1000.0,
     }))
 }

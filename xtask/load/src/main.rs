@@ -11,7 +11,6 @@
 //! - [`steady`]: records at a fixed rate through a disturbance, and the proof that none is lost.
 //! - [`flights`]: real records, keyed, and the proof that each arrived once and in order.
 //! - [`layout`]: the leader and the replicas of each partition.
-//! - [`silence`]: the gaps between acknowledgements while brokers are killed.
 //! - [`history`]: checks everything that clients saw while brokers were killed.
 //! - [`transfers`]: a similar check for transactions, which move money between accounts.
 //! - [`queues`]: a similar check for a share group with retries and dead letters.
@@ -32,7 +31,6 @@ mod own;
 mod produce;
 mod queues;
 mod samples;
-mod silence;
 mod steady;
 mod topics;
 mod transfers;
@@ -74,8 +72,6 @@ enum Command {
     Flights(flights::Arguments),
     /// Prints the leader and the replicas of each partition.
     Layout(layout::Arguments),
-    /// For each input line, prints the longest gap between acknowledgements.
-    Silence(silence::Arguments),
     /// Writes and reads until its input ends, and checks what the clients saw.
     History(history::Arguments),
     /// Moves money in transactions until its input ends, and checks the balances at each input
@@ -113,7 +109,6 @@ fn run(arguments: Arguments) -> anyhow::Result<serde_json::Value> {
         Command::Steady(arguments) => steady::run(&broker, &arguments),
         Command::Flights(arguments) => flights::run(&broker, &arguments),
         Command::Layout(arguments) => layout::run(&broker, &arguments),
-        Command::Silence(arguments) => silence::run(&broker, &arguments),
         Command::History(arguments) => history::run(&broker, &arguments),
         Command::Queues(arguments) => queues::run(&cluster, &arguments),
         Command::Transfers(arguments) => transfers::run(&broker, &arguments),

@@ -53,9 +53,13 @@ async fn produce_all(cluster: Properties, arguments: &produce::Arguments) -> any
     let value = Bytes::from(produce::incompressible(arguments.size));
     let topic = Arc::from(arguments.topic.as_str());
     let records = arguments.records();
-    let (begin, cpu) = (Instant::now(), client::cpu_seconds()?);
+    let begin = Instant::now();
     send(&producer, &topic, &value, records).await?;
-    client::report(records, records * arguments.size as u64, begin, cpu)
+    Ok(client::report(
+        records,
+        records * arguments.size as u64,
+        begin,
+    ))
 }
 
 /// Sends `records` records, and waits until all are acknowledged.
@@ -95,9 +99,9 @@ async fn consume_all(cluster: Properties, arguments: &Arguments) -> anyhow::Resu
     let partitions =
         (0..arguments.partitions).map(|it| TopicPartition::new(arguments.topic.as_str(), it));
     consumer.assign(&partitions.collect::<Vec<_>>())?;
-    let (begin, cpu) = (Instant::now(), client::cpu_seconds()?);
+    let begin = Instant::now();
     let (records, bytes) = read(&mut consumer, arguments.bytes).await?;
-    client::report(records, bytes, begin, cpu)
+    Ok(client::report(records, bytes, begin))
 }
 
 /// Reads at least `bytes_wanted` bytes of values. Returns the number of records and of bytes.

@@ -77,9 +77,9 @@ pub(crate) fn run(broker: &str, arguments: &Arguments) -> anyhow::Result<Value> 
 
     let value = incompressible(arguments.size);
     let records = arguments.records();
-    let (begin, cpu) = (Instant::now(), client::cpu_seconds()?);
+    let begin = Instant::now();
     send_all(&producer, &arguments.topic, &value, records)?;
-    let report = client::report(records, records * arguments.size as u64, begin, cpu);
+    let report = client::report(records, records * arguments.size as u64, begin);
 
     let deliveries = producer.context();
     let failed = deliveries.failed.load(Ordering::Relaxed);
@@ -88,7 +88,7 @@ pub(crate) fn run(broker: &str, arguments: &Arguments) -> anyhow::Result<Value> 
         failed == 0 && acknowledged == records,
         "{failed} of {records} records failed"
     );
-    report
+    Ok(report)
 }
 
 /// Sends `records` records, and waits until all are acknowledged.

@@ -4,7 +4,7 @@
 
 use std::{
     thread::{self, sleep},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use anyhow::anyhow;
@@ -176,6 +176,28 @@ fn idle(testbed: &Testbed, seconds: f64) -> anyhow::Result<Measured> {
     ];
     measured.extend(conditions(IDLE, &idle, 0.0));
     Ok(measured)
+}
+
+/// Creates 10 000 partitions in one request. Fails if that makes a broker miss its heartbeats.
+pub(super) fn create_idle(testbed: &Testbed, title: &'static str) -> anyhow::Result<Measured> {
+    let (before_mb, begin) = (testbed.memory_mb()?, Instant::now());
+    let mut create = testbed.command("create", Row::Idle, 0.0);
+    testbed.complete(create.args(["-partitions=10000", "-patience=10m"]))?;
+    let seconds = begin.elapsed().as_secs_f64();
+    let fenced = testbed.cluster.count_in_logs("fenced a broker")?;
+    anyhow::ensure!(fenced == 0, "creating the topic has stalled heartbeats");
+    let figures = [
+        ("creation, s", seconds),
+        (
+            "memory of a replica, KB",
+            (testbed.memory_mb()? - before_mb) / 10.0,
+        ),
+        (
+            "open files of a broker",
+            testbed.cluster.open_files()? as f64,
+        ),
+    ];
+    Ok(under(title, figures))
 }
 
 /// The failed broker does not return.

@@ -8,11 +8,9 @@
 //! - [`usage`], [`limit`]: the processor time of brokers, and of a minimal program.
 //! - [`balance`]: the planner that balances by load.
 //! - [`bucket`]: new brokers, restores and cold reads with an object store.
-//! - [`failover`]: how long writes wait when one of three brokers fails.
 //! - [`groups`]: the rebalances of a large consumer group, and a share group at full speed.
 //! - [`growth`]: the cost of requests when a broker has ten times as much of something.
 //! - [`mirror`]: a mirror of Apache Kafka, compared with MirrorMaker 2.
-//! - [`size`]: the cost of thousands of partitions.
 //! - [`report`]: the figures as tables.
 //! - [`results`], [`charts`]: the figures as JSON, and in the documents.
 //!
@@ -32,7 +30,6 @@ mod balance;
 mod bucket;
 mod charts;
 mod cold_reader;
-mod failover;
 mod groups;
 mod growth;
 mod limit;
@@ -42,7 +39,6 @@ mod report;
 mod results;
 mod round;
 mod rows;
-mod size;
 mod sustained;
 mod testbed;
 mod usage;
@@ -66,7 +62,8 @@ use crate::{other_commit, peer::Peer, workspace};
 pub(crate) struct Arguments {
     #[command(subcommand)]
     command: Option<BenchCommand>,
-    /// Only these rows, separated by commas. The default is all but `small-batches` and `lz4`.
+    /// Only these rows, separated by commas. The default is all but `small-batches`, `lz4` and
+    /// `many-partitions`.
     #[arg(long, value_delimiter = ',')]
     rows: Vec<Row>,
     /// Runs of each row and broker: 3, or 5 with `--against`, or 2 with `--quick`.
@@ -113,16 +110,12 @@ enum BenchCommand {
     Bucket(bucket::Arguments),
     /// Measures the lists of the web console, its memory, and its effect on producers.
     Console(growth::console::Arguments),
-    /// Measures how long writes wait when one of three brokers fails.
-    Failover(failover::Arguments),
     /// Measures a large consumer group and a share group, and compares them with Apache Kafka.
     Groups(groups::Arguments),
     /// Measures a broker at a usual size and at ten times that size.
     Growth(growth::Arguments),
     /// Measures a mirror of Apache Kafka, and compares it with MirrorMaker 2.
     Mirror(mirror::Arguments),
-    /// Measures the cost of thousands of idle partitions on three brokers.
-    Size(size::Arguments),
 }
 
 /// The programs and the folder of one bench.
@@ -143,11 +136,9 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         Some(BenchCommand::Balance) => return balance::run(),
         Some(BenchCommand::Bucket(arguments)) => return bucket::run(arguments),
         Some(BenchCommand::Console(arguments)) => return growth::console::run(arguments),
-        Some(BenchCommand::Failover(arguments)) => return failover::run(arguments),
         Some(BenchCommand::Groups(arguments)) => return groups::run(arguments),
         Some(BenchCommand::Growth(arguments)) => return growth::run(arguments),
         Some(BenchCommand::Mirror(arguments)) => return mirror::run(arguments),
-        Some(BenchCommand::Size(arguments)) => return size::run(arguments),
         None => {}
     }
     let results = measure(arguments)?;
@@ -166,7 +157,7 @@ fn measure(arguments: &Arguments) -> anyhow::Result<Results> {
     };
     let runs = arguments.runs.unwrap_or(runs);
     let mut usual = Row::value_variants().to_vec();
-    usual.retain(|row| !matches!(row, Row::SmallBatches | Row::Lz4));
+    usual.retain(|row| !matches!(row, Row::SmallBatches | Row::Lz4 | Row::ManyPartitions));
     let rows = match &arguments.rows[..] {
         [] => &usual,
         chosen => chosen,

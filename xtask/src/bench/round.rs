@@ -43,10 +43,11 @@ const TLS: &Stage = &[
     (Row::WideBatches, loads::WIDE_BATCHES, 0.3),
     (Row::WideRecords, loads::WIDE_RECORDS, 0.55),
 ];
-const FAILOVERS: [(Row, &str); 3] = [
+const FAILOVERS: [(Row, &str); 4] = [
     (Row::LeaderKill, loads::LEADER_KILL),
     (Row::ControllerKill, loads::CONTROLLER_KILL),
     (Row::Freeze, loads::FREEZE),
+    (Row::ManyPartitions, "10 000 idle partitions"),
 ];
 const BASELINE_ROWS: [Row; 4] = [
     Row::LargeBatches,
@@ -224,6 +225,8 @@ impl Rounds<'_> {
                         (loads::MEMORY, testbed.memory_mb()?),
                     ];
                     measured = under(loads::NEW_CLUSTER, figures);
+                } else if row == Row::ManyPartitions {
+                    measured = testbed.run(|it| loads::create_idle(it, title))?;
                 }
                 measured.extend(testbed.run(|it| loads::failover(it, row, title))?);
                 Ok(measured)
@@ -254,7 +257,13 @@ impl Rounds<'_> {
     }
 
     fn has(&self, subject: &str, row: Row) -> bool {
-        self.rows.contains(&row) && (subject != BASELINE || BASELINE_ROWS.contains(&row))
+        self.rows.contains(&row)
+            && match subject {
+                BASELINE => BASELINE_ROWS.contains(&row),
+                // Kafka refuses a request that needs more than 10 000 metadata records.
+                "kafka" => row != Row::ManyPartitions,
+                _ => true,
+            }
     }
 
     fn record(

@@ -31,6 +31,8 @@ pub(super) enum Row {
     ControllerKill,
     /// The same after SIGSTOP, which is as silent as a dead machine.
     Freeze,
+    /// The cost of 10 000 idle partitions, and SIGKILL of a leader beside them. Not for Kafka.
+    ManyPartitions,
     /// With TLS: batches of 1 MB at full speed, and their consumer.
     TlsBatches,
     /// With TLS: batches of 16 KiB for 600 partitions.
