@@ -64,7 +64,7 @@ mod image;
 mod kubernetes;
 mod layout;
 mod load;
-#[path = "../../tests/src/log_errors.rs"]
+#[path = "../../tests/harness/src/log_errors.rs"]
 mod log_errors;
 mod markdown;
 mod memory_limit;

@@ -13,7 +13,7 @@
 #![expect(clippy::print_stdout, reason = "the tests report their counts")]
 
 mod client;
-#[path = "../../../tests/src/skip.rs"]
+#[path = "../../../tests/harness/src/skip.rs"]
 pub mod skip;
 mod tls;
 mod trace;

@@ -134,8 +134,14 @@ const CRATES: &[(&str, &[&str])] = &[
     ),
     (
         "odradek-tests",
-        &["odradek-disk", "odradek-metadata", "odradek-quorum"],
+        &[
+            "odradek-disk",
+            "odradek-harness",
+            "odradek-metadata",
+            "odradek-quorum",
+        ],
     ),
+    ("odradek-harness", &[]),
     ("odradek-logged-errors", &[]),
     ("odradek-compat-librdkafka", &[]),
     ("odradek-compat-odradek", &["odradek-client"]),

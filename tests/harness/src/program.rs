@@ -41,7 +41,7 @@ fn build(kind: &str, binary: &str) -> PathBuf {
         build.arg("--release");
     }
     // A relative CARGO_TARGET_DIR begins at the root of the workspace.
-    let root = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+    let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
     let built = build.current_dir(root).status();
     assert!(
         built.is_ok_and(|status| status.success()),
