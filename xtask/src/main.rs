@@ -44,10 +44,12 @@
 )]
 
 mod bench;
+#[path = "../../tests/harness/src/server.rs"]
 mod broker;
 mod bucket;
 mod chaos;
 mod client_api;
+#[path = "../../tests/harness/src/cluster/mod.rs"]
 mod cluster;
 mod compat;
 mod console;
@@ -74,6 +76,7 @@ mod operations;
 mod other_commit;
 mod packing;
 mod peer;
+#[path = "../../tests/harness/src/process.rs"]
 mod process;
 mod s3;
 mod security;
