@@ -23,10 +23,13 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
+use odradek_harness::{
+    cluster::{Cluster, network},
+    server::Program,
+};
 
 use self::bucket::Bucket;
 use crate::{
-    cluster::{Cluster, Program, network},
     layout::Layout,
     s3,
     tiering::Site,
@@ -285,7 +288,8 @@ impl Nemesis {
             Fault::WipeDisk => {
                 cluster.kill(victim)?;
                 self.kills += 1;
-                cluster.replace_disk(victim, self.tools.as_ref().context("there are no tools")?)?;
+                let tools = self.tools.as_ref().context("there are no tools")?;
+                cluster.replace_disk(victim, || tools.command("metadata-quorum"))?;
                 self.rush(cluster, victim)?;
             }
             Fault::Pause => {

@@ -9,13 +9,14 @@ use std::{
 };
 
 use anyhow::{Context, bail, ensure};
+use odradek_harness::{
+    log_errors::check_log,
+    process::Running,
+    server::{Program, Server},
+};
 use serde::Deserialize;
 
-use crate::{
-    broker::{Broker, Odradek, check_log},
-    process::Running,
-    workspace,
-};
+use crate::workspace;
 
 /// The numbers of acknowledged records at which the broker is killed.
 const KILLS_AT: [u64; 2] = [110_000, 220_000];
@@ -77,7 +78,7 @@ impl Partition {
 pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let csv = flights()?;
     println!("building the broker and the client");
-    let program = workspace::build_release("odradek-broker")?;
+    let program = Program::Odradek(workspace::build_release("odradek-broker")?);
     let load = workspace::build_load()?;
     let folder = workspace::target_folder("demo")?;
     for (title, kills) in [("undisturbed", &[][..]), ("killed twice", &KILLS_AT[..])] {
@@ -85,8 +86,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         let log = folder.join("broker.log");
         let _ = std::fs::remove_dir_all(&directory);
         let _ = std::fs::remove_file(&log);
-        let odradek = Odradek::new(&program, arguments.port, &directory, &[]);
-        let broker = Broker::Odradek(odradek);
+        let broker = Server::standalone(&program, arguments.port, &directory, &[])?;
         let round = Round {
             broker: &broker,
             load: &load,
@@ -134,7 +134,7 @@ fn flights() -> anyhow::Result<PathBuf> {
 
 /// One round that sends all flights through a new broker.
 struct Round<'a> {
-    broker: &'a Broker,
+    broker: &'a Server,
     load: &'a Path,
     log: &'a Path,
     csv: &'a Path,
@@ -142,8 +142,9 @@ struct Round<'a> {
 
 impl Round<'_> {
     fn play(&self, partitions: u32, kills: &[u64]) -> anyhow::Result<Report> {
-        let (mut running, took) = self.broker.start(self.log)?;
-        println!("\nbroker ready after {} ms", took.as_millis());
+        let begin = Instant::now();
+        let mut running = self.broker.start(self.log)?;
+        println!("\nbroker ready after {} ms", begin.elapsed().as_millis());
         let partitions = partitions.to_string();
         workspace::output(self.client().args([
             "topics",
@@ -205,7 +206,7 @@ impl Round<'_> {
     fn kill_and_start(&self, running: &mut Running, acknowledged: u64) -> anyhow::Result<()> {
         let begin = Instant::now();
         running.kill_now()?;
-        *running = self.broker.start(self.log)?.0;
+        *running = self.broker.start(self.log)?;
         let took = begin.elapsed().as_millis();
         println!("\rSIGKILL after {acknowledged} records; serving again after {took} ms");
         Ok(())

@@ -20,10 +20,11 @@ use std::{
 };
 
 use anyhow::{Context, bail, ensure};
+use odradek_harness::log_errors;
 use serde_json::Value;
 
 use self::results::{Outcome, Results};
-use crate::{image, kubernetes::Kubernetes, log_errors, s3, statistics::median, workspace};
+use crate::{image, kubernetes::Kubernetes, s3, statistics::median, workspace};
 
 /// The image of the client that puts load on a cluster.
 const LOAD_IMAGE: &str = "localhost/odradek-load:test";

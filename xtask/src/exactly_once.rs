@@ -14,16 +14,10 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
+use odradek_harness::{cluster::Cluster, process::Running, server::Program};
 use serde::Deserialize;
 
-use crate::{
-    cluster::{Cluster, Program},
-    dialogue::Dialogue,
-    layout::Layout,
-    peer::Peer,
-    process::Running,
-    workspace,
-};
+use crate::{dialogue::Dialogue, layout::Layout, peer::Peer, workspace};
 
 /// How long the applications may take to continue after a kill.
 const PROGRESS_LIMIT: Duration = Duration::from_mins(5);
@@ -64,7 +58,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let peer = Peer::fetch()?;
     let mut programs = vec![Program::Odradek(workspace::build_debug("odradek-broker")?)];
     if !arguments.no_kafka {
-        programs.push(Program::Kafka(peer.clone()));
+        programs.push(peer.program());
     }
     let folder = workspace::target_folder("exactly-once")?;
     for program in programs {

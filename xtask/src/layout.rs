@@ -9,9 +9,10 @@ use std::{
 };
 
 use anyhow::{Context, bail};
+use odradek_harness::cluster::Cluster;
 use serde::Deserialize;
 
-use crate::{cluster::Cluster, workspace};
+use crate::workspace;
 
 /// How long replicas may take to be in sync again. They need seconds, but a busy machine can stall
 /// every broker for a minute.

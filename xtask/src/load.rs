@@ -3,10 +3,11 @@
 use std::{path::PathBuf, process::Command};
 
 use anyhow::Context;
+use odradek_harness::cluster::Cluster;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::{cluster::Cluster, workspace};
+use crate::workspace;
 
 /// The path of the program.
 #[derive(Debug, Clone)]

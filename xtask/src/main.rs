@@ -26,14 +26,13 @@
 //! - [`sim`]: a broker, or the metadata quorum, in virtual time, with injected faults.
 //! - [`vectors`]: results of Kafka's Java client, as data for tests.
 //!
-//! Shared modules: [`process`] (child processes that are always stopped), [`broker`] (Odradek and
-//! Kafka behind one interface), [`dialogue`] (a child process that answers line by line),
-//! [`layout`] (leaders and replicas), [`witness`] (clients, and the proof that nothing was lost),
-//! [`other_commit`] (an older or newer broker of ours), [`kubernetes`] (a cluster for tests),
-//! [`packing`] (reproducible archives), [`s3`] (an object store for tests), [`tiering`] (a cluster
-//! with a bucket), [`load`] (the commands of `odradek-load`), [`wait`] (waits with a deadline),
-//! [`workspace`] (paths, tools, release builds), [`markdown`] (tables), [`statistics`] (medians),
-//! [`memory_limit`] (a cgroup for each broker).
+//! The crate `odradek-harness` starts the brokers. Shared modules: [`dialogue`] (a child process
+//! that answers line by line), [`layout`] (leaders and replicas), [`witness`] (clients, and the
+//! proof that nothing was lost), [`other_commit`] (an older or newer broker of ours),
+//! [`kubernetes`] (a cluster for tests), [`packing`] (reproducible archives), [`s3`] (an object
+//! store for tests), [`tiering`] (a cluster with a bucket), [`load`] (the commands of
+//! `odradek-load`), [`workspace`] (paths, tools, release builds), [`markdown`] (tables),
+//! [`statistics`] (medians), [`memory_limit`] (a cgroup for each broker).
 //!
 //! Everything that needs a Kafka client is in the package `odradek-load`, built on demand, so that
 //! `cargo xtask tidy` does not wait for librdkafka.
@@ -44,12 +43,9 @@
 )]
 
 mod bench;
-#[path = "../../tests/harness/src/server.rs"]
-mod broker;
 mod bucket;
 mod chaos;
 mod client_api;
-#[path = "../../tests/harness/src/cluster/mod.rs"]
 mod cluster;
 mod compat;
 mod console;
@@ -66,8 +62,6 @@ mod image;
 mod kubernetes;
 mod layout;
 mod load;
-#[path = "../../tests/harness/src/log_errors.rs"]
-mod log_errors;
 mod markdown;
 mod memory_limit;
 mod mirror;
@@ -76,8 +70,6 @@ mod operations;
 mod other_commit;
 mod packing;
 mod peer;
-#[path = "../../tests/harness/src/process.rs"]
-mod process;
 mod s3;
 mod security;
 mod sim;
@@ -88,7 +80,6 @@ mod tiering;
 mod tools;
 mod upgrade;
 mod vectors;
-mod wait;
 mod witness;
 mod workspace;
 

@@ -14,8 +14,9 @@ use std::{
 };
 
 use anyhow::{Context, bail, ensure};
+use odradek_harness::process::wait_at_most;
 
-use crate::{process::wait_at_most, workspace};
+use crate::workspace;
 
 const FOLDER: &str = "tests/mutants";
 const CAUGHT_BY: &str = "Caught by: cargo ";

@@ -10,8 +10,9 @@ use std::{
 };
 
 use anyhow::{Context, bail, ensure};
+use odradek_harness::server::{Program, Server, TOOL_HEAP};
 
-use crate::{broker::Kafka, workspace};
+use crate::workspace;
 
 /// Garbage collection as Kafka's scripts set it.
 const JAVA_FLAGS: &[&str] = &[
@@ -23,10 +24,6 @@ const JAVA_FLAGS: &[&str] = &[
     "-XX:MaxInlineLevel=15",
     "-Djava.awt.headless=true",
 ];
-
-/// The broker's heap, as Kafka's scripts set it.
-pub(crate) const BROKER_HEAP: &[&str] = &["-Xmx1G", "-Xms1G"];
-pub(crate) const TOOL_HEAP: &[&str] = &["-Xmx512M"];
 
 /// Java flags for tools that run for a second: few threads, and only the fast compiler.
 const SHORT_LIFE: &[&str] = &[
@@ -71,7 +68,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     match &arguments.command {
         PeerCommand::Fetch => println!("{}", peer.jars.display()),
         PeerCommand::Start { port, directory } => {
-            let kafka = Kafka::new(peer, *port, directory, &[])?;
+            let kafka = Server::standalone(&peer.program(), *port, directory, &[])?;
             workspace::run(&mut kafka.command())?;
         }
         PeerCommand::Run { words } => {
@@ -216,20 +213,12 @@ impl Peer {
         java
     }
 
-    /// Formats a data folder, as Kafka demands before its first start.
-    pub(crate) fn format(&self, properties: &Path) -> anyhow::Result<()> {
-        let mut command = self.java(TOOL_HEAP, "kafka.tools.StorageTool");
-        command.args([
-            "format",
-            "--standalone",
-            "--cluster-id",
-            "b2RyYWRlay1wZWVyLTAwMA",
-        ]);
-        command
-            .arg("--config")
-            .arg(properties)
-            .stdout(Stdio::null());
-        workspace::run(&mut command)
+    /// Kafka's broker, for the harness.
+    pub(crate) fn program(&self) -> Program {
+        let mut words = vec![java().into()];
+        words.extend(JAVA_FLAGS.iter().map(Into::into));
+        words.extend(["-cp".into(), self.jars.join("*").into()]);
+        Program::Kafka(words)
     }
 }
 

@@ -15,11 +15,10 @@ use std::{fs, time::Duration};
 
 use anyhow::ensure;
 
-use crate::{
-    broker::{Broker, Kafka, Odradek, check_log},
-    peer::Peer,
-    tools::Tools,
-    workspace,
+use crate::{peer::Peer, tools::Tools, workspace};
+use odradek_harness::{
+    log_errors::check_log,
+    server::{Program, Server},
 };
 use setup::Setup;
 
@@ -64,20 +63,20 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let settings: Vec<_> = settings.lines().collect();
     let our_settings = [&settings[..], &["admin.listener=127.0.0.1:0"]].concat();
     let brokers = [
-        Broker::Kafka(Kafka::new(peer, port, &folder.join("kafka"), &settings)?),
-        Broker::Odradek(Odradek::new(
-            &program,
+        Server::standalone(&peer.program(), port, &folder.join("kafka"), &settings)?,
+        Server::standalone(
+            &Program::Odradek(program),
             port,
             &folder.join("odradek"),
             &our_settings,
-        )),
+        )?,
     ];
     let (mut matrices, mut failures) = (Vec::new(), 0);
     for broker in brokers {
         let name = broker.name();
         let log = folder.join(format!("{name}.log"));
         let _ = fs::remove_file(&log);
-        let (running, _) = broker.start(&log)?;
+        let running = broker.start(&log)?;
         if wants(Part::Matrix) {
             let answers = matrix::ask(&setup, arguments.seed)?;
             fs::write(folder.join(format!("{name}.txt")), &answers)?;

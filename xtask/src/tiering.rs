@@ -6,15 +6,11 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
+use odradek_harness::{cluster::Cluster, server::Program, wait};
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::{
-    cluster::{Cluster, Program},
-    load::Load,
-    wait,
-    witness::segments,
-};
+use crate::{load::Load, witness::segments};
 
 /// How long the brokers may take for their work on the bucket. A benchmark uploads gigabytes.
 const WORK_LIMIT: Duration = Duration::from_mins(10);
@@ -24,7 +20,10 @@ const STATUS_LIMIT: Duration = Duration::from_mins(1);
 
 /// The field `tier` of `/v1/broker`, from each broker.
 pub(crate) fn statuses(cluster: &Cluster) -> anyhow::Result<Vec<Value>> {
-    let status = |id| Ok(cluster.status(id)?["tier"].take());
+    let status = |id| {
+        let mut status: Value = serde_json::from_str(&cluster.get(id, "/v1/broker")?)?;
+        Ok(status["tier"].take())
+    };
     cluster.ids().into_iter().map(status).collect()
 }
 
@@ -94,7 +93,7 @@ fn wait_on(
     limit: Duration,
     is_met: impl Fn(&Cluster) -> anyhow::Result<bool>,
 ) -> anyhow::Result<()> {
-    let waited = wait::until(what, limit, || {
+    let waited = wait::try_until(what, limit, || {
         cluster.check_alive()?;
         is_met(cluster)
     });

@@ -20,15 +20,9 @@ use std::{
 
 use anyhow::Context;
 use groups::Groups;
+use odradek_harness::{cluster::Cluster, server::Program};
 
-use crate::{
-    cluster::{Cluster, Program},
-    layout::Layout,
-    other_commit,
-    tools::Tools,
-    witness::Witness,
-    workspace,
-};
+use crate::{layout::Layout, other_commit, tools::Tools, witness::Witness, workspace};
 
 /// The files that name the older commits from which an upgrade has to work, and the last release.
 const FROM: [&str; 3] = [

@@ -15,10 +15,10 @@ use std::{
 };
 
 use anyhow::{Context, bail, ensure};
+use odradek_harness::cluster::Cluster;
 use serde::Deserialize;
 
 use crate::{
-    cluster::Cluster,
     dialogue::Dialogue,
     layout::{Layout, Partition},
     tools::Tools,

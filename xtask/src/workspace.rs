@@ -6,7 +6,9 @@ use std::{
     process::Command,
 };
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, ensure};
+pub(crate) use odradek_harness::process::{is_installed, output};
+use odradek_harness::program::prebuilt;
 
 /// The folder of the root manifest.
 pub(crate) fn root() -> &'static Path {
@@ -111,17 +113,9 @@ pub(crate) fn copy_to(copy: &Path) -> anyhow::Result<()> {
 /// useless for measurements.
 pub(crate) const DEBUG_VARIABLE: &str = "ODRADEK_DEBUG_BUILD";
 
-/// Names a folder of programs that were built elsewhere, which are used without a build.
-const PROGRAMS_VARIABLE: &str = "ODRADEK_PROGRAMS";
-
 /// Whether [`DEBUG_VARIABLE`] is set.
 pub(crate) fn is_debug_wanted() -> bool {
     std::env::var_os(DEBUG_VARIABLE).is_some()
-}
-
-fn prebuilt(program: &str) -> Option<PathBuf> {
-    let path = Path::new(&std::env::var_os(PROGRAMS_VARIABLE)?).join(program);
-    path.canonicalize().ok()
 }
 
 /// Builds a program, optimised, and returns its path.
@@ -184,24 +178,4 @@ pub(crate) fn run(command: &mut Command) -> anyhow::Result<()> {
         .with_context(|| format!("start {command:?}"))?;
     ensure!(status.success(), "{command:?} failed: {status}");
     Ok(())
-}
-
-/// Runs a command to its end and returns what it printed.
-pub(crate) fn output(command: &mut Command) -> anyhow::Result<String> {
-    let output = command
-        .output()
-        .with_context(|| format!("start {command:?}"))?;
-    if !output.status.success() {
-        let errors = String::from_utf8_lossy(&output.stderr);
-        bail!("{command:?} failed: {}\n{errors}", output.status);
-    }
-    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
-}
-
-/// Whether a program can be started at all.
-pub(crate) fn is_installed(program: &str, version_flag: &str) -> bool {
-    Command::new(program)
-        .arg(version_flag)
-        .output()
-        .is_ok_and(|output| output.status.success())
 }

@@ -1,29 +1,38 @@
-//! A broker in its own process.
+//! A broker for one test: a [`Server`] with a temporary folder and unused ports.
 
 use std::{
-    ffi::{OsStr, OsString},
-    fs::{self, File},
+    ffi::OsStr,
+    fs,
     path::{Path, PathBuf},
-    process::{Child, Command, ExitStatus, Output, Stdio},
+    process::{Command, ExitStatus, Output, Stdio},
     sync::OnceLock,
     thread,
     time::{Duration, Instant},
 };
 
-use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
+use rustix::process::Signal;
 use tempfile::TempDir;
 
-use crate::{http, log_errors, port, program, wait, watchdog};
+use crate::{
+    log_errors, port,
+    process::Running,
+    program,
+    server::{self, Probe, Program, Server},
+    wait, watchdog,
+};
+
+/// The file with the output of a broker, in its temporary folder.
+const LOG: &str = "printed";
 
 /// A running broker with its own directory and ports. It is killed when dropped. The test then
 /// fails if the log has an ERROR that no call of [`expect_error`](Broker::expect_error) announced.
 #[derive(Debug)]
 pub struct Broker {
-    child: Child,
+    process: Running,
+    server: Server,
     directory: TempDir,
-    port: u16,
     admin_port: u16,
-    setup: Setup,
+    log_dir: PathBuf,
     /// The time of the last process start.
     began: Instant,
     start_to_ready: Duration,
@@ -45,15 +54,14 @@ pub struct Setup {
     controller_port: Option<u16>,
     /// Additional listeners, by name and port.
     listeners: Vec<(&'static str, u16)>,
-    /// Additional environment variables.
-    variables: Vec<(&'static str, OsString)>,
 }
 
 impl Setup {
     /// Sets a configuration key; the last value counts.
     #[must_use]
     pub fn set(mut self, key: &str, value: &str) -> Self {
-        self.arguments.extend(overriding(key, value));
+        self.arguments
+            .extend(["--override".to_owned(), format!("{key}={value}")]);
         self
     }
 
@@ -93,10 +101,6 @@ impl Setup {
         self
     }
 
-    fn log_dir(&self, directory: &Path) -> PathBuf {
-        self.disk.as_deref().unwrap_or(directory).join("data")
-    }
-
     /// Starts a broker on an empty directory and waits until it is ready.
     ///
     /// # Panics
@@ -122,61 +126,58 @@ impl Setup {
     /// When there is no temporary directory, or the program cannot be started.
     pub fn launch_on(self, prepare: impl FnOnce(&Path)) -> Broker {
         let directory = TempDir::new().expect("a temporary directory can be made");
-        prepare(&self.log_dir(directory.path()));
-        let (port, admin_port) = (port::unused(), port::unused());
-        let began = Instant::now();
-        let child = self.spawn(directory.path(), port, admin_port);
+        let log_dir = self
+            .disk
+            .as_deref()
+            .unwrap_or_else(|| directory.path())
+            .join("data");
+        prepare(&log_dir);
+        let admin_port = port::unused();
+        let server = self.server(port::unused(), admin_port, &log_dir);
         Broker {
-            child,
+            began: Instant::now(),
+            process: spawn(&server, &directory),
+            server,
             directory,
-            port,
             admin_port,
-            setup: self,
-            began,
+            log_dir,
             start_to_ready: Duration::ZERO,
             expected_errors: Vec::new(),
             allowed_errors: Vec::new(),
         }
     }
 
-    fn spawn(&self, directory: &Path, port: u16, admin: u16) -> Child {
-        let printed = File::options()
-            .create(true)
-            .append(true)
-            .open(directory.join("printed"))
-            .expect("the temporary directory is writable");
-        let mut command = match self.descriptors {
-            None => Command::new(binary()),
-            Some((soft, hard)) => {
-                let mut shell = Command::new("sh");
-                let limited =
-                    format!("ulimit -Sn {soft} && ulimit -Hn {hard} && exec \"$0\" \"$@\"");
-                shell.arg("-c").arg(limited).arg(binary());
-                shell
-            }
-        };
-        watchdog::restart();
+    fn server(self, port: u16, admin_port: u16, log_dir: &Path) -> Server {
+        let program = Program::Odradek(binary().to_owned());
+        let mut server = Server::new(program, port, Probe::Readyz(admin_port));
+        if let Some((soft, hard)) = self.descriptors {
+            let limited = format!("ulimit -Sn {soft} && ulimit -Hn {hard} && exec \"$0\" \"$@\"");
+            server.wrapper = vec!["sh".to_owned(), "-c".to_owned(), limited];
+        }
         let controller = self.controller_port.map(|port| ("CONTROLLER", port));
-        let others = self.listeners.iter().copied().chain(controller);
-        let listeners = [("PLAINTEXT", port)].into_iter().chain(others);
+        let listeners = [("PLAINTEXT", port)]
+            .into_iter()
+            .chain(self.listeners)
+            .chain(controller);
         let listeners = listeners.map(|(name, port)| format!("{name}://127.0.0.1:{port}"));
-        let listeners = listeners.collect::<Vec<_>>().join(",");
-        command
-            .args(overriding("listeners", &listeners))
-            .args(overriding("admin.listener", &format!("127.0.0.1:{admin}")))
-            .args(overriding("console.listener", ""))
-            .args(overriding(
-                "log.dirs",
-                &self.log_dir(directory).to_string_lossy(),
-            ))
-            .args(&self.arguments)
-            .envs(self.variables.iter().cloned())
-            .stdin(Stdio::null())
-            .stdout(printed.try_clone().expect("a file handle can be copied"))
-            .stderr(printed)
-            .spawn()
-            .expect("the broker's binary can be started")
+        server.set(&format!(
+            "listeners={}",
+            listeners.collect::<Vec<_>>().join(",")
+        ));
+        server.set(&format!("admin.listener=127.0.0.1:{admin_port}"));
+        server.set("console.listener=");
+        server.set(&format!("log.dirs={}", log_dir.display()));
+        server
+            .arguments
+            .extend(self.arguments.into_iter().map(Into::into));
+        server
     }
+}
+
+fn spawn(server: &Server, directory: &TempDir) -> Running {
+    watchdog::restart();
+    let spawned = server.spawn("the broker", &directory.path().join(LOG));
+    spawned.expect("the broker's binary can be started")
 }
 
 impl Broker {
@@ -202,12 +203,12 @@ impl Broker {
 
     /// `127.0.0.1:PORT`, for `bootstrap.servers`.
     pub fn bootstrap(&self) -> String {
-        format!("127.0.0.1:{}", self.port)
+        self.server.address()
     }
 
     /// The port of Kafka's protocol.
     pub fn port(&self) -> u16 {
-        self.port
+        self.server.port()
     }
 
     /// The port of the admin API.
@@ -229,12 +230,12 @@ impl Broker {
 
     /// The process id.
     pub fn pid(&self) -> u32 {
-        self.child.id()
+        self.process.pid()
     }
 
     /// The folder that contains the partition directories.
     pub fn log_dir(&self) -> PathBuf {
-        self.setup.log_dir(self.directory.path())
+        self.log_dir.clone()
     }
 
     /// How long the last start took, from the start of the process to `/readyz`.
@@ -244,7 +245,7 @@ impl Broker {
 
     /// Everything that the broker has printed so far, over all its starts.
     pub fn printed(&self) -> String {
-        fs::read_to_string(self.directory.path().join("printed")).unwrap_or_default()
+        fs::read_to_string(self.directory.path().join(LOG)).unwrap_or_default()
     }
 
     /// Waits until the broker has printed `text`.
@@ -263,24 +264,16 @@ impl Broker {
     }
 
     /// Resident memory in bytes, without the program's code, which is large in a debug build.
-    ///
-    /// # Panics
-    /// When the process is gone.
     pub fn resident_bytes(&self) -> u64 {
-        let status = fs::read_to_string(format!("/proc/{}/status", self.pid()))
-            .expect("the broker's process exists");
-        let line = status.lines().find(|line| line.starts_with("RssAnon:"));
-        let kib = line
-            .and_then(|line| line.split_whitespace().nth(1))
-            .and_then(|n| n.parse().ok());
-        kib.map_or(0, |kib: u64| kib * 1024)
+        let megabytes = self.process.memory_mb("RssAnon");
+        (megabytes.expect("the broker's process exists") * 1e6) as u64
     }
 
     /// Sends SIGKILL, and waits until the process is gone.
     pub fn kill(&mut self) {
-        // Fails only if it is gone already.
-        let _ = self.child.kill();
-        self.child.wait().expect("our own child can be waited for");
+        self.process
+            .kill_now()
+            .expect("our own child can be killed");
     }
 
     /// Sends SIGTERM, and waits until the process is gone. Returns its exit status.
@@ -306,23 +299,17 @@ impl Broker {
     /// When it does not end in time.
     pub fn wait_for_end(&mut self) -> ExitStatus {
         wait::until("the broker ends", || {
-            self.child
-                .try_wait()
+            self.process
+                .exit_status()
                 .expect("our own child can be waited for")
         })
     }
 
-    /// Sends a signal. After SIGSTOP it waits until all threads have stopped, because the kernel
-    /// stops them later, and they can still answer requests until then.
+    /// See [`Running::signal`].
     pub fn signal(&self, signal: Signal) {
-        let pid = Pid::from_child(&self.child);
-        kill_process(pid, signal).expect("our own child can be signalled");
-        if signal == Signal::STOP {
-            let options = WaitIdOptions::STOPPED | WaitIdOptions::NOHANG;
-            wait::until("the broker has stopped", || {
-                waitid(WaitId::Pid(pid), options).expect("it is our own child")
-            });
-        }
+        self.process
+            .signal(signal)
+            .expect("our own child can be signalled");
     }
 
     /// Starts it again on the same directory and ports, after [`kill`](Self::kill) or
@@ -335,19 +322,17 @@ impl Broker {
     /// Like `start_again`, without waiting.
     pub fn launch_again(&mut self) {
         self.began = Instant::now();
-        self.child = self
-            .setup
-            .spawn(self.directory.path(), self.port, self.admin_port);
+        self.process = spawn(&self.server, &self.directory);
     }
 
     /// Changes a configuration key for the next start.
     pub fn set(&mut self, key: &str, value: &str) {
-        self.setup.arguments.extend(overriding(key, value));
+        self.server.set(&format!("{key}={value}"));
     }
 
     /// Sets an environment variable for the next start.
     pub fn set_variable(&mut self, name: &'static str, value: &OsStr) {
-        self.setup.variables.push((name, value.to_owned()));
+        self.server.variables.push((name, value.to_owned()));
     }
 
     /// Waits until the broker is ready.
@@ -355,16 +340,13 @@ impl Broker {
     /// # Panics
     /// When the broker does not become ready. The message contains its output.
     pub fn wait_until_ready(&mut self) {
-        let admin_port = self.admin_port;
-        wait::until("the broker becomes ready", || {
-            if let Ok(Some(status)) = self.child.try_wait() {
-                panic!(
-                    "the broker ended with {status}; it printed:\n{}",
-                    self.printed()
-                );
-            }
-            matches!(http::get(admin_port, "/readyz"), Ok((200, _))).then_some(())
-        });
+        let log = self.directory.path().join(LOG);
+        if let Err(error) = self
+            .server
+            .wait_until_ready(&mut self.process, &log, wait::PATIENCE)
+        {
+            panic!("{error:#}");
+        }
         self.start_to_ready = self.began.elapsed();
     }
 }
@@ -379,9 +361,7 @@ impl Drop for Broker {
                 reason = "shown by the test runner for a failed test"
             )]
             {
-                let printed = self.printed();
-                let tail: Vec<_> = printed.lines().rev().take(40).collect();
-                for line in tail.iter().rev() {
+                for line in server::tail(&self.directory.path().join(LOG)).lines() {
                     eprintln!("broker: {line}");
                 }
             }
@@ -429,12 +409,19 @@ pub fn run(command: &mut Command) -> Output {
         .expect("the output of our own child can be read")
 }
 
-fn overriding(key: &str, value: &str) -> [String; 2] {
-    ["--override".to_owned(), format!("{key}={value}")]
+/// Formats the folder `log_dir` with these `properties`, which are lines without `log.dirs`.
+///
+/// # Panics
+/// When the `format` command fails.
+pub fn format(log_dir: &Path, properties: &str, cluster_id: &str, options: &[&str]) {
+    let file = log_dir.with_file_name("server.properties");
+    let text = format!("log.dirs={}\n{properties}", log_dir.display());
+    fs::write(&file, text).expect("the temporary directory is writable");
+    let formatted = Program::Odradek(binary().to_owned()).format(&file, cluster_id, options);
+    formatted.expect("the folder can be formatted");
 }
 
-/// The broker's binary: the one that `ODRADEK_BROKER` names, or else one built with the same
-/// profile as this test.
+/// The broker's binary: the one that `ODRADEK_BROKER` names, or else the workspace's own.
 pub fn binary() -> &'static Path {
     static BINARY: OnceLock<PathBuf> = OnceLock::new();
     BINARY.get_or_init(|| program::find("ODRADEK_BROKER", "odradek-broker"))

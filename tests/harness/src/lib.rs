@@ -1,24 +1,35 @@
-//! The harness for tests that span several crates: the real binary, its ports and its log.
+//! Starts the real programs, for the tests and for `cargo xtask`.
 //!
-//! - [`broker`]: a broker in its own process, to be stopped, killed and started again
-//! - [`certificates`]: an authority for one test
-//! - `log_errors`: a test fails on errors in the log that it does not expect
-//! - [`port`]: ports that a client cannot connect to by accident
-//! - [`program`]: the programs that are run
+//! These modules return errors:
+//!
+//! - [`process`]: child processes that are always stopped
+//! - [`server`]: how Odradek or Apache Kafka is started, and when it is ready
+//! - [`cluster`]: the voters of a new cluster, and a cluster into which faults are injected
+//! - [`http`]: single requests to loopback
+//! - [`log_errors`]: an unexpected error in a broker's log fails the run
+//!
+//! These modules serve tests, and mostly panic instead:
+//!
+//! - [`broker`]: a server with a temporary folder, which checks its log when it is dropped
+//! - `certificates`: a CA for one test, with the feature of that name
+//! - [`port`]: ports that no other test uses, also in another process
+//! - [`program`]: the programs of the workspace
 //! - [`skip()`]: reports a test that cannot run here
 //! - [`wait`]: waiting for a condition with a deadline
 //! - `watchdog`: a test that hangs ends the test program
-//! - [`http`]: one GET to the admin port
 //!
-//! The tests themselves are in `integration/`, one file per subject, all in one binary.
+//! The crate uses no product crate and no async runtime, because `cargo xtask tidy` waits for it.
 
 pub mod broker;
 #[cfg(feature = "certificates")]
 pub mod certificates;
+pub mod cluster;
 pub mod http;
-mod log_errors;
+pub mod log_errors;
 pub mod port;
+pub mod process;
 pub mod program;
+pub mod server;
 mod skip;
 pub mod wait;
 mod watchdog;

@@ -1,8 +1,19 @@
 //! Errors in a broker's log. ERROR means that a person must look, so a test fails on a line that it
 //! does not expect.
 
+use std::{fs, path::Path};
+
+use anyhow::anyhow;
+
+/// Fails if Odradek has logged an ERROR or a panic in this file. Apache Kafka's lines have another
+/// format, and never match.
+pub fn check_log(log: &Path) -> anyhow::Result<()> {
+    let checked = check(&fs::read_to_string(log)?, &[]);
+    checked.map_err(|problem| anyhow!("{}: {problem}", log.display()))
+}
+
 /// The ERROR lines, in either log format, and the lines of panics.
-pub(crate) fn errors(printed: &str) -> impl Iterator<Item = &str> {
+pub fn errors(printed: &str) -> impl Iterator<Item = &str> {
     printed.lines().filter(|line| {
         // The level follows the time.
         let is_error = line.split_whitespace().nth(1) == Some("ERROR");

@@ -2,37 +2,44 @@
 
 use std::{
     fs,
-    path::Path,
     process::{Child, Command, ExitStatus},
     thread::sleep,
     time::{Duration, Instant},
 };
 
 use anyhow::{Context, bail};
-use rustix::process::{Pid, Signal, kill_process, kill_process_group};
+use rustix::process::{
+    Pid, Signal, WaitId, WaitIdOptions, kill_process, kill_process_group, waitid,
+};
+
+use crate::wait;
 
 /// A child that is killed when this value is dropped, so that no failure leaves a broker behind.
 #[derive(Debug)]
-pub(crate) struct Running {
+pub struct Running {
     name: String,
     child: Child,
 }
 
 /// Processor time of a process so far, in seconds.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Cpu {
-    pub(crate) user: f64,
-    pub(crate) system: f64,
+pub struct Cpu {
+    /// In user space.
+    pub user: f64,
+    /// In the kernel.
+    pub system: f64,
 }
 
 impl Cpu {
-    pub(crate) fn total(self) -> f64 {
+    /// The sum of both times.
+    pub fn total(self) -> f64 {
         self.user + self.system
     }
 }
 
 impl Running {
-    pub(crate) fn start(name: &str, command: &mut Command) -> anyhow::Result<Self> {
+    /// Starts the command. Error messages call it `name`.
+    pub fn start(name: &str, command: &mut Command) -> anyhow::Result<Self> {
         let child = command
             .spawn()
             .with_context(|| format!("start {name}: {command:?}"))?;
@@ -42,12 +49,18 @@ impl Running {
         })
     }
 
-    pub(crate) fn pid(&self) -> u32 {
+    /// The process id.
+    pub fn pid(&self) -> u32 {
         self.child.id()
     }
 
+    /// How the child has ended, or `None` while it runs.
+    pub fn exit_status(&mut self) -> anyhow::Result<Option<ExitStatus>> {
+        Ok(self.child.try_wait()?)
+    }
+
     /// Fails when the child has ended although it should run.
-    pub(crate) fn check_alive(&mut self) -> anyhow::Result<()> {
+    pub fn check_alive(&mut self) -> anyhow::Result<()> {
         match self.child.try_wait()? {
             Some(status) => bail!("{} ended early: {status}", self.name),
             None => Ok(()),
@@ -55,7 +68,7 @@ impl Running {
     }
 
     /// Whether the child has ended. Fails if it has failed.
-    pub(crate) fn has_succeeded(&mut self) -> anyhow::Result<bool> {
+    pub fn has_succeeded(&mut self) -> anyhow::Result<bool> {
         match self.child.try_wait()? {
             Some(status) if !status.success() => bail!("{} failed: {status}", self.name),
             ended => Ok(ended.is_some()),
@@ -63,39 +76,37 @@ impl Running {
     }
 
     /// Sends SIGKILL, and waits for the end.
-    pub(crate) fn kill_now(&mut self) -> anyhow::Result<()> {
+    pub fn kill_now(&mut self) -> anyhow::Result<()> {
         self.child.kill()?;
         self.child.wait()?;
         Ok(())
     }
 
-    /// Sends SIGSTOP: the child does nothing until [`resume`](Self::resume).
-    pub(crate) fn pause(&self) -> anyhow::Result<()> {
-        Ok(kill_process(Pid::from_child(&self.child), Signal::STOP)?)
-    }
-
-    /// SIGCONT.
-    pub(crate) fn resume(&self) -> anyhow::Result<()> {
-        Ok(kill_process(Pid::from_child(&self.child), Signal::CONT)?)
+    /// Sends a signal. After SIGSTOP it waits until all threads have stopped, because the kernel
+    /// stops them later, and they can still answer requests until then.
+    pub fn signal(&self, signal: Signal) -> anyhow::Result<()> {
+        let pid = Pid::from_child(&self.child);
+        kill_process(pid, signal)?;
+        if signal == Signal::STOP {
+            // With NOWAIT, a child that is stopped already reports that again.
+            let options = WaitIdOptions::STOPPED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+            wait::try_until("the process has stopped", wait::PATIENCE, || {
+                Ok(waitid(WaitId::Pid(pid), options)?.is_some())
+            })?;
+        }
+        Ok(())
     }
 
     /// SIGTERM, and waits for the end.
-    pub(crate) fn terminate(mut self, limit: Duration) -> anyhow::Result<ExitStatus> {
-        let pid = Pid::from_child(&self.child);
-        kill_process(pid, Signal::TERM)?;
-        let deadline = Instant::now() + limit;
-        loop {
-            if let Some(status) = self.child.try_wait()? {
-                return Ok(status);
-            }
-            if deadline < Instant::now() {
-                bail!("{} did not end within {limit:?} of SIGTERM", self.name);
-            }
-            sleep(Duration::from_millis(2));
-        }
+    pub fn terminate(mut self, limit: Duration) -> anyhow::Result<ExitStatus> {
+        self.signal(Signal::TERM)?;
+        let what = format!("{} ends after SIGTERM", self.name);
+        wait::try_until(&what, limit, || Ok(self.exit_status()?.is_some()))?;
+        Ok(self.child.wait()?)
     }
 
-    pub(crate) fn cpu(&self) -> anyhow::Result<Cpu> {
+    /// The processor time so far.
+    pub fn cpu(&self) -> anyhow::Result<Cpu> {
         let text = fs::read_to_string(format!("/proc/{}/stat", self.pid()))?;
         let (_, fields) = text.rsplit_once(')').context("read /proc/PID/stat")?;
         let ticks: Vec<f64> = fields
@@ -115,12 +126,12 @@ impl Running {
     }
 
     /// The number of open file descriptors, including sockets.
-    pub(crate) fn open_files(&self) -> anyhow::Result<usize> {
+    pub fn open_files(&self) -> anyhow::Result<usize> {
         Ok(fs::read_dir(format!("/proc/{}/fd", self.pid()))?.count())
     }
 
     /// A figure of `/proc/PID/status` in MB (10^6 bytes), such as `VmRSS`.
-    pub(crate) fn memory_mb(&self, field: &str) -> anyhow::Result<f64> {
+    pub fn memory_mb(&self, field: &str) -> anyhow::Result<f64> {
         let text = fs::read_to_string(format!("/proc/{}/status", self.pid()))?;
         let line = text
             .lines()
@@ -132,10 +143,7 @@ impl Running {
 
 /// Waits for a child that leads its process group, and then kills the rest of the group. Returns
 /// `None` if the child did not end within `limit`.
-pub(crate) fn wait_at_most(
-    mut child: Child,
-    limit: Duration,
-) -> anyhow::Result<Option<ExitStatus>> {
+pub fn wait_at_most(mut child: Child, limit: Duration) -> anyhow::Result<Option<ExitStatus>> {
     let group = Pid::from_child(&child);
     let deadline = Instant::now() + limit;
     let status = loop {
@@ -158,47 +166,22 @@ impl Drop for Running {
     }
 }
 
-/// Busy seconds of the whole machine so far, over all cores.
-pub(crate) fn machine_busy_seconds() -> anyhow::Result<f64> {
-    let text = fs::read_to_string("/proc/stat")?;
-    let line = text.lines().next().context("read /proc/stat")?;
-    let ticks = line
-        .split_whitespace()
-        .skip(1)
-        .take(8)
-        .map(|t| t.parse().unwrap_or(0.0));
-    // Fields 3 and 4 are idle and waiting for the disk.
-    let busy: f64 = ticks
-        .enumerate()
-        .filter(|(i, _)| !matches!(i, 3 | 4))
-        .map(|(_, t)| t)
-        .sum();
-    Ok(busy / rustix::param::clock_ticks_per_second() as f64)
+/// Runs a command to its end and returns what it printed.
+pub fn output(command: &mut Command) -> anyhow::Result<String> {
+    let output = command
+        .output()
+        .with_context(|| format!("start {command:?}"))?;
+    if !output.status.success() {
+        let errors = String::from_utf8_lossy(&output.stderr);
+        bail!("{command:?} failed: {}\n{errors}", output.status);
+    }
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-/// Takes memory from the host and gives it back to the kernel.
-///
-/// A virtual machine's host may have taken freed pages back, and the next program to use them pays
-/// for their return with system time. Doing this before every run makes runs comparable.
-pub(crate) fn warm_memory(bytes: u64) -> anyhow::Result<()> {
-    const CHUNK: usize = 1 << 20;
-    let path = Path::new("/dev/shm").join(format!("odradek-warm-{}", std::process::id()));
-    let result = (|| {
-        use std::io::Write;
-        let mut file = fs::File::create(&path)?;
-        let chunk = vec![0; CHUNK];
-        (0..bytes / CHUNK as u64).try_for_each(|_| file.write_all(&chunk))
-    })();
-    fs::remove_file(&path)?;
-    result.context("fill memory through /dev/shm")
-}
-
-/// Memory that could be used without swapping, in bytes.
-pub(crate) fn memory_available() -> anyhow::Result<u64> {
-    let text = fs::read_to_string("/proc/meminfo")?;
-    let line = text
-        .lines()
-        .find_map(|line| line.strip_prefix("MemAvailable:"));
-    let kib = line.and_then(|rest| rest.split_whitespace().next()?.parse::<u64>().ok());
-    Ok(kib.context("find MemAvailable")? * 1024)
+/// Whether a program can be started at all.
+pub fn is_installed(program: &str, version_flag: &str) -> bool {
+    Command::new(program)
+        .arg(version_flag)
+        .output()
+        .is_ok_and(|output| output.status.success())
 }

@@ -7,47 +7,53 @@ use std::{
     sync::OnceLock,
 };
 
-/// The program that the variable names, or else the workspace's `binary`, built with the same
-/// profile as this test.
-///
-/// Cargo builds the binaries of a package only for that package's own tests, so this function runs
-/// Cargo. If nothing has changed, that costs a fraction of a second. `--workspace` gives the
-/// program's dependencies the features that `cargo test --workspace` has compiled already.
-///
-/// # Panics
-/// When it cannot be built.
+const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+
+/// The program in the folder that `ODRADEK_PROGRAMS` names, if it is there.
+pub fn prebuilt(program: &str) -> Option<PathBuf> {
+    let folder = env::var_os("ODRADEK_PROGRAMS")?;
+    // A test runs in the folder of its package, so a relative path begins at the root.
+    Path::new(ROOT)
+        .join(folder)
+        .join(program)
+        .canonicalize()
+        .ok()
+}
+
+/// The program that the variable names, or else the [`prebuilt`] one, or else a new build.
 pub(crate) fn find(variable: &str, binary: &str) -> PathBuf {
-    if let Some(path) = env::var_os(variable) {
-        return PathBuf::from(path);
-    }
-    build("--bin", binary).join(binary)
+    let named = env::var_os(variable).map(PathBuf::from);
+    named
+        .or_else(|| prebuilt(binary))
+        .unwrap_or_else(|| build("--bin", binary).join(binary))
 }
 
-/// An example of the workspace, built with the same profile as this test.
+/// An example of the workspace. A [`prebuilt`] one is in the folder `examples`.
 pub fn example(name: &str) -> PathBuf {
-    build("--example", name).join("examples").join(name)
+    let file = format!("examples/{name}");
+    prebuilt(&file).unwrap_or_else(|| build("--example", name).join(file))
 }
 
-/// Builds a program of that kind, and returns the folder of the profile.
+/// Builds a program of that kind with the profile of this test, and returns the profile's folder.
+///
+/// Cargo builds the binaries of a package only for that package's own tests. If nothing has
+/// changed, this costs a fraction of a second. `--workspace` gives the program's dependencies the
+/// features that `cargo test --workspace` has compiled already.
 fn build(kind: &str, binary: &str) -> PathBuf {
     let test = env::current_exe().expect("a running program knows its file");
-    let profile_dir = test
-        .ancestors()
-        .find(|dir| dir.ends_with("debug") || dir.ends_with("release"))
-        .expect("tests run inside the target directory");
+    let folder = test.ancestors().nth(2).expect("a test is in PROFILE/deps");
     let mut build = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     build.args(["build", "--quiet", "--workspace", kind, binary]);
-    if profile_dir.ends_with("release") {
-        build.arg("--release");
+    if let Some(profile) = folder.file_name().filter(|name| *name != "debug") {
+        build.arg("--profile").arg(profile);
     }
     // A relative CARGO_TARGET_DIR begins at the root of the workspace.
-    let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
-    let built = build.current_dir(root).status();
+    let built = build.current_dir(ROOT).status();
     assert!(
         built.is_ok_and(|status| status.success()),
         "{binary} cannot be built"
     );
-    profile_dir.to_owned()
+    folder.to_owned()
 }
 
 /// The operator: the binary that `ODRADEK_OPERATOR` names, or else the workspace's own.

@@ -1,194 +1,250 @@
-//! Odradek and Apache Kafka behind one interface: how each is started, and when it is ready.
+//! The launcher of every broker: Odradek, or Apache Kafka for comparison.
 //!
-//! Both listen on loopback, on a fixed port below 32768. The ephemeral ports begin there, and a
-//! client that polls a closed ephemeral port can connect to itself.
+//! A [`Server`] describes how a broker is started, and when it is ready. It owns neither the
+//! process nor the folder, so it can start the broker again on the same data.
 
 use std::{
-    fs,
+    ffi::OsString,
+    fs::{self, File},
     io::{Read, Write},
     net::{SocketAddr, TcpStream},
+    os::unix::process::CommandExt,
     path::{Path, PathBuf},
     process::{Command, Stdio},
-    thread::sleep,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
-use anyhow::{Context, anyhow, bail};
+use anyhow::Context;
 
 use crate::{
-    log_errors,
-    peer::{BROKER_HEAP, Peer},
-    process::Running,
+    http,
+    process::{self, Running},
+    wait,
 };
 
-/// How long a start may take before it counts as failed.
-const START_LIMIT: Duration = Duration::from_mins(2);
+/// The heap of Kafka's broker, as its scripts set it.
+pub const BROKER_HEAP: &[&str] = &["-Xmx1G", "-Xms1G"];
+/// The heap of Kafka's tools.
+pub const TOOL_HEAP: &[&str] = &["-Xmx512M"];
 
-/// A broker that can be started, killed and started again on the same data.
-#[derive(Debug)]
-pub(crate) enum Broker {
-    Odradek(Odradek),
-    Kafka(Kafka),
+/// How long a start may take. Apache Kafka needs minutes for 10 000 logs.
+pub(crate) const START_LIMIT: Duration = Duration::from_mins(5);
+
+/// How long the admin port of a broker that may be paused gets for a response.
+pub(crate) const ADMIN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The program of a broker.
+#[derive(Debug, Clone)]
+pub enum Program {
+    /// The path of `odradek-broker`.
+    Odradek(PathBuf),
+    /// The words of a Java command with Kafka's class path, without a heap size and a class.
+    Kafka(Vec<OsString>),
 }
 
+/// The sign that a broker is ready for clients.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Probe {
+    /// `/readyz` on this admin port returns 200.
+    Readyz(u16),
+    /// See [`answers_metadata`]. Kafka answers no request before the controller lets it serve.
+    Metadata,
+    /// The port is open. The harness has no TLS client, so the first requests may have to wait.
+    Connect,
+}
+
+/// See the module's documentation.
 #[derive(Debug)]
-pub(crate) struct Odradek {
-    name: &'static str,
-    program: PathBuf,
+pub struct Server {
+    program: Program,
     port: u16,
-    directory: PathBuf,
-    settings: Vec<String>,
+    probe: Probe,
+    pub(crate) arguments: Vec<OsString>,
+    /// A command such as `env A=1`, which replaces itself with the broker.
+    pub(crate) wrapper: Vec<String>,
+    pub(crate) variables: Vec<(&'static str, OsString)>,
+    /// The Unix group of the process.
+    pub(crate) group: Option<u32>,
 }
 
-#[derive(Debug)]
-pub(crate) struct Kafka {
-    peer: Peer,
-    port: u16,
-    properties: PathBuf,
-    /// The Java flag that allows the URLs in the settings. Kafka opens no other URLs.
-    allowed_urls: String,
-}
-
-impl Odradek {
-    pub(crate) fn new(program: &Path, port: u16, directory: &Path, settings: &[&str]) -> Self {
-        Self {
-            name: "odradek",
-            program: program.to_owned(),
-            port,
-            directory: directory.to_owned(),
-            settings: settings.iter().map(|&setting| setting.to_owned()).collect(),
+impl Program {
+    /// The name for people.
+    pub const fn name(&self) -> &'static str {
+        match self {
+            Self::Odradek(_) => "Odradek",
+            Self::Kafka(_) => "Apache Kafka",
         }
     }
 
-    fn command(&self) -> Command {
-        let mut command = Command::new(&self.program);
-        let mut set = |setting: &str| {
-            command.args(["--override", setting]);
-        };
-        set(&format!("listeners=PLAINTEXT://127.0.0.1:{}", self.port));
-        set(&format!("admin.listener=127.0.0.1:{}", self.port + 1));
-        set(&format!("log.dirs={}", self.directory.display()));
-        self.settings.iter().for_each(|setting| set(setting));
+    /// Formats the data folder that the `properties` file names.
+    pub fn format(
+        &self,
+        properties: &Path,
+        cluster_id: &str,
+        options: &[&str],
+    ) -> anyhow::Result<()> {
+        let mut format = self.command(&[], TOOL_HEAP, "kafka.tools.StorageTool");
+        format.args(["format", "--cluster-id", cluster_id, "--config"]);
+        process::output(format.arg(properties).args(options)).map(drop)
+    }
+
+    /// Only Kafka uses `heap` and `class`.
+    fn command(&self, wrapper: &[String], heap: &[&str], class: &str) -> Command {
+        let mut words: Vec<OsString> = wrapper.iter().map(OsString::from).collect();
+        match self {
+            Self::Odradek(path) => words.push(path.into()),
+            Self::Kafka(java) => {
+                words.extend_from_slice(java);
+                words.extend(heap.iter().chain([&class]).map(OsString::from));
+            }
+        }
+        let mut command = Command::new(&words[0]);
+        command.args(&words[1..]);
         command
     }
 }
 
-impl Kafka {
-    /// Writes the properties file and formats a new data folder.
-    pub(crate) fn new(
-        peer: Peer,
+impl Server {
+    pub(crate) fn new(program: Program, port: u16, probe: Probe) -> Self {
+        Self {
+            program,
+            port,
+            probe,
+            arguments: Vec::new(),
+            wrapper: Vec::new(),
+            variables: Vec::new(),
+            group: None,
+        }
+    }
+
+    /// A single broker with its data in the folder `data`. The port after `port` is Odradek's admin
+    /// port, or Kafka's controller listener. `settings` are `key=value`, and the last value counts.
+    pub fn standalone(
+        program: &Program,
         port: u16,
-        directory: &Path,
+        data: &Path,
         settings: &[&str],
     ) -> anyhow::Result<Self> {
-        fs::create_dir_all(directory)?;
-        let properties = directory.with_extension("properties");
-        let (data, controller) = (directory.display(), port + 1);
-        let listeners = format!("PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}");
-        let mut text = format!(
-            "process.roles=broker,controller\nnode.id=1\n\
-             controller.quorum.bootstrap.servers=127.0.0.1:{controller}\n\
-             listeners={listeners}\nadvertised.listeners={listeners}\n\
-             controller.listener.names=CONTROLLER\nlog.dirs={data}\n\
-             offsets.topic.replication.factor=1\ntransaction.state.log.replication.factor=1\n\
-             transaction.state.log.min.isr=1\nnum.network.threads=3\nnum.io.threads=8\n\
-             socket.send.buffer.bytes=102400\nsocket.receive.buffer.bytes=102400\n\
-             share.coordinator.state.topic.replication.factor=1\n\
-             share.coordinator.state.topic.min.isr=1\n",
-        );
-        for setting in settings {
-            text.push_str(setting);
-            text.push('\n');
-        }
-        fs::write(&properties, text)?;
-        if !directory.join("meta.properties").is_file() {
-            peer.format(&properties)?;
-        }
+        let mut server = Self::new(program.clone(), port, Probe::Metadata);
+        let Program::Kafka(java) = &mut server.program else {
+            server.set(&format!("listeners=PLAINTEXT://127.0.0.1:{port}"));
+            server.set(&format!("admin.listener=127.0.0.1:{}", port + 1));
+            server.set(&format!("log.dirs={}", data.display()));
+            for setting in settings {
+                server.set(setting);
+            }
+            return Ok(server);
+        };
+        // Kafka opens only the URLs that this flag allows.
         let urls = settings
             .iter()
             .filter_map(|it| Some(it.split_once(".endpoint.url=")?.1));
         let urls = urls.collect::<Vec<_>>().join(",");
-        Ok(Self {
-            allowed_urls: format!("-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={urls}"),
-            peer,
-            port,
-            properties,
-        })
+        java.push(format!("-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={urls}").into());
+        fs::create_dir_all(data)?;
+        let properties = data.with_extension("properties");
+        fs::write(
+            &properties,
+            kafka_defaults(port, data) + &settings.join("\n"),
+        )?;
+        if !data.join("meta.properties").is_file() {
+            program.format(&properties, "b2RyYWRlay1wZWVyLTAwMA", &["--standalone"])?;
+        }
+        server.arguments.push(properties.into());
+        Ok(server)
     }
 
-    pub(crate) fn command(&self) -> Command {
-        let flags = [BROKER_HEAP, &[self.allowed_urls.as_str()]].concat();
-        let mut command = self.peer.java(&flags, "kafka.Kafka");
-        command.arg(&self.properties);
-        command
+    /// Adds `key=value` to the command line.
+    pub(crate) fn set(&mut self, setting: &str) {
+        self.arguments.extend(["--override".into(), setting.into()]);
     }
-}
 
-impl Broker {
-    pub(crate) fn name(&self) -> &'static str {
-        match self {
-            Self::Odradek(odradek) => odradek.name,
-            Self::Kafka(_) => "kafka",
+    /// The name for files and tables.
+    pub fn name(&self) -> &'static str {
+        match self.program {
+            Program::Odradek(_) => "odradek",
+            Program::Kafka(_) => "kafka",
         }
     }
 
-    /// The port of the listener PLAINTEXT.
-    pub(crate) fn port(&self) -> u16 {
-        match self {
-            Self::Odradek(odradek) => odradek.port,
-            Self::Kafka(kafka) => kafka.port,
-        }
+    /// The port of the first listener.
+    pub fn port(&self) -> u16 {
+        self.port
     }
 
     /// The address for clients.
-    pub(crate) fn address(&self) -> String {
-        format!("127.0.0.1:{}", self.port())
+    pub fn address(&self) -> String {
+        format!("127.0.0.1:{}", self.port)
     }
 
-    /// Starts the broker without waiting. Its output goes to the file `log`.
-    pub(crate) fn spawn(&self, log: &Path) -> anyhow::Result<Running> {
-        let mut command = match self {
-            Self::Odradek(odradek) => odradek.command(),
-            Self::Kafka(kafka) => kafka.command(),
-        };
-        let output = fs::OpenOptions::new().create(true).append(true).open(log)?;
-        command
-            .stdin(Stdio::null())
-            .stdout(output.try_clone()?)
-            .stderr(output);
-        Running::start(self.name(), &mut command)
-    }
-
-    /// Starts the broker and waits until it responds. Also returns how long that took.
-    pub(crate) fn start(&self, log: &Path) -> anyhow::Result<(Running, Duration)> {
-        let begin = Instant::now();
-        let mut running = self.spawn(log)?;
-        let address = SocketAddr::from(([127, 0, 0, 1], self.port()));
-        while !answers_metadata(address) {
-            running.check_alive().with_context(|| tail(log))?;
-            if START_LIMIT < begin.elapsed() {
-                bail!(
-                    "{} is not ready after {START_LIMIT:?}\n{}",
-                    self.name(),
-                    tail(log)
-                );
-            }
-            sleep(Duration::from_millis(1));
+    /// The command that starts the broker.
+    pub fn command(&self) -> Command {
+        let mut command = self
+            .program
+            .command(&self.wrapper, BROKER_HEAP, "kafka.Kafka");
+        command.args(&self.arguments).envs(self.variables.clone());
+        if let Some(group) = self.group {
+            command.gid(group);
         }
-        Ok((running, begin.elapsed()))
+        command
+    }
+
+    /// Starts the broker, and waits until it is ready. Its output is appended to the file `log`.
+    pub fn start(&self, log: &Path) -> anyhow::Result<Running> {
+        let mut running = self.spawn(self.name(), log)?;
+        self.wait_until_ready(&mut running, log, START_LIMIT)?;
+        Ok(running)
+    }
+
+    pub(crate) fn spawn(&self, name: &str, log: &Path) -> anyhow::Result<Running> {
+        let output = File::options().create(true).append(true).open(log)?;
+        let mut command = self.command();
+        command.stdin(Stdio::null());
+        Running::start(name, command.stdout(output.try_clone()?).stderr(output))
+    }
+
+    pub(crate) fn wait_until_ready(
+        &self,
+        running: &mut Running,
+        log: &Path,
+        limit: Duration,
+    ) -> anyhow::Result<()> {
+        let address = SocketAddr::from(([127, 0, 0, 1], self.port));
+        let ready = wait::try_until("the broker is ready", limit, || {
+            running.check_alive()?;
+            Ok(match self.probe {
+                Probe::Readyz(port) => matches!(
+                    http::get_within(port, "/readyz", ADMIN_TIMEOUT),
+                    Ok((200, _))
+                ),
+                Probe::Metadata => answers_metadata(address),
+                Probe::Connect => TcpStream::connect(address).is_ok(),
+            })
+        });
+        ready.with_context(|| format!("{} ends with:\n{}\n", log.display(), tail(log)))
     }
 }
 
-/// Fails if Odradek has logged an ERROR or a panic in this file. Apache Kafka's lines have another
-/// format, and never match.
-pub(crate) fn check_log(log: &Path) -> anyhow::Result<()> {
-    let checked = log_errors::check(&fs::read_to_string(log)?, &[]);
-    checked.map_err(|problem| anyhow!("{}: {problem}", log.display()))
+/// The settings of Kafka's own example of a single broker.
+fn kafka_defaults(port: u16, data: &Path) -> String {
+    let (data, controller) = (data.display(), port + 1);
+    let listeners = format!("PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller}");
+    format!(
+        "process.roles=broker,controller\nnode.id=1\n\
+         controller.quorum.bootstrap.servers=127.0.0.1:{controller}\n\
+         listeners={listeners}\nadvertised.listeners={listeners}\n\
+         controller.listener.names=CONTROLLER\nlog.dirs={data}\n\
+         offsets.topic.replication.factor=1\ntransaction.state.log.replication.factor=1\n\
+         transaction.state.log.min.isr=1\nnum.network.threads=3\nnum.io.threads=8\n\
+         socket.send.buffer.bytes=102400\nsocket.receive.buffer.bytes=102400\n\
+         share.coordinator.state.topic.replication.factor=1\n\
+         share.coordinator.state.topic.min.isr=1\n",
+    )
 }
 
 /// The settings for more listeners beside PLAINTEXT on `port`. Each has the name of its protocol,
 /// and they take the ports from `port + 2` on.
-pub(crate) fn more_listeners(port: u16, protocols: &[&str], is_kafka: bool) -> [String; 3] {
+pub fn more_listeners(port: u16, protocols: &[&str], is_kafka: bool) -> [String; 3] {
     let controller = is_kafka.then_some(("CONTROLLER", port + 1));
     let more = protocols.iter().copied().zip(port + 2..);
     let all = [("PLAINTEXT", port)]
@@ -210,7 +266,7 @@ pub(crate) fn more_listeners(port: u16, protocols: &[&str], is_kafka: bool) -> [
 }
 
 /// Whether a broker lists itself in Metadata, which every client requests before its first record.
-pub(crate) fn answers_metadata(address: SocketAddr) -> bool {
+pub fn answers_metadata(address: SocketAddr) -> bool {
     // Metadata (3) version 1, correlation id 7, no client id, an empty list of topics.
     let request = b"\0\0\0\x0e\0\x03\0\x01\0\0\0\x07\xff\xff\0\0\0\0";
     let ask = || -> std::io::Result<bool> {
@@ -226,8 +282,8 @@ pub(crate) fn answers_metadata(address: SocketAddr) -> bool {
 }
 
 /// The end of a broker's output, for an error message.
-fn tail(log: &Path) -> String {
+pub(crate) fn tail(log: &Path) -> String {
     let text = fs::read_to_string(log).unwrap_or_default();
-    let lines: Vec<_> = text.lines().rev().take(20).collect();
+    let lines: Vec<_> = text.lines().rev().take(40).collect();
     lines.into_iter().rev().collect::<Vec<_>>().join("\n")
 }

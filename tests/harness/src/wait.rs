@@ -27,6 +27,24 @@ pub fn until<T>(what: &str, mut condition: impl FnMut() -> Option<T>) -> T {
     }
 }
 
+/// Like [`until`], with errors instead of panics. `what` is the condition as a sentence.
+///
+/// The pauses grow from 1 ms to 10 ms. So a short wait is measured exactly, and a long wait takes
+/// little CPU time from the brokers.
+pub fn try_until(
+    what: &str,
+    limit: Duration,
+    mut is_met: impl FnMut() -> anyhow::Result<bool>,
+) -> anyhow::Result<()> {
+    let begin = Instant::now();
+    while !is_met()? {
+        let waited = begin.elapsed();
+        anyhow::ensure!(waited < limit, "waited {limit:?} until {what}");
+        thread::sleep((waited / 50).clamp(Duration::from_millis(1), Duration::from_millis(10)));
+    }
+    Ok(())
+}
+
 /// Runs `work` on another thread. Returns `None` if it panics or takes longer than `limit`; the
 /// thread is then left running.
 pub fn at_most<T: Send + 'static>(

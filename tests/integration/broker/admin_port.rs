@@ -1,8 +1,7 @@
 //! The admin port and the log lines of a broker.
 
 use std::{
-    io::{ErrorKind, Read, Seek, Write},
-    net::{Ipv4Addr, TcpStream},
+    io::{ErrorKind, Seek, Write},
     process::Command,
 };
 
@@ -143,19 +142,9 @@ fn the_admin_port_is_for_reading_only() {
     let broker = Broker::start();
     for method in ["POST", "PUT", "DELETE", "PATCH"] {
         for path in ["/livez", "/readyz", "/metrics", "/v1/broker"] {
-            let mut stream =
-                TcpStream::connect((Ipv4Addr::LOCALHOST, broker.admin_port())).unwrap();
-            write!(
-                stream,
-                "{method} {path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\nConnection: close\r\n\r\n{{}}"
-            )
-            .unwrap();
-            let mut answer = String::new();
-            stream.read_to_string(&mut answer).unwrap();
-            assert!(
-                answer.starts_with("HTTP/1.1 405"),
-                "{method} {path}: {answer}"
-            );
+            let sent = http::send(broker.admin_port(), &format!("{method} {path}"), "", "{}");
+            let (status, body) = http::receive(sent.unwrap()).unwrap();
+            assert_eq!(status, 405, "{method} {path}: {body}");
         }
     }
 }

@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, fs, process::Command, time::Instant};
 
-use odradek_protocol::{Uuid, uuid_text};
 use odradek_tests::{
     broker::{self, Broker, Setup},
     certificates::Authority,
@@ -11,7 +10,7 @@ use odradek_tests::{
 use serde_json::Value;
 
 use super::{
-    address,
+    Plan, address,
     clocks::WallClock,
     followers::{admin_of, create_on},
     records::{Load, check_all_are_there},
@@ -41,7 +40,7 @@ impl Site {
     fn new(first: i32, others: &[i32]) -> Self {
         let ids = others.iter().copied().chain([first]);
         let mut site = Self {
-            cluster_id: uuid_text::encode(Uuid::new_v4()),
+            cluster_id: Plan::of([]).cluster_id,
             ports: ids.map(|id| (id, port::unused())).collect(),
             keys: BTreeMap::new(),
         };
@@ -82,17 +81,11 @@ impl Site {
             _ => setup,
         };
         setup.launch_on(|folder| {
-            keys.insert("log.dirs", folder.display().to_string());
             let lines: Vec<_> = keys
                 .iter()
                 .map(|(key, value)| format!("{key}={value}"))
                 .collect();
-            let file = folder.with_file_name("server.properties");
-            fs::write(&file, lines.join("\n")).unwrap();
-            let mut format = Command::new(broker::binary());
-            format.args(["format", "--cluster-id", &self.cluster_id, "--config"]);
-            let formatted = broker::run(format.arg(file).args(options));
-            assert!(formatted.status.success(), "{formatted:?}");
+            broker::format(folder, &lines.join("\n"), &self.cluster_id, options);
         })
     }
 

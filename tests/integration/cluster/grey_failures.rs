@@ -3,10 +3,7 @@
 use std::{net::TcpStream, sync::Arc};
 
 use odradek_client::admin::topics::NewTopic;
-use odradek_protocol::{
-    messages::metadata::{MetadataRequest, MetadataResponse},
-    uuid_text,
-};
+use odradek_protocol::messages::metadata::{MetadataRequest, MetadataResponse};
 use odradek_tests::{port, wait};
 
 use super::{
@@ -42,19 +39,17 @@ struct Proxied {
 impl Proxied {
     async fn start() -> Self {
         let mut plan = Plan::new();
-        let (mut ports, mut voters) = (Vec::new(), Vec::new());
+        let mut ports = Vec::new();
         let (mut peers, mut controllers, mut brokers) = (Vec::new(), Vec::new(), Vec::new());
-        for (node, port, directory) in &mut plan.voters {
+        for (_, port, _) in &mut plan.voters {
             let proxy = Proxy::to(*port).await;
             ports.push(std::mem::replace(port, proxy.port));
-            voters.push(format!(
-                "{node}@{}:{}",
-                address(*port),
-                uuid_text::encode(*directory)
-            ));
             controllers.push(proxy);
         }
-        let options = ["--initial-controllers", &voters.join(",")];
+        let options = [
+            "--initial-controllers",
+            &plan.initial_controllers("127.0.0.1"),
+        ];
         for (&(node, advertised, _), bound) in plan.voters.iter().zip(ports) {
             let peer = port::unused();
             let proxy = Proxy::to(peer).await;

@@ -4,7 +4,6 @@
 
 use std::{env, fs, path::Path, process::Command};
 
-use odradek_protocol::uuid_text;
 use odradek_tests::broker::Setup;
 use tempfile::NamedTempFile;
 
@@ -44,13 +43,8 @@ fn change_the_address(hosts: &Path) {
     // The brokers listen only on 127.0.0.1.
     point_to("127.0.0.2").unwrap();
     let plan = Plan::new();
-    let (mut servers, mut initial) = (Vec::new(), Vec::new());
-    for (node, port, directory) in &plan.voters {
-        let directory = uuid_text::encode(*directory);
-        servers.push(format!("voters.test:{port}"));
-        initial.push(format!("{node}@voters.test:{port}:{directory}"));
-    }
-    let (servers, initial) = (servers.join(","), initial.join(","));
+    let servers = plan.controllers("voters.test");
+    let initial = plan.initial_controllers("voters.test");
     let mut brokers = Vec::new();
     for &(node, port, _) in &plan.voters {
         let listener = format!(",CONTROLLER://voters.test:{port}");

@@ -4,7 +4,6 @@ use odradek_client::{Address, Admin, ClientConfig, admin::topics::NewTopic};
 use odradek_protocol::{
     ErrorCode, Uuid,
     messages::fetch::{FetchRequest, FetchResponse, ReplicaState},
-    uuid_text,
 };
 use odradek_tests::{broker::Setup, port, wait};
 
@@ -45,13 +44,8 @@ async fn every_broker_tells_who_votes_and_where_they_listen() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_starts_with_controller_quorum_voters_and_keeps_their_host_names() {
     let plan = Plan::new();
-    let (mut voters, mut initial) = (Vec::new(), Vec::new());
-    for (node, port, directory) in &plan.voters {
-        let voter = format!("{node}@localhost:{port}");
-        initial.push(format!("{voter}:{}", uuid_text::encode(*directory)));
-        voters.push(voter);
-    }
-    let (voters, initial) = (voters.join(","), initial.join(","));
+    let voters = plan.static_voters("localhost");
+    let initial = plan.initial_controllers("localhost");
     let setup = |node: i32| {
         let setup = Setup::default().set("node.id", &node.to_string());
         setup.set("controller.quorum.voters", &voters)

@@ -70,18 +70,12 @@ mod topic_restore;
 mod transactions;
 mod voters;
 
-use std::{fs, path::Path, process::Command};
-
 use odradek_client::{
     Address, Admin, ClientConfig,
     admin::topics::NewTopic,
     cluster::image::{Partition, Topic},
 };
-use odradek_protocol::{Uuid, uuid_text};
-use odradek_tests::{
-    broker::{self, Broker, Setup},
-    port, wait,
-};
+use odradek_tests::{broker::Broker, cluster::Plan, wait};
 use rdkafka::producer::FutureProducer;
 
 use crate::librdkafka::{client, closable::Closable};
@@ -89,114 +83,12 @@ use crate::librdkafka::{client, closable::Closable};
 /// The node ids of the cluster's brokers.
 const NODES: [i32; 3] = [1, 2, 3];
 
-/// The settings that all brokers of a cluster share before their first start.
-#[derive(Debug, Clone)]
-struct Plan {
-    cluster_id: String,
-    /// Node id, port for controllers and directory id of each voter.
-    voters: Vec<(i32, u16, Uuid)>,
-    /// Additional settings of single nodes.
-    settings: Vec<(i32, &'static str, &'static str)>,
-}
-
 /// See the module's documentation. The brokers are killed when it is dropped.
 #[derive(Debug)]
 struct Cluster {
     plan: Plan,
     /// In the order of [`NODES`].
     brokers: Vec<Broker>,
-}
-
-impl Plan {
-    fn new() -> Self {
-        let voter = |node| (node, port::unused(), Uuid::new_v4());
-        Self {
-            cluster_id: uuid_text::encode(Uuid::new_v4()),
-            voters: NODES.map(voter).into(),
-            settings: Vec::new(),
-        }
-    }
-
-    /// Formats the data folder of a node as an initial voter, and starts its broker without waiting
-    /// for it.
-    fn launch(&self, node: i32) -> Broker {
-        let voters = self.voters.iter().map(|(node, port, directory)| {
-            let directory = uuid_text::encode(*directory);
-            format!("{node}@{}:{directory}", address(*port))
-        });
-        let voters = voters.collect::<Vec<_>>().join(",");
-        self.launch_as(node, &["--initial-controllers", &voters])
-    }
-
-    /// The same with other options for the `format` command.
-    fn launch_as(&self, node: i32, beginning: &[&str]) -> Broker {
-        let voter = self.voters.iter().find(|voter| voter.0 == node);
-        let &(_, port, _) = voter.expect("the node is one of the voters");
-        let listener = format!(",CONTROLLER://{}", address(port));
-        self.setup(node)
-            .controller_port(port)
-            .launch_on(|log_dir| self.format(node, &listener, log_dir, beginning))
-    }
-
-    /// The same for a broker that does not vote.
-    fn launch_follower(&self, node: i32) -> Broker {
-        let role = "process.roles";
-        let follower = self.setup(node).set(role, "broker");
-        follower.launch_on(|log_dir| self.format(node, "", log_dir, &[]))
-    }
-
-    fn setup(&self, node: i32) -> Setup {
-        let servers = self.voters.iter().map(|(_, port, _)| address(*port));
-        let of_node = self.settings.iter().filter(|(of, ..)| *of == node);
-        let common = [
-            ("node.id", node.to_string().as_str()),
-            (
-                "controller.quorum.bootstrap.servers",
-                &servers.collect::<Vec<_>>().join(","),
-            ),
-            ("default.replication.factor", "3"),
-            ("min.insync.replicas", "2"),
-            ("offsets.topic.num.partitions", "3"),
-            ("transaction.state.log.num.partitions", "3"),
-            ("group.initial.rebalance.delay.ms", "0"),
-            ("broker.rack", &format!("rack-{node}")),
-            (
-                "replica.selector.class",
-                "org.apache.kafka.common.replica.RackAwareReplicaSelector",
-            ),
-        ]
-        .into_iter()
-        .fold(Setup::default(), |setup, (key, value)| {
-            setup.set(key, value)
-        });
-        of_node.fold(common, |setup, (_, key, value)| setup.set(key, value))
-    }
-
-    /// `controller` is the controller's entry in `listeners`; empty for a broker that does not
-    /// vote.
-    fn format(&self, node: i32, controller: &str, log_dir: &Path, beginning: &[&str]) {
-        let file = log_dir.with_file_name("server.properties");
-        // Nobody listens yet, so any port will do for clients.
-        let listeners = format!("PLAINTEXT://{}{controller}", address(9092));
-        let mut properties = format!(
-            "node.id={node}\nlog.dirs={}\nlisteners={listeners}\n",
-            log_dir.display()
-        );
-        if controller.is_empty() {
-            let (_, port, _) = self.voters[0];
-            let server = address(port);
-            properties.push_str("process.roles=broker\ncontroller.quorum.bootstrap.servers=");
-            properties.push_str(&server);
-        }
-        fs::write(&file, properties).unwrap();
-        let mut format = Command::new(broker::binary());
-        // The id may begin with a dash.
-        let cluster_id = format!("--cluster-id={}", self.cluster_id);
-        format.args(["format", &cluster_id, "--config"]);
-        format.arg(file).args(beginning);
-        let formatted = broker::run(&mut format);
-        assert!(formatted.status.success(), "{formatted:?}");
-    }
 }
 
 impl Cluster {

@@ -2,8 +2,6 @@
 
 mod procedures;
 
-use std::{io::Write, net::TcpStream};
-
 use odradek_client::admin::topics::NewTopic;
 use odradek_tests::{broker::Broker, http, wait};
 use rustix::process::Signal;
@@ -212,13 +210,11 @@ async fn a_broker_that_has_not_heard_of_a_drain_ends_it_all_the_same() {
         for verb in ["cordon", "undrain", "drain"] {
             change(cluster.broker(1), 3, verb);
         }
-        let mut asking = TcpStream::connect(("127.0.0.1", follower.admin_port())).unwrap();
-        let request = "POST /v1/brokers/3/undrain HTTP/1.1\r\nHost: localhost\r\n\
-                       Content-Type: application/json\r\nConnection: close\r\n\r\n";
-        asking.write_all(request.as_bytes()).unwrap();
+        let request = "POST /v1/brokers/3/undrain";
+        let asking = http::send(follower.admin_port(), request, http::JSON, "").unwrap();
         follower.signal(Signal::CONT);
-        let answer = std::io::read_to_string(asking).unwrap();
-        assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+        let (status, body) = http::receive(asking).unwrap();
+        assert_eq!(status, 200, "{body}");
         wait::until("the drain has ended", || {
             (state(cluster.broker(1), 3)?["duty"] == "full").then_some(())
         });

@@ -1,34 +1,13 @@
 //! A static quorum: `controller.quorum.voters` lists the voters, and each data folder is formatted
 //! with only the cluster id.
 
-use std::{fs, path::Path, process::Command};
+use odradek_tests::broker::Broker;
 
-use odradek_tests::broker::{self, Broker};
-
-use super::{Cluster, NODES, Plan, address, place};
+use super::{Cluster, NODES, Plan, place};
 
 /// Starts a voter on a new folder, without waiting for it.
 fn launch(plan: &Plan, node: i32) -> Broker {
-    let voters = plan.voters.iter();
-    let voters = voters.map(|(node, port, _)| format!("{node}@{}", address(*port)));
-    let voters = voters.collect::<Vec<_>>().join(",");
-    let port = plan.voters[place(node)].1;
-    let format = |log_dir: &Path| {
-        let file = log_dir.with_file_name("server.properties");
-        let properties = format!(
-            "node.id={node}\nlog.dirs={}\ncontroller.quorum.voters={voters}\n\
-             listeners=PLAINTEXT://{},CONTROLLER://{}\n",
-            log_dir.display(),
-            address(9092),
-            address(port)
-        );
-        fs::write(&file, properties).unwrap();
-        let mut format = Command::new(broker::binary());
-        let formatted = broker::run(format.args(["format", "-t", "static", "-c"]).arg(file));
-        assert!(formatted.status.success(), "{formatted:?}");
-    };
-    let setup = plan.setup(node).set("controller.quorum.voters", &voters);
-    setup.controller_port(port).launch_on(format)
+    plan.launch_static(node, plan.setup(node))
 }
 
 fn start() -> Cluster {

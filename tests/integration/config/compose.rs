@@ -5,11 +5,11 @@ use std::{
     collections::BTreeMap,
     fs,
     net::{Ipv4Addr, TcpStream},
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
 };
 
 use odradek_protocol::messages::metadata::{MetadataRequest, MetadataResponse};
-use odradek_tests::{broker, port, wait};
+use odradek_tests::{broker, port, process::Running, wait};
 use serde_yaml::Value;
 use tempfile::TempDir;
 
@@ -20,7 +20,7 @@ struct Container {
     variables: Vec<(String, String)>,
     /// The arguments of the health check.
     health_check: Vec<String>,
-    child: Option<Child>,
+    process: Option<Running>,
     _folder: TempDir,
 }
 
@@ -32,15 +32,12 @@ impl Container {
     }
 
     fn start(&mut self) {
-        self.child = Some(self.command().stdin(Stdio::null()).spawn().unwrap());
+        let started = Running::start("the container", self.command().stdin(Stdio::null()));
+        self.process = Some(started.unwrap());
     }
 
     fn kill(&mut self) {
-        if let Some(mut child) = self.child.take() {
-            // Fails only if it is gone already.
-            let _ = child.kill();
-            child.wait().unwrap();
-        }
+        self.process = None;
     }
 
     fn is_healthy(&self) -> bool {
@@ -50,15 +47,9 @@ impl Container {
 
     fn wait_until_healthy(&mut self) {
         wait::until("the health check passes", || {
-            assert_eq!(self.child.as_mut().unwrap().try_wait().unwrap(), None);
+            self.process.as_mut().unwrap().check_alive().unwrap();
             self.is_healthy().then_some(())
         });
-    }
-}
-
-impl Drop for Container {
-    fn drop(&mut self) {
-        self.kill();
     }
 }
 
@@ -112,7 +103,7 @@ fn containers(file: &str, ports: &mut Ports) -> Vec<Container> {
         Container {
             variables,
             health_check,
-            child: None,
+            process: None,
             _folder: folder,
         }
     });

@@ -9,7 +9,7 @@ use std::{
     sync::Arc,
 };
 
-use odradek_tests::{broker::Broker, wait::PATIENCE};
+use odradek_tests::{broker::Broker, http, wait::PATIENCE};
 use rustls::{ClientConfig, ClientConnection, StreamOwned};
 
 use super::PASSWORD;
@@ -145,14 +145,12 @@ impl Visitor {
 
 fn exchange(mut stream: impl Read + Write, request: String) -> Response {
     stream.write_all(request.as_bytes()).unwrap();
-    let mut text = String::new();
-    stream.read_to_string(&mut text).unwrap();
-    let (head, body) = text.split_once("\r\n\r\n").expect(&request);
+    let (status, head, body) = http::receive_with_head(stream).expect(&request);
     Response {
         request,
-        status: head.split(' ').nth(1).unwrap().parse().unwrap(),
-        head: head.to_owned(),
-        body: body.to_owned(),
+        status,
+        head,
+        body,
     }
 }
 

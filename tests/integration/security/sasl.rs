@@ -332,13 +332,9 @@ fn the_user_of_add_scram_logs_in_to_a_new_cluster() {
         .listener("SASL_PLAINTEXT", port)
         .set("sasl.enabled.mechanisms", "SCRAM-SHA-256,SCRAM-SHA-512");
     let _broker = setup.start_on(|folder| {
-        let file = folder.with_extension("properties");
-        std::fs::write(&file, format!("log.dirs={}", folder.display())).unwrap();
-        let mut format = std::process::Command::new(odradek_tests::broker::binary());
-        format.args(["format", "--standalone", "-t", "MkU3OEVBNTcwNTJENDM2QA"]);
-        format.args(["--add-scram", "SCRAM-SHA-256=[name=first,password=a]"]);
-        let formatted = odradek_tests::broker::run(format.arg("--config").arg(file));
-        assert!(formatted.status.success(), "{formatted:?}");
+        let user = "SCRAM-SHA-256=[name=first,password=a]";
+        let options = ["--standalone", "--add-scram", user];
+        odradek_tests::broker::format(folder, "", "MkU3OEVBNTcwNTJENDM2QA", &options);
     });
     wait::until("the user is known", || {
         let mut wire = connect(port);

@@ -10,6 +10,7 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
+use odradek_harness::{cluster::Cluster, server::Program};
 use serde_json::Value;
 
 use super::{
@@ -19,13 +20,7 @@ use super::{
     rows::{build_franz_go, number},
     usage::{Meter, Reading},
 };
-use crate::{
-    cluster::{Cluster, Program},
-    dialogue::Dialogue,
-    markdown,
-    peer::Peer,
-    workspace,
-};
+use crate::{dialogue::Dialogue, markdown, peer::Peer, workspace};
 
 const PAGE: &str = "docs/benchmarks.md";
 const BEGIN: &str = "<!-- Written by `cargo xtask bench groups --save`, from here -->";
@@ -106,7 +101,7 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let odradek = Program::Odradek(workspace::build_release("odradek-broker")?);
     let mut programs = vec![("odradek", odradek)];
     if !arguments.no_kafka {
-        programs.push(("kafka", Program::Kafka(Peer::fetch()?)));
+        programs.push(("kafka", Peer::fetch()?.program()));
     }
     let client = &build_franz_go()?;
     let mut subjects = Vec::new();

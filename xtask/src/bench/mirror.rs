@@ -12,6 +12,12 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
+use odradek_harness::{
+    cluster::Cluster,
+    process::Running,
+    server::{BROKER_HEAP, Program, TOOL_HEAP},
+    wait,
+};
 use serde_json::Value;
 
 use super::{
@@ -22,16 +28,14 @@ use super::{
     usage::Meter,
 };
 use crate::{
-    cluster::{Cluster, Program},
     dialogue::Dialogue,
     load::Load,
     markdown::{self, head, row},
     mirror::tool::MirrorTool,
-    peer::{BROKER_HEAP, Peer, TOOL_HEAP},
-    process::Running,
+    peer::Peer,
     statistics::{median, percentile},
     tools::Tools,
-    wait, workspace,
+    workspace,
 };
 
 const PAGE: &str = "docs/benchmarks.md";
@@ -96,7 +100,7 @@ pub(super) fn run(arguments: &Arguments) -> anyhow::Result<()> {
         workspace::build_load()?,
     );
     let (peer, folder) = (Peer::fetch()?, workspace::target_folder("bench/mirror")?);
-    let (kafka, port) = (Program::Kafka(peer.clone()), arguments.port);
+    let (kafka, port) = (peer.program(), arguments.port);
     let target = Cluster::start(&odradek, &folder.join("target"), port + 3, 3, &[])?;
     let testbed = Testbed {
         arguments,
@@ -184,7 +188,7 @@ impl Testbed<'_> {
         self.mirror
             .run(&format!("create --source {source} --topics mirror,wide.*"))?;
         let mirror_maker = self.start_mirror_maker(folder)?;
-        wait::until("MirrorMaker has created its topic", LIMIT, || {
+        wait::try_until("MirrorMaker has created its topic", LIMIT, || {
             sleep(Duration::from_millis(500));
             Ok(self
                 .tool(&self.target, "topics", "--list")?
@@ -207,7 +211,7 @@ impl Testbed<'_> {
         let before = Meter::begin_with(&self.target, process)?;
         let produce = format!("produce --topic {topic} --bytes {bytes} --batch-bytes 16384");
         self.load.run::<Value>(&self.source, &produce)?;
-        wait::until(&format!("{topic} is copied"), LIMIT, || {
+        wait::try_until(&format!("{topic} is copied"), LIMIT, || {
             sleep(Duration::from_millis(200));
             let ends = self.tool(&self.target, "get-offsets", &format!("--topic {topic}"))?;
             let end = |line: &str| line.rsplit(':').next()?.parse::<u64>().ok();
@@ -251,7 +255,7 @@ impl Testbed<'_> {
         let create =
             format!("topics --name wide --count {topics} --partitions {PARTITIONS_PER_TOPIC}");
         self.load.run::<Value>(&self.source, &create)?;
-        wait::until("the mirror has all topics", LIMIT, || {
+        wait::try_until("the mirror has all topics", LIMIT, || {
             sleep(Duration::from_millis(500));
             Ok(topics < self.mirror.topics()?.len())
         })?;

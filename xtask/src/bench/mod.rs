@@ -5,7 +5,8 @@
 //! - [`round`], [`loads`]: the order of the rounds, and their rows.
 //! - [`testbed`]: three brokers and their client.
 //! - [`sustained`], [`cold_reader`]: the rows that reach the disk.
-//! - [`usage`], [`limit`]: the processor time of brokers, and of a minimal program.
+//! - [`usage`], [`limit`], [`machine`]: the processor time of brokers, of a minimal program, and of
+//!   all processes.
 //! - [`balance`]: the planner that balances by load.
 //! - [`bucket`]: new brokers, restores and cold reads with an object store.
 //! - [`groups`]: the rebalances of a large consumer group, and a share group at full speed.
@@ -34,6 +35,7 @@ mod groups;
 mod growth;
 mod limit;
 mod loads;
+mod machine;
 mod mirror;
 mod report;
 mod results;

@@ -13,6 +13,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use odradek_harness::server::Program;
+
 use super::{
     Bench, cold_reader,
     limit::{self, LIMIT, TLS_LIMIT},
@@ -23,7 +25,7 @@ use super::{
     sustained,
     testbed::{Setup, Testbed},
 };
-use crate::{cluster::Program, credentials::Credentials, memory_limit::MemoryLimit};
+use crate::{credentials::Credentials, memory_limit::MemoryLimit, peer::Peer};
 
 /// Rows that share a cluster, each with its title and its share of the warm-up. Java compiles code
 /// after many calls, so small requests get most of the time.
@@ -243,7 +245,7 @@ impl Rounds<'_> {
                 bench.other_broker.clone().map(Program::Odradek),
             ),
             (BASELINE, bench.baseline.clone().map(Program::Odradek)),
-            ("kafka", bench.peer.clone().map(Program::Kafka)),
+            ("kafka", bench.peer.as_ref().map(Peer::program)),
         ];
         all.into_iter()
             .filter_map(|(id, program)| Some((id, program?)))

@@ -5,10 +5,8 @@ use std::{path::PathBuf, process::Command};
 use anyhow::Context;
 use serde_json::Value;
 
-use crate::{
-    process::{memory_available, warm_memory},
-    workspace,
-};
+use super::machine::{memory_available, warm_memory};
+use crate::workspace;
 
 pub(super) const GB: u64 = 1_000_000_000;
 

@@ -9,6 +9,7 @@ use std::{
 };
 
 use anyhow::Context;
+use odradek_harness::{process::Running, wait};
 
 use super::{
     loads::{Measured, under},
@@ -16,11 +17,7 @@ use super::{
     rows::{Row, number},
     testbed::{Setup, Testbed},
 };
-use crate::{
-    memory_limit::{BROKERS, MemoryLimit},
-    process::Running,
-    wait,
-};
+use crate::memory_limit::{BROKERS, MemoryLimit};
 
 pub(super) const TITLE: &str = "sustained";
 pub(super) const DD: &str = "dd";
@@ -99,7 +96,7 @@ pub(super) fn dd(folder: &Path, limit: &MemoryLimit, megabytes: u64) -> anyhow::
         writers.push(Running::start(DD, &mut command)?);
     }
     for writer in &mut writers {
-        wait::until("dd ends", DURATION_MAX, || writer.has_succeeded())?;
+        wait::try_until("dd ends", DURATION_MAX, || writer.has_succeeded())?;
     }
     Ok(vec![(
         DD,

@@ -7,6 +7,10 @@ use std::{
 };
 
 use anyhow::{Context, anyhow};
+use odradek_harness::{
+    cluster::{Cluster, Launch},
+    server::Program,
+};
 use rustix::fs::{Advice, fadvise};
 use serde_json::Value;
 
@@ -16,7 +20,6 @@ use super::{
     usage::{Meter, Reading},
 };
 use crate::{
-    cluster::{Cluster, Launch, Program},
     credentials::Credentials,
     dialogue::Dialogue,
     memory_limit::{BROKERS, MemoryLimit},

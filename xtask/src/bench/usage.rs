@@ -7,12 +7,9 @@
 use std::{collections::BTreeMap, fs, path::Path, process::Command, time::Instant};
 
 use anyhow::Context;
+use odradek_harness::{cluster::Cluster, process::Running};
 
-use crate::{
-    cluster::Cluster,
-    process::{Running, machine_busy_seconds},
-    workspace,
-};
+use crate::{bench::machine::machine_busy_seconds, workspace};
 
 /// The greatest rounding error of the user and system ticks of three processes.
 const TICK_ERROR_SECONDS: f64 = 0.06;

@@ -14,17 +14,17 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
+use odradek_harness::{cluster::Cluster, port::first_free, server::Program, wait};
 use serde_json::Value;
 
 use self::offsets::Samples;
 use crate::{
-    cluster::{self, Cluster, Program},
     layout::Layout,
     load::Load,
     s3::{self, Fault, Outage, Proxy, Request, Server},
     tiering::{self, Digest, Evicted, Site},
     tools::Tools,
-    wait, workspace,
+    workspace,
 };
 
 const PREFIX: &str = "check";
@@ -99,7 +99,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let site = Site {
         program,
         folder,
-        port: cluster::free_ports(FIRST_PORT, 9)?,
+        port: first_free(FIRST_PORT, 9)?,
         brokers: 3,
         settings: &settings,
     };
@@ -212,7 +212,7 @@ impl Check {
         let has_all = injected == faults.len() as u64;
         ensure!(has_all, "the upload had only {injected} faults");
         // A failed attempt may leave a second object, until the sweeper deletes it.
-        wait::until("the bucket has one large object", SETTLE_LIMIT, || {
+        wait::try_until("the bucket has one large object", SETTLE_LIMIT, || {
             let objects = self.server.segments(PREFIX)?.into_iter();
             Ok(objects.filter(|it| TWO_PARTS_BYTES < it.bytes).count() == 1)
         })?;

@@ -6,15 +6,14 @@
 use std::{io::Write, time::UNIX_EPOCH};
 
 use anyhow::{Context, ensure};
+use odradek_harness::{cluster::Cluster, wait};
 use serde::Deserialize;
 use serde_json::json;
 
 use super::{Check, EVICTING, SETTLE_LIMIT};
 use crate::{
-    cluster::Cluster,
     s3::Request,
     tiering::{self, Digest, Evicted},
-    wait,
 };
 
 pub(super) const TOPIC: &str = "samples";
@@ -56,7 +55,7 @@ impl Samples {
             tiered.extend(write(cluster, TIERED_AHEAD_MS + round * 1000)?);
             // The last marker comes after the answer to the commit.
             let committed = tiered.iter().filter(|it| it.is_committed).count() as u64;
-            wait::until("the last marker is written", SETTLE_LIMIT, || {
+            wait::try_until("the last marker is written", SETTLE_LIMIT, || {
                 Ok(Digest::of(&check.load, cluster, TOPIC)?.records == committed)
             })?;
             tiering::wait_for_eviction(cluster, TOPIC, 1, Evicted::All)?;
@@ -109,7 +108,7 @@ impl Samples {
         let is_done = said.contains(&format!("low_watermark: {offset}\n"));
         ensure!(is_done, "the deletion up to {offset} says {said}");
         check_offset(check, cluster, "earliest", offset)?;
-        wait::until("the sweeper deletes an object", SETTLE_LIMIT, || {
+        wait::try_until("the sweeper deletes an object", SETTLE_LIMIT, || {
             Ok(deleted < check.proxy.done(Request::DeleteSegment))
         })?;
         self.check_records(check, cluster)

@@ -6,15 +6,14 @@
 use std::{path::Path, time::Duration};
 
 use anyhow::{Context, ensure};
+use odradek_harness::{cluster::Cluster, wait};
 
 use super::overlap;
 use crate::{
-    cluster::Cluster,
     layout::Layout,
     load::Load,
     s3::{Fault, Outage, Proxy, Request, Server},
     tiering::{self, Digest, Evicted, Site},
-    wait,
 };
 
 /// A partition keeps the records of a few seconds on the disks. So a broker that was away often
@@ -121,7 +120,7 @@ impl Bucket {
     /// The clients still write, so the sweeper gets its work also after a few quick kills.
     pub(super) fn before_last_read(&mut self, cluster: &mut Cluster) -> anyhow::Result<()> {
         self.proxy.end_outage();
-        wait::until("the store has seen every event", EVENTS_LIMIT, || {
+        wait::try_until("the store has seen every event", EVENTS_LIMIT, || {
             Ok(self.missing_requests().is_empty())
         })
         .with_context(|| format!("missing: {:?}", self.missing_requests()))?;

@@ -16,11 +16,11 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
+use odradek_harness::cluster::Cluster;
 use serde_json::json;
 
 use super::{Arguments, metadata_log::Mark};
 use crate::{
-    cluster::Cluster,
     layout::Layout,
     tools::Tools,
     witness::{TOPIC, Witness},

@@ -6,8 +6,9 @@
 use std::{collections::BTreeMap, fs, io, path::Path, time::Duration};
 
 use anyhow::{Context, anyhow};
+use odradek_harness::{cluster::Cluster, wait};
 
-use crate::{cluster::Cluster, wait, witness::segments};
+use crate::witness::segments;
 
 /// How long the last records may take to reach every replica.
 const COPY_LIMIT: Duration = Duration::from_secs(30);
@@ -47,7 +48,7 @@ pub(super) fn wait_for_same_ends(
 ) -> anyhow::Result<()> {
     for name in (0..partitions).map(|partition| format!("{topic}-{partition}")) {
         let what = format!("the replicas of {name} end with the same batch");
-        wait::until(&what, COPY_LIMIT, || {
+        wait::try_until(&what, COPY_LIMIT, || {
             let replicas = read_replicas(cluster, &name)?;
             let ends = replicas.iter().filter_map(|(_, it)| it.last_key_value());
             Ok(ends.collect::<Vec<_>>().windows(2).all(|it| it[0] == it[1]))

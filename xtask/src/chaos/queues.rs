@@ -7,15 +7,11 @@
 use std::{path::Path, process::Command, time::Instant};
 
 use anyhow::{Context, ensure};
+use odradek_harness::{cluster::Cluster, server::Program};
 use serde::Deserialize;
 
 use super::{Arguments, Nemesis};
-use crate::{
-    cluster::{Cluster, Program},
-    dialogue::Dialogue,
-    layout::Layout,
-    workspace,
-};
+use crate::{dialogue::Dialogue, layout::Layout, workspace};
 
 const QUEUE: &str = "jobs";
 const DEAD_LETTERS: &str = "dlq.jobs";

@@ -13,21 +13,14 @@ use std::{
 };
 
 use anyhow::{Context, bail, ensure};
+use odradek_harness::{cluster::Cluster, server::Program};
 use serde::Deserialize;
 
 use super::{
     Arguments, Nemesis,
     bucket::{self, Bucket},
 };
-use crate::{
-    cluster::{Cluster, Program},
-    dialogue::Dialogue,
-    layout::Layout,
-    peer::Peer,
-    s3,
-    tiering::Site,
-    workspace,
-};
+use crate::{dialogue::Dialogue, layout::Layout, peer::Peer, s3, tiering::Site, workspace};
 
 /// The metric that counts decided transactions that still lack a committed marker.
 const ENDING: &str = "odradek_transactions_ending";

@@ -13,9 +13,10 @@ use std::{
 };
 
 use anyhow::{Context, bail, ensure};
+use odradek_harness::process::wait_at_most;
 use serde::Deserialize;
 
-use crate::{peer::Peer, process::wait_at_most, workspace};
+use crate::{peer::Peer, workspace};
 
 /// The requirement of a client that needs Apache Kafka's tools. It means the fetched jars.
 const KAFKA_TOOLS: &str = "kafka-tools";

@@ -7,6 +7,7 @@
 use std::{collections::BTreeMap, path::Path};
 
 use anyhow::{Context, ensure};
+use odradek_harness::cluster::Cluster;
 
 use super::{
     client::Program,
@@ -17,7 +18,6 @@ use super::{
         Group,
     },
 };
-use crate::cluster::Cluster;
 
 /// Each change, and the type of the group after it. The coordinator is killed between the stages.
 const STAGES: [&[(Change, &str)]; 3] = [

@@ -14,12 +14,12 @@ use std::{
 };
 
 use anyhow::Context;
+use odradek_harness::process::wait_at_most;
 
 use super::{
     cases::Case,
     client::{Program, last_line},
 };
-use crate::process::wait_at_most;
 
 /// The time limit for a program that hangs. Other programs give up earlier by themselves.
 const CASE_LIMIT: Duration = Duration::from_mins(3);

@@ -19,6 +19,7 @@ use std::{
 };
 
 use anyhow::ensure;
+use odradek_harness::cluster::Cluster;
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::json;
 
@@ -28,7 +29,7 @@ use super::{
     execution::{self, Outcome, Place},
     nemesis::ABSENCE,
 };
-use crate::{cluster::Cluster, layout::Layout, workspace};
+use crate::{layout::Layout, workspace};
 
 /// These cases have no leader. They start right after the kill.
 const WITHOUT_TOPIC: [&str; 3] = [

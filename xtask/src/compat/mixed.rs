@@ -19,12 +19,13 @@ use std::{
 };
 
 use anyhow::{Context, bail, ensure};
+use odradek_harness::process::wait_at_most;
 
 use super::{
     client::{GROUP_PROTOCOL, Program},
     execution::Outcome,
 };
-use crate::{process::wait_at_most, workspace};
+use crate::workspace;
 
 /// The folders of the clients that are in the group; the last one also writes.
 pub(super) const CLIENTS: [&str; 3] = ["java", "librdkafka", "odradek"];

@@ -38,6 +38,12 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
+use odradek_harness::{
+    cluster::Cluster,
+    log_errors::check_log,
+    port::first_free,
+    server::{Program, Server},
+};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::matrix::page;
@@ -48,12 +54,7 @@ use self::{
     report::{Column, MixedResults, Results},
     script::{Ground, compare::Comparison},
 };
-use crate::{
-    broker::{Broker, Kafka, Odradek, check_log},
-    cluster::{Cluster, Program, free_ports},
-    peer::Peer,
-    workspace,
-};
+use crate::{peer::Peer, workspace};
 
 const STOP_LIMIT: Duration = Duration::from_mins(2);
 
@@ -393,13 +394,13 @@ impl Run {
                     .and_then(|done| cluster.check_logs().map(|()| done)),
             };
         }
-        let port = free_ports(self.port, 2)?;
+        let port = first_free(self.port, 2)?;
         let data = self.folder.join(format!("data-{port}"));
         remove(&data)?;
-        let broker = self.broker(subject, port, &data, settings)?;
+        let broker = Server::standalone(&self.program(subject)?, port, &data, settings)?;
         let log = logs.join("broker.log");
         let _ = fs::remove_file(&log);
-        let (running, _) = broker.start(&log)?;
+        let running = broker.start(&log)?;
         let outcome = purpose(&broker.address())?;
         running.terminate(STOP_LIMIT)?;
         check_log(&log)?;
@@ -409,32 +410,17 @@ impl Run {
     }
 
     fn cluster(&self, subject: Subject, settings: &[&str]) -> anyhow::Result<Cluster> {
-        let program = match subject {
+        let folder = self.folder.join(format!("cluster-{}", subject.name()));
+        let port = first_free(self.port, 9)?;
+        Cluster::start(&self.program(subject)?, &folder, port, 3, settings)
+    }
+
+    fn program(&self, subject: Subject) -> anyhow::Result<Program> {
+        Ok(match subject {
             Subject::Odradek => {
                 Program::Odradek(self.odradek.clone().context("Odradek was built")?)
             }
-            Subject::Kafka => Program::Kafka(self.peer.clone().context("Kafka was fetched")?),
-        };
-        let folder = self.folder.join(format!("cluster-{}", subject.name()));
-        Cluster::start(&program, &folder, free_ports(self.port, 9)?, 3, settings)
-    }
-
-    fn broker(
-        &self,
-        subject: Subject,
-        port: u16,
-        data: &Path,
-        settings: &[&str],
-    ) -> anyhow::Result<Broker> {
-        Ok(match subject {
-            Subject::Odradek => {
-                let program = self.odradek.as_deref().context("Odradek was built")?;
-                Broker::Odradek(Odradek::new(program, port, data, settings))
-            }
-            Subject::Kafka => {
-                let peer = self.peer.clone().context("Kafka was fetched")?;
-                Broker::Kafka(Kafka::new(peer, port, data, settings)?)
-            }
+            Subject::Kafka => self.peer.as_ref().context("Kafka was fetched")?.program(),
         })
     }
 }

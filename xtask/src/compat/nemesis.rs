@@ -7,8 +7,7 @@ use std::{
 };
 
 use anyhow::anyhow;
-
-use crate::cluster::Cluster;
+use odradek_harness::cluster::Cluster;
 
 /// How long all brokers run between two kills, so that clients make progress.
 const PEACE: Duration = Duration::from_secs(5);

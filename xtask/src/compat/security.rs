@@ -6,18 +6,22 @@
 use std::{fmt, fs, path::PathBuf, process::Command};
 
 use anyhow::ensure;
+use odradek_harness::{
+    log_errors::check_log,
+    port::first_free,
+    process::Running,
+    server::{Server, more_listeners},
+};
 
 use super::{
     Arguments, Run, STOP_LIMIT, Subject,
     cases::{self, Case},
     client::{self, Build, Client, Program},
     execution::{self, Outcome, Place},
-    free_ports, remove,
+    remove,
 };
 use crate::{
-    broker::{check_log, more_listeners},
     credentials::{Credentials, TOKEN_PARTY},
-    process::Running,
     workspace,
 };
 
@@ -75,7 +79,7 @@ pub(super) fn run(run: &Run, arguments: &Arguments) -> anyhow::Result<()> {
     for &subject in &run.subjects {
         for (client, program) in &programs {
             // Each client leaves hundreds of topics, which would slow down the next one.
-            let port = free_ports(run.port, 5)?;
+            let port = first_free(run.port, 5)?;
             let (running, log) = ground.start(subject, port)?;
             for access in Access::all(port).filter(|access| access.is_known_to(client)) {
                 let name = format!("{}-{}-{access}", subject.name(), client.id);
@@ -118,11 +122,11 @@ impl Ground<'_> {
         let data = self.run.folder.join("security").join(subject.name());
         remove(&data)?;
         let settings: Vec<_> = settings.iter().map(String::as_str).collect();
-        let broker = self.run.broker(subject, port, &data, &settings)?;
+        let broker = Server::standalone(&self.run.program(subject)?, port, &data, &settings)?;
         let tool = workspace::build_debug("odradek")?;
         let log = data.with_extension("log");
         let _ = fs::remove_file(&log);
-        let (running, _) = broker.start(&log)?;
+        let running = broker.start(&log)?;
         for hash in [256, 512] {
             let words = format!(
                 "configs --bootstrap-server {} --alter --entity-type users --entity-name {USER} \

@@ -1,8 +1,9 @@
 //! Unpacks the archive outside the checkout, and runs the README's tour there, on a free port.
 
-use std::{net::TcpListener, path::Path, process::Command};
+use std::{path::Path, process::Command};
 
 use anyhow::{Context, ensure};
+use odradek_harness::port;
 
 use super::archive;
 use crate::{operations, workspace};
@@ -21,7 +22,7 @@ pub(super) fn run(archive: &Path) -> anyhow::Result<()> {
     let home = tempfile::tempdir()?;
     let mut tar = Command::new("tar");
     workspace::run(tar.arg("-xzf").arg(archive).arg("-C").arg(home.path()))?;
-    let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?.to_string();
+    let address = format!("127.0.0.1:{}", port::unused());
     let tour = operations::printed()?.remove("printed/readme-2");
     let tour = tour.context("find the tour in the README")?;
     let script = START.to_owned() + &tour.replace("localhost:9092", &address);

@@ -7,17 +7,13 @@
 use std::{fs::File, path::Path, time::Instant};
 
 use anyhow::Context;
+use odradek_harness::{cluster::Cluster, server::Program};
 
 use super::{
     source::{JAVA_FLAGS, Killable, Kind, SETTINGS},
     tool::MirrorTool,
 };
-use crate::{
-    cluster::{Cluster, Program},
-    dialogue::Dialogue,
-    peer::Peer,
-    workspace,
-};
+use crate::{dialogue::Dialogue, peer::Peer, workspace};
 
 struct Move {
     applications: Dialogue,

@@ -10,14 +10,14 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
+use odradek_harness::{
+    cluster::Cluster,
+    process,
+    server::{Program, more_listeners},
+};
 
 use super::source::{Kind, SETTINGS};
-use crate::{
-    broker::more_listeners,
-    cluster::{Cluster, Program},
-    credentials::Credentials,
-    process, workspace,
-};
+use crate::{credentials::Credentials, workspace};
 
 const SCRIPT_LIMIT: Duration = Duration::from_mins(10);
 

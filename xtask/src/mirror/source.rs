@@ -8,13 +8,14 @@ use std::{
     time::Duration,
 };
 
-use crate::{
-    broker::answers_metadata,
-    cluster::{Cluster, Launch, Program},
-    peer::Peer,
+use odradek_harness::{
+    cluster::{Cluster, Launch},
     process::Running,
+    server::answers_metadata,
     wait,
 };
+
+use crate::peer::Peer;
 
 /// These JVMs start often and do little, so they use only the fast compiler.
 const FAST_COMPILER: &str = "-XX:TieredStopAtLevel=1";
@@ -74,7 +75,7 @@ impl Kind {
                 .collect(),
             ..Launch::default()
         };
-        let kafka = Program::Kafka(Peer::fetch()?);
+        let kafka = Peer::fetch()?.program();
         let cluster = Cluster::start_with(launch, &kafka, folder, port, brokers_max, &settings)?;
         Ok(Box::new(cluster))
     }
@@ -158,7 +159,7 @@ impl Killable for OldKafka {
     }
 
     fn revive(&mut self) -> anyhow::Result<()> {
-        wait::until("Kafka is ready", START_LIMIT, || {
+        wait::try_until("Kafka is ready", START_LIMIT, || {
             self.zookeeper.check_alive()?;
             // A broker exits while ZooKeeper still has the session of the killed one.
             if self.broker.check_alive().is_err() {

@@ -6,9 +6,10 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
+use odradek_harness::cluster::Cluster;
 use serde_json::Value;
 
-use crate::{cluster::Cluster, workspace};
+use crate::workspace;
 
 /// The program `odradek`, and the cluster that has the mirror.
 #[derive(Debug)]

@@ -1,7 +1,8 @@
 //! Each fault, as a client and a server see it.
 
+use odradek_harness::wait;
+
 use super::*;
-use crate::wait;
 
 const REQUEST: &str = "PUT /b/k?partNumber=1&uploadId=u HTTP/1.1\r\nContent-Length: 4\r\n\r\nbody";
 const ANSWER: &str = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
@@ -44,7 +45,7 @@ fn a_request_takes_effect_whatever_happens_to_its_answer() {
         assert_eq!(ask(&proxy), answer, "{fault:?}");
         assert_eq!(server.recv_timeout(LIMIT).unwrap(), REQUEST.as_bytes());
         let is_counted = || Ok(proxy.done(Request::UploadPart) == 1);
-        wait::until("the success is counted", LIMIT, is_counted).unwrap();
+        wait::try_until("the success is counted", LIMIT, is_counted).unwrap();
         assert_eq!(ask(&proxy), ANSWER);
         assert_eq!(proxy.counts().faults, [(fault, 1)].into());
     }
@@ -70,7 +71,7 @@ fn a_silent_outage_holds_a_request_until_its_end() {
     thread::scope(|scope| {
         let client = scope.spawn(|| ask(&proxy));
         let is_held = || Ok(!proxy.counts().outages.is_empty());
-        wait::until("the request has arrived", LIMIT, is_held).unwrap();
+        wait::try_until("the request has arrived", LIMIT, is_held).unwrap();
         assert!(!client.is_finished());
         proxy.end_outage();
         assert_eq!(client.join().unwrap(), "");

@@ -4,17 +4,18 @@
 
 use std::{
     fs::{self, File},
-    net::{Ipv4Addr, SocketAddr, TcpListener},
+    net::{Ipv4Addr, SocketAddr},
     path::{Path, PathBuf},
     process::{Command, Stdio},
     time::Duration,
 };
 
 use anyhow::{Context, ensure};
+use odradek_harness::{port, process::Running, wait};
 use regex::Regex;
 use serde_json::json;
 
-use crate::{process::Running, wait, workspace};
+use crate::workspace;
 
 const BUCKET: &str = "odradek";
 const KEY_ID: &str = "brokers";
@@ -76,7 +77,7 @@ impl Server {
         command.args(["-dir=data", "-s3.config=identities.json"]);
         // The server would accept keys from the variables of AWS too.
         command.env_clear();
-        let (ports, mut sockets) = (free_ports()?, Vec::new());
+        let (ports, mut sockets) = (PARTS.map(|_| [port::unused(), port::unused()]), Vec::new());
         for (part, [http, grpc]) in PARTS.into_iter().zip(ports) {
             command.arg(format!("-{part}.port={http}"));
             command.arg(format!("-{part}.port.grpc={grpc}"));
@@ -103,7 +104,7 @@ impl Server {
     fn create_bucket(&mut self) -> anyhow::Result<()> {
         // A new server takes one object, and then no other until it is 15 s old.
         for (key, body) in [("", ""), ("/first", "1"), ("/second", "2")] {
-            wait::until("the bucket takes objects", START_LIMIT, || {
+            wait::try_until("the bucket takes objects", START_LIMIT, || {
                 self.process.check_alive()?;
                 let mut put = self.curl();
                 put.args(["--request", "PUT", "--data", body]);
@@ -198,15 +199,4 @@ impl Drop for Server {
             let _ = fs::remove_file(socket);
         }
     }
-}
-
-/// Two ports for each of [`PARTS`]. The server never starts again, so the kernel may choose them.
-fn free_ports() -> anyhow::Result<[[u16; 2]; PARTS.len()]> {
-    let (mut ports, mut held) = ([[0; 2]; PARTS.len()], Vec::new());
-    for port in ports.as_flattened_mut() {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
-        *port = listener.local_addr()?.port();
-        held.push(listener);
-    }
-    Ok(ports)
 }

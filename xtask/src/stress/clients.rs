@@ -8,10 +8,11 @@ use std::{
 };
 
 use anyhow::Context;
+use odradek_harness::cluster::Cluster;
 use serde::Deserialize;
 
 use super::Arguments;
-use crate::{cluster::Cluster, credentials::Credentials, dialogue::Dialogue, workspace};
+use crate::{credentials::Credentials, dialogue::Dialogue, workspace};
 
 /// Work for the clients. One job runs at a time, beside the steady load.
 #[derive(Debug, Clone, Copy)]

@@ -9,6 +9,7 @@ use std::{
 };
 
 use clap::ValueEnum;
+use odradek_harness::cluster::{Listener, network};
 
 use super::{
     BROKERS,
@@ -16,7 +17,6 @@ use super::{
     monitor::Monitor,
     slow_calls::{Dns, SlowCalls},
 };
-use crate::cluster::{Listener, network};
 
 /// A restart would hide a leak, so one broker runs from the start to the end.
 pub(super) const NEVER_KILLED: i32 = 1;

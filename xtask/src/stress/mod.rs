@@ -21,6 +21,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 use clap::{ValueEnum, value_parser};
+use odradek_harness::{
+    cluster::{Cluster, Launch, network},
+    port::first_free,
+    server::Program,
+};
 
 use self::{
     clients::{Clients, Job},
@@ -29,7 +34,6 @@ use self::{
     slow_calls::SlowCalls,
 };
 use crate::{
-    cluster::{self, Cluster, Launch, Program, network},
     credentials::Credentials,
     memory_limit::{BROKERS, MemoryLimit},
     workspace,
@@ -115,7 +119,7 @@ pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let settings = credentials.settings("broker");
     let mut settings: Vec<_> = settings.iter().map(String::as_str).collect();
     settings.extend(arguments.overload.then_some(overload::SETTING));
-    let port = cluster::free_ports(port, 9)?;
+    let port = first_free(port, 9)?;
     let cluster = Cluster::start_with(launch, &program, &folder, port, 3, &settings);
     limit.check_oom_kills()?;
     let cluster = cluster?;

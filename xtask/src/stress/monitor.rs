@@ -7,13 +7,14 @@ use std::{
 };
 
 use anyhow::ensure;
+use odradek_harness::cluster::Cluster;
 
 use super::{
     BROKERS,
     clients::{Clients, Job, Status},
     verdict::{self, Sample},
 };
-use crate::{cluster::Cluster, memory_limit::MemoryLimit};
+use crate::memory_limit::MemoryLimit;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const PRINT_INTERVAL: Duration = Duration::from_secs(20);

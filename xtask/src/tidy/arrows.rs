@@ -155,7 +155,7 @@ const CRATES: &[(&str, &[&str])] = &[
         ],
     ),
     ("odradek-load", &["odradek-client", "odradek-features"]),
-    ("xtask", &[]),
+    ("xtask", &["odradek-harness"]),
 ];
 
 #[derive(Deserialize)]

@@ -115,7 +115,6 @@ const KNOWN: &[(&str, &str, &str)] = &[
     ("crates/protocol/src", "primitives", "error_code"),
     ("crates/protocol/src/primitives", "decoder", "wire"),
     ("crates/protocol/src/primitives", "encoder", "wire"),
-    ("xtask/src", "peer", "broker"),
 ];
 
 pub(super) fn check(modules: &Modules<'_>, findings: &mut Findings) {

@@ -13,8 +13,9 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
+use odradek_harness::process::Running;
 
-use crate::{process::Running, witness::TOPIC, workspace};
+use crate::{witness::TOPIC, workspace};
 
 const RUNNING: &str = "running";
 

@@ -4,31 +4,26 @@
 //! are fixed and below 32768, so that a broker finds its own port free when it starts again.
 
 mod launch;
-pub(crate) mod network;
-mod program;
+pub mod network;
+mod plan;
 
 use std::{
-    fs::{self, File, OpenOptions},
-    io::Read,
-    net::{SocketAddr, TcpListener},
+    fs,
     path::{Path, PathBuf},
-    process::Stdio,
-    thread::sleep,
+    process::Command,
     time::{Duration, Instant},
 };
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, ensure};
+use rustix::process::Signal;
 
-pub(crate) use self::{launch::Launch, program::Program};
+pub use self::{launch::Launch, plan::Plan};
 use crate::{
-    broker,
-    process::{Cpu, Running},
-    tools::Tools,
-    workspace,
+    http,
+    log_errors::check_log,
+    process::{self, Cpu, Running},
+    server::{ADMIN_TIMEOUT, Probe, Program, START_LIMIT, Server},
 };
-
-/// How long brokers may take until they are ready. Apache Kafka needs minutes for 10 000 logs.
-const START_LIMIT: Duration = Duration::from_mins(5);
 
 /// How long a broker may take to end after SIGTERM.
 const STOP_LIMIT: Duration = Duration::from_mins(1);
@@ -39,56 +34,13 @@ const VOTERS_MAX: u8 = 3;
 /// A broker needs a port for clients, one for controllers and one for administration.
 const PORTS_PER_NODE: u16 = 3;
 
-#[derive(Debug, clap::Args)]
-pub(crate) struct Arguments {
-    #[command(subcommand)]
-    command: ClusterCommand,
-}
-
-#[derive(Debug, clap::Subcommand)]
-enum ClusterCommand {
-    /// Starts a new, empty cluster on 127.0.0.1, which runs until Ctrl-C.
-    Up {
-        /// How many brokers; the first three are the voters of the metadata quorum.
-        #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=9))]
-        brokers: u8,
-        /// The first port, below 32768; each broker takes three.
-        #[arg(long, default_value_t = 19092)]
-        port: u16,
-    },
-}
-
-pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
-    let ClusterCommand::Up { brokers, port } = arguments.command;
-    let program = Program::Odradek(workspace::build_debug("odradek-broker")?);
-    let folder = workspace::target_folder("cluster")?;
-    let begin = Instant::now();
-    let mut cluster = Cluster::start(&program, &folder, port, brokers, &[])?;
-    println!(
-        "{brokers} brokers are ready after {:.1} s; Ctrl-C ends them",
-        begin.elapsed().as_secs_f64()
-    );
-    println!("bootstrap.servers={}", cluster.bootstrap_servers());
-    for node in &cluster.nodes {
-        if let Some(url) = program::console(node.admin()) {
-            println!("the console of broker {} is at {url}", node.id);
-        }
-    }
-    println!("data and logs are in {}", folder.display());
-    loop {
-        cluster.check_alive()?;
-        sleep(Duration::from_millis(200));
-    }
-}
-
 /// Brokers that form one cluster.
 #[derive(Debug)]
-pub(crate) struct Cluster {
+pub struct Cluster {
     program: Program,
     nodes: Vec<Node>,
     folder: PathBuf,
-    /// The cluster id.
-    id: String,
+    plan: Plan,
     /// Lines for every node's properties file.
     settings: String,
     launch: Launch,
@@ -97,9 +49,10 @@ pub(crate) struct Cluster {
 
 /// A port that other brokers connect to.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Listener {
+pub enum Listener {
     /// For clients and followers.
     Broker,
+    /// For the metadata quorum.
     Controller,
 }
 
@@ -111,15 +64,13 @@ struct Node {
     votes: bool,
     port: u16,
     folder: PathBuf,
-    /// Generated once: with another id, the cluster would treat the node as a new member.
-    directory_id: String,
     process: Option<Running>,
 }
 
 impl Cluster {
     /// Empties `folder`, formats `brokers` nodes in it, starts them, and waits until all are ready.
     /// `settings` are lines for every node's properties file.
-    pub(crate) fn start(
+    pub fn start(
         program: &Program,
         folder: &Path,
         port: u16,
@@ -130,7 +81,7 @@ impl Cluster {
     }
 
     /// Like [`start`](Self::start), with TLS, a host name, or commands around the brokers.
-    pub(crate) fn start_with(
+    pub fn start_with(
         launch: Launch,
         program: &Program,
         folder: &Path,
@@ -145,11 +96,12 @@ impl Cluster {
             let port = port + number * PORTS_PER_NODE;
             nodes.push(Node::new(id, votes, port, folder)?);
         }
+        let voters = nodes.iter().filter(|node| node.votes);
         let mut cluster = Self {
+            plan: Plan::of(voters.map(|node| (node.id, node.controller_port()))),
             program: program.clone(),
             nodes,
             folder: folder.to_owned(),
-            id: random_id()?,
             settings: settings.join("\n"),
             launch,
             start_duration: Duration::ZERO,
@@ -169,17 +121,17 @@ impl Cluster {
     }
 
     /// The time from the first exec until all nodes were ready, without the formatting.
-    pub(crate) fn start_duration(&self) -> Duration {
+    pub fn start_duration(&self) -> Duration {
         self.start_duration
     }
 
     /// The cluster id.
-    pub(crate) fn id(&self) -> &str {
-        &self.id
+    pub fn id(&self) -> &str {
+        &self.plan.cluster_id
     }
 
     /// Kills all nodes, and deletes their data folders. Their logs stay.
-    pub(crate) fn delete_data(mut self) -> anyhow::Result<()> {
+    pub fn delete_data(mut self) -> anyhow::Result<()> {
         for node in &mut self.nodes {
             node.process = None;
         }
@@ -188,7 +140,7 @@ impl Cluster {
     }
 
     /// Gives a stopped node that does not vote an empty disk, and does not start it.
-    pub(crate) fn wipe(&self, id: i32) -> anyhow::Result<()> {
+    pub fn wipe(&self, id: i32) -> anyhow::Result<()> {
         let node = self.node(id)?;
         ensure!(node.process.is_none(), "broker {id} still runs");
         ensure!(!node.votes, "broker {id} is a voter");
@@ -197,18 +149,18 @@ impl Cluster {
     }
 
     /// The process ids of the nodes that run.
-    pub(crate) fn pids(&self) -> impl Iterator<Item = u32> {
+    pub fn pids(&self) -> impl Iterator<Item = u32> {
         let processes = self.nodes.iter().filter_map(|it| it.process.as_ref());
         processes.map(Running::pid)
     }
 
     /// The process of a node, if it runs.
-    pub(crate) fn process(&self, id: i32) -> Option<&Running> {
+    pub fn process(&self, id: i32) -> Option<&Running> {
         self.node(id).ok()?.process.as_ref()
     }
 
     /// Starts one more broker, which does not vote, and waits until it is ready. Returns its id.
-    pub(crate) fn add(&mut self) -> anyhow::Result<i32> {
+    pub fn add(&mut self) -> anyhow::Result<i32> {
         let last = self.nodes.last().context("there is no broker yet")?;
         let (id, port) = (last.id + 1, last.port + PORTS_PER_NODE);
         let node = Node::new(id, false, port, &self.folder)?;
@@ -220,80 +172,94 @@ impl Cluster {
     }
 
     /// Removes a node that does not run, and deletes its folder.
-    pub(crate) fn remove(&mut self, id: i32) -> anyhow::Result<()> {
+    pub fn remove(&mut self, id: i32) -> anyhow::Result<()> {
         let node = self.node(id)?;
         ensure!(node.process.is_none(), "broker {id} still runs");
         fs::remove_dir_all(&node.folder)?;
         self.nodes.retain(|node| node.id != id);
+        self.plan.voters.retain(|voter| voter.0 != id);
         Ok(())
     }
 
     fn format(&self, node: &Node) -> anyhow::Result<()> {
-        let voters = || self.nodes.iter().filter(|node| node.votes);
-        let controller = |node: &Node| self.launch.advertised(node.controller());
-        let controllers: Vec<_> = voters().map(controller).collect();
-        let voters: Vec<_> = voters()
-            .map(|node| format!("{}@{}:{}", node.id, controller(node), node.directory_id))
-            .collect();
+        let host = self.launch.host();
         let replicas = self.nodes.len().min(3);
         let (roles, listener) = if node.votes {
-            ("broker,controller", Some(node.controller()))
+            ("broker,controller", Some(node.controller_port()))
         } else {
             ("broker", None)
         };
-        let mut text = format!(
+        let own = match self.program {
+            Program::Odradek(_) => format!("admin.listener=127.0.0.1:{}", node.admin_port()),
+            Program::Kafka(_) => "transaction.state.log.min.isr=1".to_owned(),
+        };
+        let text = format!(
             "node.id={}\nprocess.roles={roles}\n{}\n\
              controller.listener.names=CONTROLLER\n\
              controller.quorum.bootstrap.servers={}\nlog.dirs={}\n\
              default.replication.factor={replicas}\n\
              offsets.topic.replication.factor={replicas}\n\
-             min.insync.replicas={}\n",
+             min.insync.replicas={}\n{own}\n{}",
             node.id,
-            self.launch.listeners(node.client(), listener),
-            controllers.join(","),
+            self.launch.listeners(node.port, listener),
+            self.plan.controllers(host),
             node.folder.join("data").display(),
             replicas.div_ceil(2),
+            self.settings,
         );
-        text.push_str(&self.program.settings(node.admin()));
-        text.push_str(&self.settings);
         fs::write(node.properties(), text)?;
-        let mut command = self.program.format();
-        command.args(["--cluster-id", &self.id, "--config"]);
-        command.arg(node.properties());
-        if node.votes {
-            command.args(["--initial-controllers", &voters.join(",")]);
-        }
-        workspace::output(&mut command)?;
-        Ok(())
+        let initial = [
+            "--initial-controllers",
+            &self.plan.initial_controllers(host),
+        ];
+        let options = if node.votes { &initial[..] } else { &[] };
+        self.program.format(&node.properties(), self.id(), options)
+    }
+
+    fn server(&self, node: &Node) -> Server {
+        let probe = match self.program {
+            Program::Odradek(_) => Probe::Readyz(node.admin_port()),
+            Program::Kafka(_) if self.launch.has_tls => Probe::Connect,
+            Program::Kafka(_) => Probe::Metadata,
+        };
+        let mut server = Server::new(self.program.clone(), node.port, probe);
+        server.arguments.push(node.properties().into());
+        server.wrapper = self
+            .launch
+            .wrappers
+            .get(&node.id)
+            .cloned()
+            .unwrap_or_default();
+        server.group = network::is_own().then(|| network::group(node.id));
+        server
     }
 
     /// The addresses of all nodes, for `bootstrap.servers`.
-    pub(crate) fn bootstrap_servers(&self) -> String {
-        let addresses: Vec<_> = self
-            .nodes
+    pub fn bootstrap_servers(&self) -> String {
+        self.nodes
             .iter()
-            .map(|it| it.client().to_string())
-            .collect();
-        addresses.join(",")
+            .map(Node::address)
+            .collect::<Vec<_>>()
+            .join(",")
     }
 
     /// The ids of all nodes, from 1.
-    pub(crate) fn ids(&self) -> Vec<i32> {
+    pub fn ids(&self) -> Vec<i32> {
         self.nodes.iter().map(|node| node.id).collect()
     }
 
     /// The data folder of a node.
-    pub(crate) fn data(&self, id: i32) -> anyhow::Result<PathBuf> {
+    pub fn data(&self, id: i32) -> anyhow::Result<PathBuf> {
         Ok(self.node(id)?.folder.join("data"))
     }
 
     /// Nodes that are started from now on run that program.
-    pub(crate) fn change_program(&mut self, program: &Program) {
+    pub fn change_program(&mut self, program: &Program) {
         self.program = program.clone();
     }
 
     /// Counts the lines that contain `words` in the logs of all nodes.
-    pub(crate) fn count_in_logs(&self, words: &str) -> anyhow::Result<usize> {
+    pub fn count_in_logs(&self, words: &str) -> anyhow::Result<usize> {
         let mut count = 0;
         for node in &self.nodes {
             let log = fs::read_to_string(node.log())?;
@@ -303,43 +269,23 @@ impl Cluster {
     }
 
     /// Starts a node that does not run, and does not wait for it.
-    pub(crate) fn spawn(&mut self, id: i32) -> anyhow::Result<()> {
-        let command = self.program.start(&self.node(id)?.properties());
-        let mut command = self.launch.wrap(id, command);
+    pub fn spawn(&mut self, id: i32) -> anyhow::Result<()> {
+        let server = self.server(self.node(id)?);
         let node = self.node_mut(id)?;
         ensure!(node.process.is_none(), "broker {id} runs already");
-        let log = node.log();
-        let output = OpenOptions::new().create(true).append(true).open(&log)?;
-        network::label(&mut command, id);
-        command.stdin(Stdio::null());
-        command.stdout(output.try_clone()?).stderr(output);
-        node.process = Some(Running::start(&format!("broker {id}"), &mut command)?);
+        node.process = Some(server.spawn(&format!("broker {id}"), &node.log())?);
         Ok(())
     }
 
     /// Waits until a started node is ready for clients.
-    pub(crate) fn wait_until_ready(&mut self, id: i32) -> anyhow::Result<()> {
-        let deadline = Instant::now() + START_LIMIT;
-        let (program, has_tls) = (self.program.clone(), self.launch.has_tls);
-        let node = self.node_mut(id)?;
-        let log = node.log();
-        while !program.is_ready(node.client(), node.admin(), has_tls) {
-            node.running()?
-                .check_alive()
-                .with_context(|| format!("its output is in {}", log.display()))?;
-            if deadline < Instant::now() {
-                bail!(
-                    "broker {id} is not ready after {START_LIMIT:?}: its output is in {}",
-                    log.display()
-                );
-            }
-            sleep(Duration::from_millis(5));
-        }
-        Ok(())
+    pub fn wait_until_ready(&mut self, id: i32) -> anyhow::Result<()> {
+        let node = self.node(id)?;
+        let (server, log) = (self.server(node), node.log());
+        server.wait_until_ready(self.node_mut(id)?.running()?, &log, START_LIMIT)
     }
 
     /// SIGKILL.
-    pub(crate) fn kill(&mut self, id: i32) -> anyhow::Result<()> {
+    pub fn kill(&mut self, id: i32) -> anyhow::Result<()> {
         let node = self.node_mut(id)?;
         node.running()?.kill_now()?;
         node.process = None;
@@ -347,7 +293,7 @@ impl Cluster {
     }
 
     /// SIGTERM, and waits for the end.
-    pub(crate) fn terminate(&mut self, id: i32) -> anyhow::Result<()> {
+    pub fn terminate(&mut self, id: i32) -> anyhow::Result<()> {
         let node = self.node_mut(id)?;
         let process = node.process.take().context("the broker is not running")?;
         let status = process.terminate(STOP_LIMIT)?;
@@ -361,27 +307,27 @@ impl Cluster {
     }
 
     /// SIGSTOP: the process stays, with its connections, and does nothing.
-    pub(crate) fn pause(&mut self, id: i32) -> anyhow::Result<()> {
-        self.node_mut(id)?.running()?.pause()
+    pub fn pause(&mut self, id: i32) -> anyhow::Result<()> {
+        self.node_mut(id)?.running()?.signal(Signal::STOP)
     }
 
     /// SIGCONT.
-    pub(crate) fn resume(&mut self, id: i32) -> anyhow::Result<()> {
-        self.node_mut(id)?.running()?.resume()
+    pub fn resume(&mut self, id: i32) -> anyhow::Result<()> {
+        self.node_mut(id)?.running()?.signal(Signal::CONT)
     }
 
     /// Drops the packets that broker `from` sends to the ports of broker `to`, until
     /// [`network::mend`].
-    pub(crate) fn cut(&self, from: i32, to: i32) -> anyhow::Result<()> {
+    pub fn cut(&self, from: i32, to: i32) -> anyhow::Result<()> {
         let port = self.node(to)?.port;
         network::cut(from, &(port..=port + PORTS_PER_NODE - 1))
     }
 
     /// Like [`cut`](Self::cut), from all other brokers to one listener. Clients still reach it.
-    pub(crate) fn block(&self, id: i32, listener: Listener) -> anyhow::Result<()> {
+    pub fn block(&self, id: i32, listener: Listener) -> anyhow::Result<()> {
         let port = match listener {
-            Listener::Broker => self.node(id)?.client().port(),
-            Listener::Controller => self.node(id)?.controller().port(),
+            Listener::Broker => self.node(id)?.port,
+            Listener::Controller => self.node(id)?.controller_port(),
         };
         let mut others = self.nodes.iter().filter(|node| node.id != id);
         others.try_for_each(|from| network::cut(from.id, &(port..=port)))
@@ -389,18 +335,23 @@ impl Cluster {
 
     /// Drops the packets of the open connections between this broker and the others, until
     /// [`network::mend`]. New connections work.
-    pub(crate) fn drop_connections(&self, id: i32) -> anyhow::Result<()> {
+    pub fn drop_connections(&self, id: i32) -> anyhow::Result<()> {
         let pid = self.process(id).context("the broker does not run")?.pid();
         let others: Vec<_> = self.pids().filter(|&other| other != pid).collect();
         network::drop_connections(pid, &others)
     }
 
     /// Gives a stopped voter an empty disk and starts it, as in docs/operations/cluster.md.
-    pub(crate) fn replace_disk(&mut self, id: i32, tools: &Tools) -> anyhow::Result<()> {
+    /// `tool` makes the command `kafka-metadata-quorum.sh`.
+    pub fn replace_disk(
+        &mut self,
+        id: i32,
+        tool: impl Fn() -> anyhow::Result<Command>,
+    ) -> anyhow::Result<()> {
         let others = self.nodes.iter().filter(|node| node.id != id);
-        let servers: Vec<_> = others.map(|node| node.client().to_string()).collect();
+        let servers: Vec<_> = others.map(Node::address).collect();
         let quorum = || {
-            let mut tool = tools.command("metadata-quorum")?;
+            let mut tool = tool()?;
             tool.args(["--bootstrap-server", &servers.join(",")]);
             anyhow::Ok(tool)
         };
@@ -413,19 +364,18 @@ impl Cluster {
 
         let mut remove = quorum()?;
         remove.args(["remove-controller", "--controller-id", &id.to_string()]);
-        workspace::output(remove.arg(format!("--controller-directory-id={lost}")))?;
-        let mut format = self.program.format();
-        format.args(["--cluster-id", &self.id, "--no-initial-controllers"]);
-        workspace::output(format.arg("--config").arg(&properties))?;
+        process::output(remove.arg(format!("--controller-directory-id={lost}")))?;
+        self.program
+            .format(&properties, self.id(), &["--no-initial-controllers"])?;
         self.spawn(id)?;
         let mut add = quorum()?;
         add.arg("--command-config").arg(properties);
-        workspace::output(add.arg("add-controller"))?;
+        process::output(add.arg("add-controller"))?;
         Ok(())
     }
 
     /// Processor time of all nodes that run, so far.
-    pub(crate) fn cpu(&self) -> anyhow::Result<Cpu> {
+    pub fn cpu(&self) -> anyhow::Result<Cpu> {
         let mut sum = Cpu::default();
         for process in self.nodes.iter().filter_map(|it| it.process.as_ref()) {
             let Cpu { user, system } = process.cpu()?;
@@ -436,13 +386,13 @@ impl Cluster {
     }
 
     /// Memory of each node that runs, in MB.
-    pub(crate) fn memory_mb(&self) -> anyhow::Result<Vec<f64>> {
+    pub fn memory_mb(&self) -> anyhow::Result<Vec<f64>> {
         let processes = self.nodes.iter().filter_map(|it| it.process.as_ref());
         processes.map(|it| it.memory_mb("VmRSS")).collect()
     }
 
     /// The highest number of open files of any broker.
-    pub(crate) fn open_files(&self) -> anyhow::Result<usize> {
+    pub fn open_files(&self) -> anyhow::Result<usize> {
         let processes = self.nodes.iter().filter_map(|it| it.process.as_ref());
         let counts = processes.map(Running::open_files);
         let counts: Vec<_> = counts.collect::<anyhow::Result<_>>()?;
@@ -450,25 +400,31 @@ impl Cluster {
     }
 
     /// The value of a node's metric at `/metrics`; `None` if it is not available.
-    pub(crate) fn metric(&self, id: i32, name: &str) -> Option<f64> {
-        program::metric(self.node(id).ok()?.admin(), name)
+    pub fn metric(&self, id: i32, name: &str) -> Option<f64> {
+        let metrics = self.get(id, "/metrics").ok()?;
+        let mut samples = metrics.lines().filter_map(|line| line.split_once(' '));
+        let (_, value) = samples.find(|(found, _)| *found == name)?;
+        value.trim().parse().ok()
     }
 
-    /// The document `/v1/broker` of a node.
-    pub(crate) fn status(&self, id: i32) -> anyhow::Result<serde_json::Value> {
-        program::status(self.node(id)?.admin()).with_context(|| format!("ask broker {id}"))
+    /// A page of the node's admin port.
+    pub fn get(&self, id: i32, path: &str) -> anyhow::Result<String> {
+        let response = http::get_within(self.node(id)?.admin_port(), path, ADMIN_TIMEOUT);
+        Ok(response
+            .with_context(|| format!("ask broker {id} for {path}"))?
+            .1)
     }
 
     /// Fails when a broker that should run has ended.
-    pub(crate) fn check_alive(&mut self) -> anyhow::Result<()> {
+    pub fn check_alive(&mut self) -> anyhow::Result<()> {
         let mut running = self.nodes.iter_mut().filter_map(|it| it.process.as_mut());
         running.try_for_each(Running::check_alive)
     }
 
     /// Fails if a broker has logged an ERROR. A cluster needs no operator after kills and cuts.
-    pub(crate) fn check_logs(&self) -> anyhow::Result<()> {
+    pub fn check_logs(&self) -> anyhow::Result<()> {
         let mut logs = self.nodes.iter().map(Node::log);
-        logs.try_for_each(|log| broker::check_log(&log))
+        logs.try_for_each(|log| check_log(&log))
     }
 
     fn node(&self, id: i32) -> anyhow::Result<&Node> {
@@ -495,21 +451,20 @@ impl Node {
             votes,
             port,
             folder,
-            directory_id: random_id()?,
             process: None,
         })
     }
 
-    fn client(&self) -> SocketAddr {
-        SocketAddr::from(([127, 0, 0, 1], self.port))
+    fn address(&self) -> String {
+        format!("127.0.0.1:{}", self.port)
     }
 
-    fn controller(&self) -> SocketAddr {
-        SocketAddr::from(([127, 0, 0, 1], self.port + 1))
+    fn controller_port(&self) -> u16 {
+        self.port + 1
     }
 
-    fn admin(&self) -> SocketAddr {
-        SocketAddr::from(([127, 0, 0, 1], self.port + 2))
+    fn admin_port(&self) -> u16 {
+        self.port + 2
     }
 
     fn properties(&self) -> PathBuf {
@@ -525,22 +480,4 @@ impl Node {
         let process = self.process.as_mut();
         process.with_context(|| format!("broker {id} does not run"))
     }
-}
-
-/// The first of `count` consecutive free ports.
-pub(crate) fn free_ports(from: u16, count: u16) -> anyhow::Result<u16> {
-    let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
-    let mut firsts = (from..32768 - count).step_by(usize::from(count));
-    firsts
-        .find(|&first| (first..first + count).all(is_free))
-        .with_context(|| format!("find {count} free ports below 32768"))
-}
-
-/// A new id in Kafka's format: 16 bytes as 22 base64 characters. Hexadecimal digits are valid
-/// base64, and 21 of them are random enough. The last character holds four bits that must be zero.
-fn random_id() -> anyhow::Result<String> {
-    let mut text = String::new();
-    File::open("/proc/sys/kernel/random/uuid")?.read_to_string(&mut text)?;
-    let digits = text.chars().filter(char::is_ascii_hexdigit).take(21);
-    Ok(digits.chain(['A']).collect())
 }

@@ -11,7 +11,7 @@ use std::{
 
 use anyhow::{Context, ensure};
 
-use crate::workspace;
+use crate::process;
 
 /// The environment variable that names the namespace that this program has left.
 const OUTER_VARIABLE: &str = "ODRADEK_OUTER_NETWORK";
@@ -27,15 +27,16 @@ const TABLE: &str = "add table ip cuts; \
 
 /// Restarts this program in a new namespace, with the same arguments. Returns in the new namespace,
 /// or prints why there is none and returns. Nothing can be downloaded afterwards.
-pub(crate) fn enter() -> anyhow::Result<()> {
+#[expect(clippy::print_stdout, reason = "CI lists the skipped checks")]
+pub fn enter() -> anyhow::Result<()> {
     if is_own() {
-        workspace::output(Command::new("ip").args(["link", "set", "lo", "up"]))?;
+        process::output(Command::new("ip").args(["link", "set", "lo", "up"]))?;
         // With only 127.0.0.1, glibc treats IPv4 as unused and resolves no address for librdkafka.
-        workspace::output(Command::new("ip").args(["address", "add", "127.0.0.2/8", "dev", "lo"]))?;
+        process::output(Command::new("ip").args(["address", "add", "127.0.0.2/8", "dev", "lo"]))?;
         return nft(TABLE);
     }
-    let trial = workspace::output(Command::new("unshare").args(["--net", "nft", TABLE]));
-    if trial.is_err() || !workspace::is_installed("ip", "-V") {
+    let trial = process::output(Command::new("unshare").args(["--net", "nft", TABLE]));
+    if trial.is_err() || !process::is_installed("ip", "-V") {
         println!("skipped: network partitions need root, nftables and iproute2");
         return Ok(());
     }
@@ -46,16 +47,9 @@ pub(crate) fn enter() -> anyhow::Result<()> {
 }
 
 /// Whether this program runs in a namespace that [`enter`] made.
-pub(crate) fn is_own() -> bool {
+pub fn is_own() -> bool {
     let present = std::fs::read_link("/proc/self/ns/net");
     env::var_os(OUTER_VARIABLE).is_some_and(|outer| present.is_ok_and(|it| it != outer))
-}
-
-/// Lets [`cut`] recognise the packets of the broker that `command` starts.
-pub(super) fn label(command: &mut Command, broker: i32) {
-    if is_own() {
-        command.gid(group(broker));
-    }
 }
 
 /// Drops every packet that the broker sends to these ports, until [`mend`].
@@ -68,7 +62,7 @@ pub(super) fn cut(broker: i32, ports: &RangeInclusive<u16>) -> anyhow::Result<()
 
 /// Drops every packet of the open connections between a process and the others, until [`mend`].
 pub(super) fn drop_connections(pid: u32, others: &[u32]) -> anyhow::Result<()> {
-    let sockets = workspace::output(Command::new("ss").args(["-Htnp", "state", "established"]))?;
+    let sockets = process::output(Command::new("ss").args(["-Htnp", "state", "established"]))?;
     let pairs: Vec<_> = connections(&sockets, pid, others)
         .iter()
         .map(|(near, far)| format!("{near} . {far}, {far} . {near}"))
@@ -98,17 +92,18 @@ fn connections(sockets: &str, pid: u32, others: &[u32]) -> BTreeSet<(u16, u16)> 
 }
 
 /// Ends all cuts.
-pub(crate) fn mend() -> anyhow::Result<()> {
+pub fn mend() -> anyhow::Result<()> {
     nft("flush chain ip cuts sent")
 }
 
-fn group(broker: i32) -> u32 {
+/// The Unix group by which [`cut`] recognises the packets of a broker.
+pub(super) fn group(broker: i32) -> u32 {
     GROUP_BASE + broker.unsigned_abs()
 }
 
 fn nft(commands: &str) -> anyhow::Result<()> {
     ensure!(is_own(), "the machine's own network must not be changed");
-    workspace::output(Command::new("nft").arg(commands))?;
+    process::output(Command::new("nft").arg(commands))?;
     Ok(())
 }
 

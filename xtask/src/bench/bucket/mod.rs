@@ -12,6 +12,7 @@ mod subject;
 use std::{fs, path::Path};
 
 use anyhow::ensure;
+use odradek_harness::server::Program;
 
 use self::{
     report::{Figure, Report, Size},
@@ -22,7 +23,6 @@ use super::{
     rows::{GB, warm_bytes},
 };
 use crate::{
-    cluster::Program,
     load::Load,
     s3::{self, Server},
     workspace,

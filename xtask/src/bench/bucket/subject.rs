@@ -11,18 +11,19 @@ use std::{
 };
 
 use anyhow::{Context, anyhow, ensure};
+use odradek_harness::{
+    cluster::Cluster, port::first_free, process::Running, server::Program, wait,
+};
 use serde_json::Value;
 
 use super::{MB, report::Size};
 use crate::{
     bench::rows::number,
-    cluster::{self, Cluster, Program},
     layout::Layout,
     load::Load,
-    process::Running,
     s3::{Object, Server},
     tiering::{self, Digest, Evicted, Site},
-    wait, workspace,
+    workspace,
 };
 
 const FIRST_PORT: u16 = 25192;
@@ -132,7 +133,7 @@ impl<'a> Subject<'a> {
         let partitions = Layout::heal(load, cluster)?.partitions.len();
         let wait_for_lagging = |cluster: &mut Cluster, count: usize| {
             let what = format!("{count} partitions lack a replica");
-            wait::until(&what, SYNC_LIMIT, || {
+            wait::try_until(&what, SYNC_LIMIT, || {
                 cluster.check_alive()?;
                 Ok(cluster.metric(1, UNDER_REPLICATED) == Some(count as f64))
             })
@@ -251,7 +252,7 @@ fn site<'a>(
     Ok(Site {
         program: &setup.program,
         folder,
-        port: cluster::free_ports(FIRST_PORT, 6)?,
+        port: first_free(FIRST_PORT, 6)?,
         brokers,
         settings,
     })
@@ -262,7 +263,7 @@ fn repeat(command: &mut Command, is_over: impl Fn() -> bool) -> anyhow::Result<(
     command.stdout(Stdio::null());
     while !is_over() {
         let mut running = Running::start("the reader", command)?;
-        wait::until("the reader ends", SYNC_LIMIT, || {
+        wait::try_until("the reader ends", SYNC_LIMIT, || {
             Ok(is_over() || running.has_succeeded()?)
         })?;
     }

@@ -5,14 +5,13 @@
 
 use std::{
     fs,
-    io::{Read, Write},
-    net::{Ipv4Addr, TcpStream},
     path::Path,
     thread::{self, sleep},
     time::{Duration, Instant},
 };
 
 use anyhow::{Context, anyhow, ensure};
+use odradek_harness::http;
 
 use super::{
     page::{PAGE, machine},
@@ -217,16 +216,12 @@ fn search_for_a_turn(port: u16) -> anyhow::Result<f64> {
     Ok(bytes / 1e6 / seconds)
 }
 
-/// The response with its header. It must contain `expected`.
+/// The body of a page, which must contain `expected`.
 fn get(port: u16, path: &str, expected: &str) -> anyhow::Result<String> {
-    let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
-    stream.set_read_timeout(Some(Duration::from_mins(1)))?;
-    let request =
-        format!("GET {path} HTTP/1.1\r\nHost: localhost:{port}\r\nConnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes())?;
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer)?;
-    let is_good = answer.starts_with("HTTP/1.1 200") && answer.contains(expected);
-    ensure!(is_good, "{path} lacks {expected}: {answer:.4000}");
-    Ok(answer)
+    let (status, body) = http::get_within(port, path, Duration::from_mins(1))?;
+    ensure!(
+        status == 200 && body.contains(expected),
+        "{path} lacks {expected}: {status} {body:.4000}"
+    );
+    Ok(body)
 }

@@ -8,14 +8,15 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
+use odradek_harness::{
+    log_errors::check_log,
+    process::Running,
+    server::{Program, Server},
+};
 use tempfile::TempDir;
 
 use super::{requests::TOPIC, wire::Connection};
-use crate::{
-    broker::{Broker, Odradek, check_log},
-    process::Running,
-    workspace,
-};
+use crate::workspace;
 
 const SETTINGS: [&str; 3] = [
     "group.initial.rebalance.delay.ms=0",
@@ -31,7 +32,7 @@ const DATA: &str = "data";
 pub(super) struct Subject {
     /// This field is first, so that the process ends before its folder is removed.
     running: Running,
-    broker: Broker,
+    broker: Server,
     folder: TempDir,
 }
 
@@ -50,8 +51,13 @@ impl Subject {
         let settings = [&SETTINGS[..], more].concat();
         let folder = TempDir::new_in(workspace::target_folder("growth")?)?;
         let data = folder.path().join(DATA);
-        let broker = Broker::Odradek(Odradek::new(program, port, &data, &settings));
-        let (running, _) = broker.start(&folder.path().join(LOG))?;
+        let broker = Server::standalone(
+            &Program::Odradek(program.to_owned()),
+            port,
+            &data,
+            &settings,
+        )?;
+        let running = broker.start(&folder.path().join(LOG))?;
         Connection::open(port)?.create_topic(TOPIC, 1, &[])?;
         Ok(Self {
             running,
@@ -64,7 +70,7 @@ impl Subject {
     pub(super) fn restart(mut self) -> anyhow::Result<Self> {
         let status = self.running.terminate(Duration::from_mins(2))?;
         ensure!(status.success(), "the broker stopped with {status}");
-        (self.running, _) = self.broker.start(&self.folder.path().join(LOG))?;
+        self.running = self.broker.start(&self.folder.path().join(LOG))?;
         Ok(self)
     }
 

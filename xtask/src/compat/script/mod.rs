@@ -21,6 +21,12 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
+use odradek_harness::{
+    cluster::Cluster,
+    log_errors::check_log,
+    port::first_free,
+    server::{Program, Server},
+};
 
 use self::{
     compare::{Comparison, Transcript},
@@ -29,13 +35,7 @@ use self::{
     view::Surroundings,
 };
 use super::{STOP_LIMIT, Subject, remove};
-use crate::{
-    broker::{Broker, Kafka, Odradek, check_log},
-    cluster::{Cluster, Program},
-    peer::Peer,
-    tools::Tools,
-    workspace,
-};
+use crate::{peer::Peer, tools::Tools, workspace};
 
 /// A combination of tools and broker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -101,7 +101,7 @@ pub(super) fn run(ground: &Ground, names: &[String]) -> anyhow::Result<Compariso
     let mut port = ground.port;
     let mut places = Vec::new();
     for side in Side::ALL {
-        port = super::free_ports(port, 9)?;
+        port = first_free(port, 9)?;
         places.push((side, port));
         port += 9;
     }
@@ -164,19 +164,20 @@ impl Ground {
         let log = folder.with_extension("broker.log");
         let _ = fs::remove_file(&log);
         fs::create_dir_all(&folder)?;
+        let program = match side.broker {
+            Subject::Odradek => Program::Odradek(self.odradek.clone()),
+            Subject::Kafka => self.peer.program(),
+        };
         let (single, cluster) = if self.is_cluster {
-            let program = match side.broker {
-                Subject::Odradek => Program::Odradek(self.odradek.clone()),
-                Subject::Kafka => Program::Kafka(self.peer.clone()),
-            };
             let settings = [SETTINGS, &["auto.leader.rebalance.enable=false"]].concat();
             (
                 None,
                 Some(Cluster::start(&program, &data, port, 3, &settings)?),
             )
         } else {
-            let broker = self.broker(side.broker, port, &data)?;
-            (Some(broker.start(&log).context(name.clone())?.0), None)
+            let settings = [SETTINGS, &["node.id=1"]].concat();
+            let broker = Server::standalone(&program, port, &data, &settings)?;
+            (Some(broker.start(&log).context(name.clone())?), None)
         };
         let stage = Stage {
             tools,
@@ -200,16 +201,6 @@ impl Ground {
         let _ = fs::remove_file(data.with_extension("properties"));
         write(&folder.with_extension("txt"), scenarios, &transcript)?;
         Ok(transcript)
-    }
-
-    fn broker(&self, subject: Subject, port: u16, data: &Path) -> anyhow::Result<Broker> {
-        Ok(match subject {
-            Subject::Odradek => {
-                let settings = [SETTINGS, &["node.id=1"]].concat();
-                Broker::Odradek(Odradek::new(&self.odradek, port, data, &settings))
-            }
-            Subject::Kafka => Broker::Kafka(Kafka::new(self.peer.clone(), port, data, SETTINGS)?),
-        })
     }
 }
 

@@ -11,13 +11,14 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
+use odradek_harness::process::wait_at_most;
 use rustix::process::{Pid, Signal as UnixSignal, kill_process};
 
 use super::{
     parse::{Action, PATIENCE, Scenario, Signal, Step, Until},
     view::Surroundings,
 };
-use crate::{process::wait_at_most, tools::Tools};
+use crate::tools::Tools;
 
 /// The result of a command, in the form in which it is compared.
 #[derive(Debug, Clone, PartialEq, Eq)]
