@@ -5,8 +5,6 @@
 //! The log is compacted, truncated, flushed, closed and killed meanwhile. The seeds are fixed, so a
 //! failure repeats.
 
-#![allow(clippy::unwrap_used, missing_docs)]
-
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,

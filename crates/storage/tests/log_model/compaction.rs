@@ -1,8 +1,6 @@
 //! Writes random keyed records, compacts them repeatedly, and compares the log with a list of all
 //! written records. The compacted log has the last value of every key, unchanged and at its offset.
 
-#![allow(clippy::unwrap_used, missing_docs)]
-
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,

@@ -4,8 +4,6 @@
 //! in a directory below that path, for example to look at it with Apache Kafka's own
 //! `kafka-dump-log`.
 
-#![allow(clippy::unwrap_used, missing_docs)]
-
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
