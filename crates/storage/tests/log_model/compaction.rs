@@ -1,10 +1,7 @@
 //! Writes random keyed records, compacts them repeatedly, and compares the log with a list of all
 //! written records. The compacted log has the last value of every key, unchanged and at its offset.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use odradek_protocol::{
@@ -13,21 +10,16 @@ use odradek_protocol::{
 };
 use odradek_storage::{
     append::{AppendContext, AppendOrigin, AppendRequest},
-    cleaner::{CleanLimits, Supervisor, plan::Standing},
+    cleaner::{CleanLimits, plan::Standing},
     config::LogConfig,
-    disk::RealDisk,
-    file_cache::FileCache,
-    log::{Log, LogContext, OpenOptions},
-    log_dir::{DirHealth, PreviousStop},
-    positions::PositionBudget,
-    producer_state::ProducerLimits,
-    read::{Located, LogView, ReadRequest},
-    retention::PendingDeletion,
+    log_dir::PreviousStop,
+    read::{Located, ReadRequest},
     timestamps::TimestampQuery,
 };
 use proptest::prelude::*;
 
-const START_MS: i64 = 1_700_000_000_000;
+use crate::fixture::{AtOnce, START_MS, TestLog};
+
 const DELETE_RETENTION_MS: i64 = 10_000;
 
 #[derive(Debug, Clone)]
@@ -89,27 +81,9 @@ struct Record {
     headers: Vec<(Bytes, Option<Bytes>)>,
 }
 
-/// Removes files at once.
-struct AtOnce;
-
-impl Supervisor for AtOnce {
-    fn may_go_on(&mut self, _bytes: u64) -> bool {
-        true
-    }
-
-    fn new_purge_id(&mut self) -> uuid::Uuid {
-        uuid::Uuid::new_v4()
-    }
-
-    fn remove_later(&mut self, files: PendingDeletion) {
-        files.remove(&(Arc::new(RealDisk) as _)).unwrap();
-    }
-}
-
 struct World {
     _root: tempfile::TempDir,
-    options: OpenOptions,
-    log: Option<Log>,
+    log: TestLog,
     /// Everything that was ever written.
     written: BTreeMap<i64, Record>,
     cleaned_to: i64,
@@ -125,27 +99,18 @@ struct World {
 impl World {
     fn new() -> Self {
         let root = tempfile::tempdir().unwrap();
-        let options = OpenOptions {
-            dir: root.path().join("model-0"),
-            config: LogConfig {
-                segment_bytes: 4000,
-                index_interval_bytes: 300,
-                timestamp_after_max_ms: i64::MAX,
-                cleanup_compact: true,
-                cleanup_delete: false,
-                delete_retention_ms: DELETE_RETENTION_MS as u64,
-                ..LogConfig::default()
-            },
-            recovery_point: 0,
-            log_start_offset: 0,
-            history_start: None,
-            previous_stop: PreviousStop::Never,
-            now_ms: START_MS,
+        let config = LogConfig {
+            segment_bytes: 4000,
+            index_interval_bytes: 300,
+            timestamp_after_max_ms: i64::MAX,
+            cleanup_compact: true,
+            cleanup_delete: false,
+            delete_retention_ms: DELETE_RETENTION_MS as u64,
+            ..LogConfig::default()
         };
-        let mut world = Self {
+        Self {
+            log: TestLog::new(root.path(), config),
             _root: root,
-            options,
-            log: None,
             written: BTreeMap::new(),
             cleaned_to: 0,
             now_ms: START_MS,
@@ -153,30 +118,7 @@ impl World {
             first_cleaned_ms: BTreeMap::new(),
             sequences: BTreeMap::new(),
             last_sent: BTreeMap::new(),
-        };
-        world.open();
-        world
-    }
-
-    fn open(&mut self) {
-        let context = LogContext {
-            files: FileCache::new(Arc::new(RealDisk), 64),
-            positions: Arc::new(PositionBudget::new(1 << 20)),
-            producers: ProducerLimits {
-                expiration_ms: i64::MAX,
-                ..ProducerLimits::default()
-            },
-            health: Arc::new(DirHealth::default()),
-        };
-        self.log = Some(Log::open(&context, self.options.clone()).unwrap().0);
-    }
-
-    fn log(&mut self) -> &mut Log {
-        self.log.as_mut().unwrap()
-    }
-
-    fn view(&self) -> &LogView {
-        self.log.as_ref().unwrap().view()
+        }
     }
 
     fn step(&mut self, step: &Step) {
@@ -187,8 +129,8 @@ impl World {
                 producer,
                 records,
             } => self.append(*codec, *producer, records),
-            Step::Roll => self.log().roll(now_ms).unwrap(),
-            Step::Flush => drop(self.log().flush(now_ms).unwrap()),
+            Step::Roll => self.log.roll(now_ms).unwrap(),
+            Step::Flush => drop(self.log.flush(now_ms).unwrap()),
             Step::Clean { keys, later_ms } => {
                 self.now_ms += later_ms;
                 self.clean(*keys);
@@ -213,7 +155,7 @@ impl World {
             batch = batch.producer(producer, 0, *sequence);
             *sequence += records.len() as i32;
         }
-        let first_offset = self.view().log_end_offset();
+        let first_offset = self.log.view().log_end_offset();
         for (offset, (key, value_len, passed_ms)) in (first_offset..).zip(records) {
             self.last_timestamp += passed_ms;
             let key = Bytes::from(format!("key {key}"));
@@ -254,7 +196,7 @@ impl World {
             now_ms: self.now_ms,
         };
         let request = AppendRequest::new(records.clone());
-        let mut outcome = self.log().append_group(&[request], context);
+        let mut outcome = self.log.append_group(&[request], context);
         let appended = outcome.results.pop().unwrap().unwrap();
         (appended.base_offset, appended.duplicate)
     }
@@ -267,10 +209,10 @@ impl World {
         };
         let standing = Standing {
             cleaned_to: self.cleaned_to,
-            last_stable_offset: self.view().log_end_offset(),
+            last_stable_offset: self.log.view().log_end_offset(),
             now_ms: self.now_ms,
         };
-        let log = self.log.as_ref().unwrap();
+        let log = &self.log;
         let cleaner = log.cleaner();
         let cleanable = cleaner.cleanable(log.config(), standing).unwrap();
         assert!(cleanable.dirty_from == self.cleaned_to);
@@ -290,37 +232,31 @@ impl World {
     }
 
     fn reopen(&mut self, stop: PreviousStop) {
-        let log = self.log.take().unwrap();
-        match stop {
-            PreviousStop::Clean => {
-                self.options.recovery_point = log.close_clean(self.now_ms).unwrap();
-            }
+        if stop == PreviousStop::PageCacheLost {
             // Ignore the checkpoint, so that recovery scans the whole log.
-            PreviousStop::PageCacheLost => self.options.recovery_point = 0,
-            _ => {}
+            self.log.options.recovery_point = 0;
         }
         let end = self
             .written
             .last_key_value()
             .map_or(0, |(last, _)| last + 1);
-        self.options.previous_stop = stop;
-        self.open();
-        assert_eq!(self.view().log_end_offset(), end);
+        self.log.reopen(stop, self.now_ms);
+        assert_eq!(self.log.view().log_end_offset(), end);
     }
 
     /// Every record that can be read, and the last offsets of their batches, from `offset` on.
     fn read_from(&self, offset: i64) -> (BTreeMap<i64, Record>, Vec<i64>) {
         let (mut records, mut ends) = (BTreeMap::new(), Vec::new());
         let mut next = offset;
-        while next < self.view().log_end_offset() {
+        while next < self.log.view().log_end_offset() {
             let request = ReadRequest {
                 offset: next,
                 upper_offset: i64::MAX,
                 max_bytes: 2000,
                 at_least_one: true,
             };
-            let located = match self.view().locate(&request) {
-                Located::NeedsDisk => self.view().locate_on_disk(&request).unwrap(),
+            let located = match self.log.view().locate(&request) {
+                Located::NeedsDisk => self.log.view().locate_on_disk(&request).unwrap(),
                 located => located,
             };
             let Located::Slice(slice) = located else {
@@ -418,19 +354,24 @@ impl World {
     }
 
     fn check_lookups(&self, found: &BTreeMap<i64, Record>, ends: &[i64]) {
-        for offset in (0..self.view().log_end_offset()).step_by(7) {
+        for offset in (0..self.log.view().log_end_offset()).step_by(7) {
             let expected = ends.partition_point(|end| *end < offset);
             assert_eq!(self.read_from(offset).1, &ends[expected..]);
         }
         let times: BTreeSet<i64> = found.values().map(|record| record.timestamp).collect();
         for time in times.iter().step_by(5) {
             let query = TimestampQuery::AtOrAfter(*time);
-            let answer = self.view().offset_for_timestamp(query).unwrap().unwrap();
+            let answer = self
+                .log
+                .view()
+                .offset_for_timestamp(query)
+                .unwrap()
+                .unwrap();
             let expected = found.iter().find(|(_, record)| *time <= record.timestamp);
             assert_eq!(Some(&answer.offset), expected.map(|(offset, _)| offset));
         }
         let query = TimestampQuery::MaxTimestamp;
-        let answer = self.view().offset_for_timestamp(query).unwrap();
+        let answer = self.log.view().offset_for_timestamp(query).unwrap();
         let expected = times.last().map(|newest| {
             let first = found.iter().find(|(_, it)| it.timestamp == *newest);
             *first.unwrap().0
@@ -441,8 +382,8 @@ impl World {
     /// Cleans everything twice; then the producers continue.
     fn finish(&mut self) {
         let now_ms = self.now_ms;
-        self.log().roll(now_ms).unwrap();
-        while self.cleaned_to < self.view().log_end_offset() {
+        self.log.roll(now_ms).unwrap();
+        while self.cleaned_to < self.log.view().log_end_offset() {
             self.clean(50);
         }
         self.check();
@@ -455,7 +396,7 @@ impl World {
         for (bytes, offset) in self.last_sent.clone().into_values() {
             assert_eq!(self.send(&bytes), (offset, true));
         }
-        let end = self.view().log_end_offset();
+        let end = self.log.view().log_end_offset();
         for (producer, sequence) in self.sequences.clone() {
             let next = BatchBuilder::new()
                 .producer(producer, 0, sequence)

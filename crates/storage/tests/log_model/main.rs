@@ -3,5 +3,6 @@
 #![allow(clippy::unwrap_used, missing_docs)]
 
 mod compaction;
+mod fixture;
 mod plain;
 mod transactions;

@@ -19,18 +19,15 @@ use odradek_storage::{
     append::{AppendContext, AppendOrigin, AppendRequest},
     config::LogConfig,
     disk::RealDisk,
-    file_cache::FileCache,
-    log::{Log, LogContext, OpenOptions},
-    log_dir::{DirHealth, PreviousStop},
-    positions::PositionBudget,
-    producer_state::ProducerLimits,
-    read::{Located, LogView, ReadRequest},
+    log_dir::PreviousStop,
+    read::{Located, ReadRequest},
     timestamps::TimestampQuery,
 };
 
+use crate::fixture::{Random, START_MS, TestLog};
+
 const SEEDS: std::ops::Range<u64> = 0..8;
 const OPERATIONS: usize = 250;
-const START_MS: i64 = 1_700_000_000_000;
 
 #[test]
 fn a_log_holds_what_a_plain_list_would() {
@@ -70,8 +67,7 @@ struct Expected {
 
 struct World {
     random: Random,
-    options: OpenOptions,
-    log: Option<Log>,
+    log: TestLog,
     /// Every record from the log start on, by offset.
     records: BTreeMap<i64, Expected>,
     log_start: i64,
@@ -87,25 +83,16 @@ struct World {
 
 impl World {
     fn new(seed: u64, root: &Path) -> Self {
-        let options = OpenOptions {
-            dir: root.join("model-0"),
-            config: LogConfig {
-                segment_bytes: 20_000,
-                index_interval_bytes: 700,
-                timestamp_after_max_ms: i64::MAX,
-                retention_ms: None,
-                ..LogConfig::default()
-            },
-            recovery_point: 0,
-            log_start_offset: 0,
-            history_start: None,
-            previous_stop: PreviousStop::Never,
-            now_ms: START_MS,
+        let config = LogConfig {
+            segment_bytes: 20_000,
+            index_interval_bytes: 700,
+            timestamp_after_max_ms: i64::MAX,
+            retention_ms: None,
+            ..LogConfig::default()
         };
-        let mut world = Self {
+        Self {
             random: Random(seed + 1),
-            options,
-            log: None,
+            log: TestLog::new(root, config),
             records: BTreeMap::new(),
             log_start: 0,
             log_end: 0,
@@ -114,32 +101,7 @@ impl World {
             sent: Vec::new(),
             next_sequence: 0,
             producer_id: 1,
-        };
-        world.open();
-        world
-    }
-
-    fn log(&mut self) -> &mut Log {
-        self.log.as_mut().unwrap()
-    }
-
-    fn view(&self) -> &LogView {
-        self.log.as_ref().unwrap().view()
-    }
-
-    fn open(&mut self) {
-        let context = LogContext {
-            files: FileCache::new(Arc::new(RealDisk), 64),
-            positions: Arc::new(PositionBudget::new(1 << 20)),
-            producers: ProducerLimits {
-                expiration_ms: i64::MAX,
-                ..ProducerLimits::default()
-            },
-            health: Arc::new(DirHealth::default()),
-        };
-        self.options.now_ms = self.now_ms;
-        let (log, _) = Log::open(&context, self.options.clone()).unwrap();
-        self.log = Some(log);
+        }
     }
 
     fn step(&mut self) {
@@ -149,7 +111,7 @@ impl World {
             60..64 => self.retry(),
             64..68 => {
                 let now_ms = self.now_ms;
-                self.log().roll(now_ms).unwrap();
+                self.log.roll(now_ms).unwrap();
             }
             68..74 => self.flush(),
             74..78 => self.retain(),
@@ -159,15 +121,15 @@ impl World {
             85..88 => {
                 self.leader_epoch += 1;
                 let epoch = self.leader_epoch;
-                self.log().start_leader_epoch(LeaderEpoch(epoch)).unwrap();
+                self.log.start_leader_epoch(LeaderEpoch(epoch)).unwrap();
             }
             88..91 => self.reopen(PreviousStop::Clean),
             91..94 => self.reopen(PreviousStop::ProcessDied),
             94..97 => self.reopen(PreviousStop::PageCacheLost),
             _ => self.check_all(),
         }
-        assert_eq!(self.view().log_start_offset(), self.log_start);
-        assert_eq!(self.view().log_end_offset(), self.log_end);
+        assert_eq!(self.log.view().log_start_offset(), self.log_start);
+        assert_eq!(self.log.view().log_end_offset(), self.log_end);
         self.check_somewhere();
         self.check_time();
     }
@@ -223,7 +185,7 @@ impl World {
             leader_epoch: LeaderEpoch(self.leader_epoch),
             now_ms: self.now_ms,
         };
-        let outcome = self.log().append_group(requests, context);
+        let outcome = self.log.append_group(requests, context);
         let offsets: Vec<i64> = outcome
             .results
             .iter()
@@ -252,7 +214,7 @@ impl World {
             now_ms: self.now_ms,
         };
         let request = AppendRequest::new(batch.build().to_bytes());
-        let outcome = self.log().append_group(&[request], context);
+        let outcome = self.log.append_group(&[request], context);
         let appended = outcome.results[0].as_ref().unwrap();
         assert!(appended.duplicate);
         assert_eq!(appended.base_offset, offset);
@@ -261,32 +223,32 @@ impl World {
     fn flush(&mut self) {
         let now_ms = self.now_ms;
         if self.random.below(2) == 0 {
-            self.log().flush(now_ms).unwrap();
+            self.log.flush(now_ms).unwrap();
         } else {
-            self.log().flusher().flush(now_ms).unwrap();
+            self.log.flusher().flush(now_ms).unwrap();
         }
-        self.options.recovery_point = self.view().recovery_point();
-        assert_eq!(self.options.recovery_point, self.log_end);
+        self.log.options.recovery_point = self.log.view().recovery_point();
+        assert_eq!(self.log.options.recovery_point, self.log_end);
     }
 
     fn retain(&mut self) {
         let (now_ms, high_watermark) = (self.now_ms, self.log_end);
-        let mut config = self.log().config().clone();
+        let mut config = self.log.config().clone();
         config.retention_bytes = Some(self.random.below(200_000));
-        self.log().update_config(config);
+        self.log.update_config(config);
         let pending = self
-            .log()
+            .log
             .delete_old_segments(Offset(high_watermark), now_ms)
             .unwrap();
         if let Some(pending) = pending {
             pending.remove(&(Arc::new(RealDisk) as _)).unwrap();
         }
-        self.log_starts_at(self.view().log_start_offset());
+        self.log_starts_at(self.log.view().log_start_offset());
     }
 
     fn delete_records(&mut self) {
         let offset = self.some_offset();
-        let moved = self.log().advance_log_start(offset).unwrap();
+        let moved = self.log.advance_log_start(offset).unwrap();
         assert_eq!(moved, self.log_start < offset);
         self.log_starts_at(self.log_start.max(offset));
     }
@@ -296,16 +258,16 @@ impl World {
         self.log_start = offset;
         self.records = self.records.split_off(&offset);
         // The caller checkpoints this; a log that starts in the middle of a segment needs it.
-        self.options.log_start_offset = offset;
+        self.log.options.log_start_offset = offset;
     }
 
     fn truncate(&mut self) {
         let offset = self.some_offset();
         let now_ms = self.now_ms;
         // A caller must lower the checkpoint first. A batch has at most five records.
-        self.options.recovery_point = self.options.recovery_point.min(offset - 5).max(0);
-        self.log().truncate_to(Offset(offset), now_ms).unwrap();
-        self.log_ends_at(self.view().log_end_offset());
+        self.log.options.recovery_point = self.log.options.recovery_point.min(offset - 5).max(0);
+        self.log.truncate_to(Offset(offset), now_ms).unwrap();
+        self.log_ends_at(self.log.view().log_end_offset());
         assert!(self.log_end <= offset);
         assert!(
             offset - self.log_end < 6,
@@ -316,20 +278,20 @@ impl World {
     fn start_anew(&mut self) {
         let offset = self.log_end + self.random.below(100) as i64;
         let now_ms = self.now_ms;
-        self.options.recovery_point = 0;
-        self.log()
+        self.log.options.recovery_point = 0;
+        self.log
             .truncate_fully_and_start_at(Offset(offset), now_ms)
             .unwrap();
         self.records.clear();
         self.log_start = offset;
         self.log_ends_at(offset);
-        self.options.log_start_offset = offset;
+        self.log.options.log_start_offset = offset;
     }
 
     fn log_ends_at(&mut self, offset: i64) {
         self.log_end = offset;
         self.log_start = self.log_start.min(offset);
-        self.options.log_start_offset = self.log_start;
+        self.log.options.log_start_offset = self.log_start;
         self.records.split_off(&offset);
         self.sent.clear();
         self.next_sequence = 0;
@@ -337,14 +299,8 @@ impl World {
     }
 
     fn reopen(&mut self, stop: PreviousStop) {
-        let log = self.log.take().unwrap();
-        if stop == PreviousStop::Clean {
-            self.options.recovery_point = log.close_clean(self.now_ms).unwrap();
-        } else {
-            drop(log);
-        }
-        self.options.previous_stop = stop;
-        self.open();
+        self.log.options.now_ms = self.now_ms;
+        self.log.reopen(stop, self.now_ms);
     }
 
     fn some_offset(&mut self) -> i64 {
@@ -382,8 +338,8 @@ impl World {
 
     /// Returns the offset of the next read.
     fn check_read(&self, request: &ReadRequest) -> i64 {
-        let located = match self.view().locate(request) {
-            Located::NeedsDisk => self.view().locate_on_disk(request).unwrap(),
+        let located = match self.log.view().locate(request) {
+            Located::NeedsDisk => self.log.view().locate_on_disk(request).unwrap(),
             located => located,
         };
         let upper = request.upper_offset.min(self.log_end);
@@ -432,7 +388,7 @@ impl World {
     fn check_time(&mut self) {
         let timestamp = self.now_ms - self.random.below(3000) as i64;
         let query = TimestampQuery::AtOrAfter(timestamp);
-        let found = self.view().offset_for_timestamp(query).unwrap();
+        let found = self.log.view().offset_for_timestamp(query).unwrap();
         let expected = self
             .records
             .iter()
@@ -446,6 +402,7 @@ impl World {
             ))
         );
         let found = self
+            .log
             .view()
             .offset_for_timestamp(TimestampQuery::MaxTimestamp)
             .unwrap();
@@ -459,29 +416,5 @@ impl World {
                 .find(|(_, it)| Some(it.timestamp) == max);
             assert_eq!(Some(&found.offset), first.map(|(offset, _)| offset));
         }
-    }
-}
-
-/// A small generator of repeatable randomness (xorshift64*).
-struct Random(u64);
-
-impl Random {
-    fn next(&mut self) -> u64 {
-        self.0 ^= self.0 >> 12;
-        self.0 ^= self.0 << 25;
-        self.0 ^= self.0 >> 27;
-        self.0.wrapping_mul(0x2545_f491_4f6c_dd1d)
-    }
-
-    fn below(&mut self, end: u64) -> u64 {
-        (self.next() >> 16) % end
-    }
-
-    fn choose<'a, T>(&mut self, items: &'a [T]) -> &'a T {
-        &items[self.below(items.len() as u64) as usize]
-    }
-
-    fn text(&mut self, len: usize) -> Vec<u8> {
-        (0..len).map(|_| b'a' + self.below(26) as u8).collect()
     }
 }

@@ -5,10 +5,7 @@
 //! The log is compacted, truncated, flushed, closed and killed meanwhile. The seeds are fixed, so a
 //! failure repeats.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use odradek_protocol::{
@@ -20,21 +17,17 @@ use odradek_protocol::{
 };
 use odradek_storage::{
     append::{Admission, AppendContext, AppendOrigin, AppendRequest},
-    cleaner::{CleanLimits, Supervisor, plan::Standing},
+    cleaner::{CleanLimits, plan::Standing},
     config::LogConfig,
-    disk::RealDisk,
-    file_cache::FileCache,
-    log::{Log, LogContext, OpenOptions},
-    log_dir::{DirHealth, PreviousStop},
-    positions::PositionBudget,
-    producer_state::{Confirmation, ProducerLimits},
-    read::{Located, LogView, ReadRequest},
-    retention::PendingDeletion,
+    log_dir::PreviousStop,
+    producer_state::Confirmation,
+    read::{Located, ReadRequest},
 };
+
+use crate::fixture::{AtOnce, Random, START_MS, TestLog};
 
 const SEEDS: std::ops::Range<u64> = 0..40;
 const OPERATIONS: usize = 250;
-const START_MS: i64 = 1_700_000_000_000;
 const KEYS: u64 = 12;
 
 #[test]
@@ -79,8 +72,7 @@ struct Producer {
 
 struct World {
     random: Random,
-    options: OpenOptions,
-    log: Option<Log>,
+    log: TestLog,
     written: BTreeMap<i64, Written>,
     transactions: Vec<Transaction>,
     producers: Vec<Producer>,
@@ -95,27 +87,18 @@ struct World {
 
 impl World {
     fn new(seed: u64, root: &std::path::Path) -> Self {
-        let options = OpenOptions {
-            dir: root.join("model-0"),
-            config: LogConfig {
-                segment_bytes: 3_000,
-                index_interval_bytes: 300,
-                cleanup_compact: true,
-                cleanup_delete: false,
-                min_cleanable_dirty_ratio: 0.0,
-                delete_retention_ms: 200,
-                ..LogConfig::default()
-            },
-            recovery_point: 0,
-            log_start_offset: 0,
-            history_start: None,
-            previous_stop: PreviousStop::Never,
-            now_ms: START_MS,
+        let config = LogConfig {
+            segment_bytes: 3_000,
+            index_interval_bytes: 300,
+            cleanup_compact: true,
+            cleanup_delete: false,
+            min_cleanable_dirty_ratio: 0.0,
+            delete_retention_ms: 200,
+            ..LogConfig::default()
         };
         let mut world = Self {
             random: Random(seed + 1),
-            options,
-            log: None,
+            log: TestLog::new(root, config),
             written: BTreeMap::new(),
             transactions: Vec::new(),
             producers: Vec::new(),
@@ -130,7 +113,6 @@ impl World {
             let producer = world.new_producer();
             world.producers.push(producer);
         }
-        world.open();
         world
     }
 
@@ -147,32 +129,6 @@ impl World {
         }
     }
 
-    fn open(&mut self) {
-        let context = LogContext {
-            files: FileCache::new(Arc::new(RealDisk), 64),
-            positions: Arc::new(PositionBudget::new(1 << 20)),
-            producers: ProducerLimits {
-                expiration_ms: i64::MAX,
-                ..ProducerLimits::default()
-            },
-            health: Arc::new(DirHealth::default()),
-        };
-        self.options.now_ms = self.now_ms;
-        let (log, _) = Log::open(&context, self.options.clone()).unwrap();
-        self.log = Some(log);
-        // The log does not save which transaction ends are not committed yet. Assume that the
-        // replicas agree.
-        self.high_watermark = self.view().log_end_offset();
-    }
-
-    fn log(&mut self) -> &mut Log {
-        self.log.as_mut().unwrap()
-    }
-
-    fn view(&self) -> &LogView {
-        self.log.as_ref().unwrap().view()
-    }
-
     fn step(&mut self) {
         self.now_ms += self.random.below(50) as i64;
         let now_ms = self.now_ms;
@@ -183,14 +139,14 @@ impl World {
                 self.append(BatchBuilder::new(), None, Admission::AsItSays);
             }
             75..80 => {
-                let end = self.view().log_end_offset();
+                let end = self.log.view().log_end_offset();
                 let behind = (end - self.high_watermark) as u64 + 1;
                 self.high_watermark += self.random.below(behind) as i64;
             }
-            80..83 => self.log().roll(now_ms).unwrap(),
+            80..83 => self.log.roll(now_ms).unwrap(),
             83..87 => {
-                self.log().flusher().flush(now_ms).unwrap();
-                self.options.recovery_point = self.view().recovery_point();
+                self.log.flusher().flush(now_ms).unwrap();
+                self.log.options.recovery_point = self.log.view().recovery_point();
             }
             87..92 => self.clean(),
             92..94 => self.truncate(),
@@ -207,7 +163,7 @@ impl World {
             return self.end_transaction_of(slot);
         }
         let transaction = *producer.open.get_or_insert_with(|| {
-            let first = self.view().log_end_offset();
+            let first = self.log.view().log_end_offset();
             self.transactions.push(Transaction { first, end: None });
             self.transactions.len() - 1
         });
@@ -220,7 +176,7 @@ impl World {
         let batch = BatchBuilder::new()
             .producer(id, epoch, next_sequence)
             .transactional();
-        let asked_at = self.view().log_end_offset();
+        let asked_at = self.log.view().log_end_offset();
         let admission = Admission::Transaction(Confirmation { asked_at });
         producer.next_sequence += self.append(batch, Some(transaction), admission);
         self.producers[slot] = producer;
@@ -260,7 +216,7 @@ impl World {
             leader_epoch: LeaderEpoch(0),
             now_ms: self.now_ms,
         };
-        let mut outcome = self.log().append_group(&[request], context);
+        let mut outcome = self.log.append_group(&[request], context);
         let appended = outcome.results.pop().unwrap();
         let appended = appended.unwrap_or_else(|error| panic!("seed {}: {error:?}", self.seed));
         assert!(!appended.duplicate);
@@ -303,7 +259,7 @@ impl World {
     fn clean(&mut self) {
         let (now_ms, cleaned_to) = (self.now_ms, self.cleaned_to);
         let last_stable_offset = self.last_stable_offset();
-        let log = self.log();
+        let log = &self.log;
         let cleaner = log.cleaner();
         let standing = Standing {
             cleaned_to,
@@ -323,12 +279,12 @@ impl World {
     fn truncate(&mut self) {
         // Committed records and compacted records are never truncated.
         let low = self.high_watermark.max(self.cleaned_to);
-        let behind = (self.view().log_end_offset() - low) as u64 + 1;
+        let behind = (self.log.view().log_end_offset() - low) as u64 + 1;
         let offset = low + self.random.below(behind) as i64;
         let now_ms = self.now_ms;
-        self.options.recovery_point = self.options.recovery_point.min(offset - 5).max(0);
-        self.log().truncate_to(Offset(offset), now_ms).unwrap();
-        let end = self.view().log_end_offset();
+        self.log.options.recovery_point = self.log.options.recovery_point.min(offset - 5).max(0);
+        self.log.truncate_to(Offset(offset), now_ms).unwrap();
+        let end = self.log.view().log_end_offset();
         self.high_watermark = end;
         self.written.split_off(&end);
         for transaction in &mut self.transactions {
@@ -345,7 +301,7 @@ impl World {
     /// Clients continue with new producers. Producers with open transactions only end them.
     fn replace_producers(&mut self) {
         self.producers.clear();
-        for known in self.view().producers() {
+        for known in self.log.view().producers() {
             let Some(start) = known.transaction_start else {
                 continue;
             };
@@ -367,19 +323,16 @@ impl World {
     }
 
     fn reopen(&mut self, stop: PreviousStop) {
-        let log = self.log.take().unwrap();
-        if stop == PreviousStop::Clean {
-            self.options.recovery_point = log.close_clean(self.now_ms).unwrap();
-        } else {
-            drop(log);
-        }
-        self.options.previous_stop = stop;
-        self.open();
+        self.log.options.now_ms = self.now_ms;
+        self.log.reopen(stop, self.now_ms);
+        // The log does not save which transaction ends are not committed yet. Assume that the
+        // replicas agree.
+        self.high_watermark = self.log.view().log_end_offset();
     }
 
     fn last_stable_offset(&self) -> i64 {
         let high_watermark = self.high_watermark;
-        let unstable = self.view().first_unstable_offset(high_watermark);
+        let unstable = self.log.view().first_unstable_offset(high_watermark);
         unstable.map_or(high_watermark, |unstable| unstable.min(high_watermark))
     }
 
@@ -434,15 +387,15 @@ impl World {
                 max_bytes: *self.random.choose(&[1, 500, 2_000]),
                 at_least_one: true,
             };
-            let located = match self.view().locate(&request) {
-                Located::NeedsDisk => self.view().locate_on_disk(&request).unwrap(),
+            let located = match self.log.view().locate(&request) {
+                Located::NeedsDisk => self.log.view().locate_on_disk(&request).unwrap(),
                 located => located,
             };
             let Located::Slice(slice) = located else {
                 break;
             };
             let end = slice.end_offset.unwrap_or(last_stable);
-            let mut aborted = self.view().aborted_transactions(&(offset..end));
+            let mut aborted = self.log.view().aborted_transactions(&(offset..end));
             aborted.sort_by_key(|it| it.first_offset);
             let mut aborted = aborted.into_iter().peekable();
             let mut skipped = BTreeSet::new();
@@ -482,42 +435,5 @@ impl World {
             }
         }
         found
-    }
-}
-
-/// Removes files at once.
-struct AtOnce;
-
-impl Supervisor for AtOnce {
-    fn may_go_on(&mut self, _bytes: u64) -> bool {
-        true
-    }
-
-    fn new_purge_id(&mut self) -> uuid::Uuid {
-        uuid::Uuid::new_v4()
-    }
-
-    fn remove_later(&mut self, files: PendingDeletion) {
-        files.remove(&(Arc::new(RealDisk) as _)).unwrap();
-    }
-}
-
-/// A small generator of repeatable randomness (xorshift64*).
-struct Random(u64);
-
-impl Random {
-    fn next(&mut self) -> u64 {
-        self.0 ^= self.0 >> 12;
-        self.0 ^= self.0 << 25;
-        self.0 ^= self.0 >> 27;
-        self.0.wrapping_mul(0x2545_f491_4f6c_dd1d)
-    }
-
-    fn below(&mut self, end: u64) -> u64 {
-        (self.next() >> 16) % end
-    }
-
-    fn choose<'a, T>(&mut self, items: &'a [T]) -> &'a T {
-        &items[self.below(items.len() as u64) as usize]
     }
 }
