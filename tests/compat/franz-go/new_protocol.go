@@ -12,6 +12,10 @@ import (
 
 var isNewProtocol = os.Getenv("COMPAT_GROUP_PROTOCOL") == "consumer"
 
+func init() {
+	cases["group-regex"], cases["group-range"] = groupRegex, groupRange
+}
+
 // describeGroup asks with the API that belongs to the protocol of the members.
 func (r *Run) describeGroup(group string) (state string, members int, assigned kadm.TopicsSet) {
 	if isNewProtocol {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -30,15 +29,6 @@ func (r *Run) retry(call func() error, done ...error) error {
 	return err
 }
 
-// get is retry for a call that has a result and must succeed.
-func get[T any](r *Run, call func() (T, error)) (result T) {
-	check(r.retry(func() (err error) {
-		result, err = call()
-		return err
-	}))
-	return result
-}
-
 // ask is get for the calls of kadm that take only names.
 func ask[N, T any](r *Run, call func(context.Context, ...N) (T, error), names ...N) T {
 	return get(r, func() (T, error) { return call(r.ctx, names...) })
@@ -48,8 +38,4 @@ func isTransient(err error) bool {
 	_, isNetwork := errors.AsType[*net.OpError](err)
 	return isNetwork || kgo.IsRetryableBrokerErr(err) ||
 		kerr.IsRetriable(err) && !errors.Is(err, kerr.UnknownTopicOrPartition)
-}
-
-func isAny(err error, kinds ...error) bool {
-	return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
 }

@@ -146,31 +146,3 @@ func expectContent(got, want *kgo.Record) {
 		expect(same, "wrong header of %s: %v", got.Key, got.Headers[i])
 	}
 }
-
-// waitUntil asks again until the answer is yes.
-func (r *Run) waitUntil(what string, met func() bool) {
-	for !met() {
-		select {
-		case <-r.ctx.Done():
-			fail("in vain: %s", what)
-		case <-time.After(20 * time.Millisecond):
-		}
-	}
-}
-
-func must[T any](value T, err error) T {
-	check(err)
-	return value
-}
-
-func check(err error) {
-	if err != nil {
-		fail("%v", err)
-	}
-}
-
-func expect(holds bool, format string, args ...any) {
-	if !holds {
-		fail(format, args...)
-	}
-}

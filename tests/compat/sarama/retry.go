@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -32,15 +31,6 @@ func (r *Run) retry(call func() error, done ...error) error {
 	return err
 }
 
-// get is retry for a call that has a result and must succeed.
-func get[T any](r *Run, call func() (T, error)) (result T) {
-	check(r.retry(func() (err error) {
-		result, err = call()
-		return err
-	}))
-	return result
-}
-
 func isTransient(err error) bool {
 	_, isNetwork := errors.AsType[*net.OpError](err)
 	return isNetwork || isAny(err, io.EOF, io.ErrUnexpectedEOF, sarama.ErrNotConnected,
@@ -49,8 +39,4 @@ func isTransient(err error) bool {
 		sarama.ErrFencedLeaderEpoch, sarama.ErrUnknownLeaderEpoch,
 		sarama.ErrNotController, sarama.ErrControllerNotAvailable, sarama.ErrOffsetsLoadInProgress,
 		sarama.ErrNotCoordinatorForConsumer, sarama.ErrConsumerCoordinatorNotAvailable)
-}
-
-func isAny(err error, kinds ...error) bool {
-	return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
 }

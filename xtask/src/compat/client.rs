@@ -38,6 +38,8 @@ pub(super) struct Manifest {
     /// `SSL` if the client has TLS, and its SASL mechanisms.
     #[serde(default)]
     pub(super) security: Vec<String>,
+    /// Another folder of `tests/compat`, whose files are built with those of the client.
+    shared: Option<String>,
     /// Programs that must be on the PATH, or `kafka-tools`.
     #[serde(default)]
     needs: Vec<String>,
@@ -149,10 +151,11 @@ impl Client {
 
     /// Copies changed sources to the build folder, and keeps the earlier build output.
     fn copy(&self) -> anyhow::Result<PathBuf> {
-        let prefix = format!("tests/compat/{}/", self.id);
+        let folders = self.manifest.shared.iter().chain([&self.id]);
+        let prefixes: Vec<_> = folders.map(|it| format!("tests/compat/{it}/")).collect();
         let build = workspace::target_folder(&format!("compat/build/{}", self.id))?;
         for file in workspace::files()? {
-            let Some(name) = file.strip_prefix(&prefix) else {
+            let Some(name) = prefixes.iter().find_map(|it| file.strip_prefix(it)) else {
                 continue;
             };
             let target = build.join(name);

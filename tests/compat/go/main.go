@@ -1,4 +1,5 @@
-// One case of the compatibility suite, done with sarama.
+// One case of the compatibility suite, done with a Go client. This file is built with the files of
+// each such client.
 //
 //	usage: compat BOOTSTRAP PREFIX CASE
 //
@@ -9,8 +10,10 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 )
 
@@ -87,4 +90,45 @@ func main() {
 func fail(format string, args ...any) {
 	fmt.Fprintf(os.Stderr, format+"\n", args...)
 	os.Exit(1)
+}
+
+// waitUntil asks again until the answer is yes.
+func (r *Run) waitUntil(what string, met func() bool) {
+	for !met() {
+		select {
+		case <-r.ctx.Done():
+			fail("in vain: %s", what)
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+}
+
+func must[T any](value T, err error) T {
+	check(err)
+	return value
+}
+
+func check(err error) {
+	if err != nil {
+		fail("%v", err)
+	}
+}
+
+func expect(holds bool, format string, args ...any) {
+	if !holds {
+		fail(format, args...)
+	}
+}
+
+// get is retry for a call that has a result and must succeed.
+func get[T any](r *Run, call func() (T, error)) (result T) {
+	check(r.retry(func() (err error) {
+		result, err = call()
+		return err
+	}))
+	return result
+}
+
+func isAny(err error, kinds ...error) bool {
+	return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
 }
