@@ -3,16 +3,16 @@
 
 use std::{net::TcpStream, process::Command};
 
+use odradek_harness::{
+    broker::{Broker, Setup},
+    http, port, program,
+};
 use odradek_protocol::{
     ErrorCode, Uuid,
     messages::{
         broker_registration::{BrokerRegistrationRequest, BrokerRegistrationResponse, Feature},
         peer_hello::{self, PeerHelloRequest, PeerHelloResponse},
     },
-};
-use odradek_tests::{
-    broker::{Broker, Setup},
-    http, port, program,
 };
 
 use crate::{raw::wire::Wire, released::golden};

@@ -2,8 +2,8 @@
 
 use std::io::Write;
 
+use odradek_harness::broker::{Broker, Setup};
 use odradek_protocol::ErrorCode;
-use odradek_tests::broker::{Broker, Setup};
 
 use crate::{cli::said, raw::wire::Wire};
 

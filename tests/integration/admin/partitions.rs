@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, fs, time::Duration};
 
+use odradek_harness::{broker::Broker, http, wait};
 use odradek_protocol::{
     ErrorCode,
     messages::{
@@ -17,7 +18,6 @@ use odradek_protocol::{
         list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP},
     },
 };
-use odradek_tests::{broker::Broker, http, wait};
 use rdkafka::{
     ClientConfig, Message, Offset, TopicPartitionList,
     admin::{AdminClient, AdminOptions, NewPartitions, NewTopic, TopicReplication},

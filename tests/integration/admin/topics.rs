@@ -1,5 +1,6 @@
 //! Topics are created, described, deleted and created again.
 
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::{
     ErrorCode, Uuid,
     messages::{
@@ -16,7 +17,6 @@ use odradek_protocol::{
         metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse},
     },
 };
-use odradek_tests::{broker::Broker, wait};
 
 use crate::{
     librdkafka::client::{create_topic, delete_topic, topic_id, watermarks},

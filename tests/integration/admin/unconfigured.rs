@@ -2,6 +2,7 @@
 //! MirrorMaker and web consoles send these requests all the time. Apache Kafka 4.3 gives the same
 //! responses in the same state.
 
+use odradek_harness::broker::Broker;
 use odradek_protocol::{
     ErrorCode,
     messages::{
@@ -15,7 +16,6 @@ use odradek_protocol::{
         list_transactions::{ListTransactionsRequest, ListTransactionsResponse},
     },
 };
-use odradek_tests::broker::Broker;
 
 use crate::raw::wire::Wire;
 

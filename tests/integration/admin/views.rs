@@ -3,6 +3,7 @@
 
 use std::{collections::BTreeMap, fs};
 
+use odradek_harness::broker::Broker;
 use odradek_protocol::{
     ErrorCode,
     messages::{
@@ -20,7 +21,6 @@ use odradek_protocol::{
     },
     records::BatchBuilder,
 };
-use odradek_tests::broker::Broker;
 
 use crate::{
     librdkafka::client::{create_topic, topic_id},

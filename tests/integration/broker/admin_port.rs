@@ -5,6 +5,10 @@ use std::{
     process::Command,
 };
 
+use odradek_harness::{
+    broker::{Broker, Setup},
+    http, wait,
+};
 use odradek_protocol::messages::{
     create_partitions::{CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsTopic},
     create_topics::{CreatableTopic, CreateTopicsRequest, CreateTopicsResponse},
@@ -14,10 +18,6 @@ use odradek_protocol::messages::{
         AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
         IncrementalAlterConfigsResponse,
     },
-};
-use odradek_tests::{
-    broker::{Broker, Setup},
-    http, wait,
 };
 use serde_json::Value;
 
@@ -106,7 +106,7 @@ async fn promtool_accepts_the_metrics() {
         Ok(output) => assert!(output.status.success(), "{output:?}"),
         Err(error) => {
             assert_eq!(error.kind(), ErrorKind::NotFound);
-            odradek_tests::skip("promtool of Prometheus is not installed");
+            odradek_harness::skip("promtool of Prometheus is not installed");
         }
     }
 }

@@ -7,6 +7,11 @@ use std::{
     thread,
 };
 
+use odradek_harness::{
+    broker::{Broker, Setup},
+    certificates::Authority,
+    http, port, wait,
+};
 use odradek_protocol::{
     Message, RequestHeader, frame,
     messages::{
@@ -18,11 +23,6 @@ use odradek_protocol::{
     },
 };
 use odradek_security::tls::TlsSettings;
-use odradek_tests::{
-    broker::{Broker, Setup},
-    certificates::Authority,
-    http, port, wait,
-};
 use rustls::{ClientConnection, StreamOwned};
 
 use crate::{

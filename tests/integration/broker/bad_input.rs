@@ -4,6 +4,7 @@
 use std::{io::Write, net::Shutdown, time::Duration};
 
 use bytes::Bytes;
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::{
     ErrorCode,
     messages::{
@@ -15,7 +16,6 @@ use odradek_protocol::{
         control::{EndTransactionMarker, Outcome},
     },
 };
-use odradek_tests::{broker::Broker, wait};
 
 use crate::{
     librdkafka::client::{create_topic, producer, send_all, topic_id, values, watermarks},

@@ -5,6 +5,10 @@ use std::{
     time::{Duration, Instant},
 };
 
+use odradek_harness::{
+    broker::{Broker, Setup},
+    port,
+};
 use odradek_protocol::{
     ErrorCode,
     messages::{
@@ -13,10 +17,6 @@ use odradek_protocol::{
         metadata::{MetadataRequest, MetadataResponse},
         produce::ProduceResponse,
     },
-};
-use odradek_tests::{
-    broker::{Broker, Setup},
-    port,
 };
 
 use crate::{

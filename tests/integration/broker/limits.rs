@@ -7,6 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use odradek_harness::{broker::Broker, http, wait};
 use odradek_protocol::{
     ErrorCode,
     messages::{
@@ -15,7 +16,6 @@ use odradek_protocol::{
     },
     records::BatchBuilder,
 };
-use odradek_tests::{broker::Broker, http, wait};
 
 use super::admin_port::status;
 use crate::{

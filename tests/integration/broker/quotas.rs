@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::{
     ErrorCode, Uuid,
     messages::{
@@ -13,7 +14,6 @@ use odradek_protocol::{
         produce::ProduceResponse,
     },
 };
-use odradek_tests::{broker::Broker, wait};
 
 use super::admin_port::metric;
 use crate::{

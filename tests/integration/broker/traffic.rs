@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use odradek_tests::{broker::Broker, http, wait};
+use odradek_harness::{broker::Broker, http, wait};
 
 use super::admin_port::metric;
 use crate::{

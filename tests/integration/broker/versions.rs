@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use odradek_harness::broker::Broker;
 use odradek_protocol::{
     ApiKey, ErrorCode, Message,
     messages::{
@@ -83,7 +84,6 @@ use odradek_protocol::{
     },
     request::Request,
 };
-use odradek_tests::broker::Broker;
 
 use crate::{
     librdkafka::client::create_topic,

@@ -1,7 +1,7 @@
 //! Retention and DeleteRecords over both tiers, and the objects that they free.
 
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::messages::list_offsets::EARLIEST_TIMESTAMP;
-use odradek_tests::{broker::Broker, wait};
 
 use super::{Bucket, TIERED, append, configure, numbers, offset_of, tool, wait_until_tiered};
 use crate::{

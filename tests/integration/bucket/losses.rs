@@ -2,8 +2,8 @@
 
 use std::{fs, path::PathBuf};
 
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::messages::list_offsets::LATEST_TIERED_TIMESTAMP;
-use odradek_tests::{broker::Broker, wait};
 
 use super::{
     Bucket, TIERED, append, cluster_id, configure, numbers, offset_of, problem, tier_when,

@@ -23,16 +23,16 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use odradek_harness::{
+    broker::{Broker, Setup},
+    http, wait,
+};
 use odradek_protocol::{
     ErrorCode,
     messages::list_offsets::{
         EARLIEST_LOCAL_TIMESTAMP, ListOffsetsPartition, ListOffsetsPartitionResponse,
     },
     records::BatchBuilder,
-};
-use odradek_tests::{
-    broker::{Broker, Setup},
-    http, wait,
 };
 use serde_json::Value;
 use tempfile::TempDir;

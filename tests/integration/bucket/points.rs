@@ -2,8 +2,8 @@
 
 use std::{fs, process::Command};
 
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::{ErrorCode, messages::list_offsets::EARLIEST_TIMESTAMP};
-use odradek_tests::{broker::Broker, wait};
 
 use super::{
     Bucket, TIERED, append, cluster_id, configure, files_in, numbers, offset_of, problem, status,

@@ -2,11 +2,11 @@
 
 use std::fs;
 
-use odradek_protocol::ErrorCode;
-use odradek_tests::{
+use odradek_harness::{
     broker::Broker,
     wait::{self, PATIENCE},
 };
+use odradek_protocol::ErrorCode;
 use rdkafka::producer::Producer as _;
 
 use super::{
@@ -59,7 +59,7 @@ pub(super) fn check_offset(broker: &Broker, topic: &str, offset: i64) {
 #[tokio::test(flavor = "multi_thread")]
 async fn records_offsets_keys_users_and_acls_come_back_twice() {
     let bucket = Bucket::new();
-    let secured = |setup: odradek_tests::broker::Setup| {
+    let secured = |setup: odradek_harness::broker::Setup| {
         let class = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
         setup
             .set("authorizer.class.name", class)
@@ -289,7 +289,7 @@ async fn the_report_keeps_a_gap_when_the_store_fails_after_it() {
     let mut broker = bucket.restoring(&id).launch_on(|_| {});
     broker.expect_error("are lost");
     wait::until("the admin port is open", || {
-        odradek_tests::http::get(broker.admin_port(), "/readyz").ok()
+        odradek_harness::http::get(broker.admin_port(), "/readyz").ok()
     });
     problem(&broker, "Unreachable");
     for failing in &tails[2] {
@@ -318,7 +318,7 @@ async fn a_restore_without_its_backup_waits_and_says_why() {
     let bucket = Bucket::new();
     let mut broker = bucket.restoring("unknown").launch_on(|_| {});
     wait::until("the restore waits", || {
-        let (_, text) = odradek_tests::http::get(broker.admin_port(), "/readyz").ok()?;
+        let (_, text) = odradek_harness::http::get(broker.admin_port(), "/readyz").ok()?;
         text.starts_with("starting: restoring the backup")
             .then_some(())
     });

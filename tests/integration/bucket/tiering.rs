@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use odradek_harness::{broker::Broker, wait::PATIENCE};
 use odradek_protocol::{
     ErrorCode,
     messages::list_offsets::{
@@ -10,7 +11,6 @@ use odradek_protocol::{
     },
     records::BatchBuilder,
 };
-use odradek_tests::{broker::Broker, wait::PATIENCE};
 use rdkafka::producer::Producer as _;
 
 use super::{
@@ -141,7 +141,7 @@ async fn a_changed_byte_in_an_object_is_an_error_and_never_a_record() {
 
     let mut wire = Wire::connect(&broker);
     let id = topic_id(&mut wire, "t");
-    odradek_tests::wait::until("the fetch fails", || {
+    odradek_harness::wait::until("the fetch fails", || {
         let answer = fetch(&mut wire, id, 0, 0);
         assert!(batches(&answer).is_empty());
         (answer.error_code == ErrorCode::KafkaStorageError).then_some(())
@@ -235,7 +235,7 @@ async fn a_topic_that_was_compacted_is_tiered_without_its_deleted_values() {
             .iter()
             .any(|it| it == "secret" || it.is_empty())
     };
-    let end = odradek_tests::wait::until("the key is gone", || {
+    let end = odradek_harness::wait::until("the key is gone", || {
         Some(put("filler", Some(b"small")) + 1).filter(|_| !has_secret())
     });
     configure(

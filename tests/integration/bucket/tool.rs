@@ -9,7 +9,7 @@ use std::{
     thread,
 };
 
-use odradek_tests::{broker::Broker, program, wait};
+use odradek_harness::{broker::Broker, program, wait};
 use rustix::fs::{CWD, Mode, OFlags};
 use tempfile::TempDir;
 

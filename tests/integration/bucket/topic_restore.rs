@@ -3,14 +3,14 @@
 use std::{collections::BTreeMap, fs};
 
 use odradek_client::{Admin, ClientConfig, admin::restores::RestoreSource};
+use odradek_harness::{
+    broker::{Broker, Setup},
+    wait::{self, PATIENCE},
+};
 use odradek_protocol::{
     ErrorCode,
     messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol, JoinGroupResponse},
     records::BatchBuilder,
-};
-use odradek_tests::{
-    broker::{Broker, Setup},
-    wait::{self, PATIENCE},
 };
 use rdkafka::producer::Producer as _;
 

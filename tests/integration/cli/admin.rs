@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use odradek_tests::{broker::Broker, port, wait};
+use odradek_harness::{broker::Broker, port, wait};
 use serde_json::Value;
 
 use super::{said, said_by};

@@ -10,7 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use odradek_tests::{broker::Broker, port, program, wait};
+use odradek_harness::{broker::Broker, port, program, wait};
 use tempfile::TempDir;
 
 use super::{said, said_by};

@@ -7,8 +7,8 @@ use std::{
     process::Command,
 };
 
+use odradek_harness::{broker::Broker, program};
 use odradek_protocol::ErrorCode;
-use odradek_tests::{broker::Broker, program};
 
 use super::said;
 use crate::{

@@ -8,7 +8,7 @@ use std::{
     thread,
 };
 
-use odradek_tests::{
+use odradek_harness::{
     broker::{Broker, Setup},
     program,
     wait::{self, PATIENCE},

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use odradek_tests::broker::Broker;
+use odradek_harness::broker::Broker;
 use tempfile::TempDir;
 
 use super::said_by;

@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use odradek_tests::{broker::Broker, port, wait};
+use odradek_harness::{broker::Broker, port, wait};
 use rdkafka::consumer::{CommitMode, Consumer};
 use tempfile::NamedTempFile;
 

@@ -14,7 +14,7 @@ use std::{
     process::{Command, Output, Stdio},
 };
 
-use odradek_tests::{broker::Broker, port, program};
+use odradek_harness::{broker::Broker, port, program};
 
 /// Runs a tool to its end with that input.
 fn run(broker: &str, arguments: &str, input: &str) -> Output {

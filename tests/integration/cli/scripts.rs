@@ -7,7 +7,7 @@ use std::{
     process::{Command, Output, Stdio},
 };
 
-use odradek_tests::{broker, port, program};
+use odradek_harness::{broker, port, program};
 use tempfile::TempDir;
 
 /// A folder to work in, with the programs where `ODRADEK_BIN_DIR` says.

@@ -1,6 +1,6 @@
 //! `kafka-share-groups` and `kafka-console-share-consumer` as scripts run them.
 
-use odradek_tests::broker::Broker;
+use odradek_harness::broker::Broker;
 
 use super::said;
 use crate::client::group_members::broker_with_quick_heartbeats;

@@ -1,7 +1,7 @@
 //! This project's own consumer with `group.protocol=consumer` (KIP-848).
 
 use odradek_client::{Admin, Consumer, ErrorCode, Properties};
-use odradek_tests::{broker::Broker, wait::PATIENCE};
+use odradek_harness::{broker::Broker, wait::PATIENCE};
 
 use super::{
     group_members::{

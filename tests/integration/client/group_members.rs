@@ -14,7 +14,7 @@ use odradek_client::{
         record::ConsumerRecord,
     },
 };
-use odradek_tests::{broker::Broker, wait::PATIENCE};
+use odradek_harness::{broker::Broker, wait::PATIENCE};
 use tokio::{sync::Mutex, time::Instant};
 
 /// The timeout of one poll when several members are polled in turn.

@@ -12,7 +12,7 @@ use odradek_client::{
     admin::{group_offsets::CommittedOffset, offsets::OffsetSpec, topics::NewPartitions},
     consumer::config::ConsumerConfig,
 };
-use odradek_tests::{broker::Broker, wait::PATIENCE};
+use odradek_harness::{broker::Broker, wait::PATIENCE};
 use tokio::time::timeout;
 
 use super::group_members::{

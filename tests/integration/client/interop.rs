@@ -21,12 +21,12 @@ use odradek_client::{
     },
     producer::{config::ProducerConfig, record::ProducerRecord},
 };
-use odradek_tests::broker::Broker;
+use odradek_harness::broker::Broker;
 use tokio::time::timeout;
 
 use crate::librdkafka::client;
 
-const PATIENCE: Duration = odradek_tests::wait::PATIENCE;
+const PATIENCE: Duration = odradek_harness::wait::PATIENCE;
 
 fn cluster(broker: &Broker) -> ClientConfig {
     ClientConfig::new(Address::parse_list(&broker.bootstrap()).unwrap())

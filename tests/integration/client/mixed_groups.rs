@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use odradek_tests::{broker::Broker, wait::PATIENCE};
+use odradek_harness::{broker::Broker, wait::PATIENCE};
 use rdkafka::{Message, consumer::Consumer as _};
 use tokio::time::Instant;
 

@@ -13,7 +13,7 @@ use odradek_client::{
         },
     },
 };
-use odradek_tests::{broker::Broker, wait::PATIENCE};
+use odradek_harness::{broker::Broker, wait::PATIENCE};
 
 use super::{group_members::broker_with_quick_heartbeats, groups::fill, transactions::cluster};
 use crate::librdkafka::client::{create_topic, producer, send_all, values};

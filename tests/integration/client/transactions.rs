@@ -23,7 +23,7 @@ use odradek_client::{
         },
     },
 };
-use odradek_tests::{broker::Broker, wait};
+use odradek_harness::{broker::Broker, wait};
 use rustix::process::Signal;
 
 use crate::librdkafka::client::read_to_end;

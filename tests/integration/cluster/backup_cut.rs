@@ -3,7 +3,7 @@
 use std::{fs, process::Command};
 
 use odradek_client::admin::topics::NewTopic;
-use odradek_tests::{
+use odradek_harness::{
     broker::Broker,
     program,
     wait::{self, PATIENCE},

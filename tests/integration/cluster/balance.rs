@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Instant};
 
 use odradek_client::{admin::topics::NewTopic, cluster::image::Partition};
-use odradek_tests::wait;
+use odradek_harness::wait;
 
 use super::{
     Cluster,
@@ -144,7 +144,7 @@ async fn an_interrupted_rebalance_can_be_cancelled_or_continued() {
     let grow = "rebalance --topic slow --replication-factor 3 --execute";
     let faster = format!("{grow} --throttle 100000000");
     for (afterwards, replicas) in [("rebalance --cancel", 2), (&faster, 3)] {
-        let mut tool = std::process::Command::new(odradek_tests::program::cli());
+        let mut tool = std::process::Command::new(odradek_harness::program::cli());
         tool.args(grow.split(' ')).args(["--throttle", "200000"]);
         tool.args(["--bootstrap-server", &cluster.bootstrap()]);
         let mut running = tool.stdout(std::process::Stdio::null()).spawn().unwrap();

@@ -3,7 +3,7 @@
 use std::fs;
 
 use odradek_client::admin::topics::NewTopic;
-use odradek_tests::wait;
+use odradek_harness::wait;
 
 use super::{Cluster, NODES, place};
 use crate::{

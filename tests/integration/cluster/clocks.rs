@@ -5,11 +5,11 @@
 use std::{fs, os::unix::fs::symlink, process::Command};
 
 use odradek_client::admin::topics::NewTopic;
-use odradek_protocol::messages::list_offsets::EARLIEST_TIMESTAMP;
-use odradek_tests::{
+use odradek_harness::{
     broker::{self, Broker},
     wait,
 };
+use odradek_protocol::messages::list_offsets::EARLIEST_TIMESTAMP;
 use tempfile::TempDir;
 
 use super::{Cluster, NODES, followers::admin_of};

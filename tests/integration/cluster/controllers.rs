@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fs, process::Command, time::Instant};
 
-use odradek_tests::{
+use odradek_harness::{
     broker::{self, Broker, Setup},
     certificates::Authority,
     http, port, program, wait,

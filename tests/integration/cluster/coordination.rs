@@ -7,6 +7,7 @@ use std::{
 };
 
 use odradek_client::TopicPartition;
+use odradek_harness::{broker::Broker, http, wait};
 use odradek_protocol::{
     ErrorCode,
     messages::{
@@ -18,7 +19,6 @@ use odradek_protocol::{
         },
     },
 };
-use odradek_tests::{broker::Broker, http, wait};
 use rdkafka::{
     Message,
     consumer::{BaseConsumer, CommitMode, Consumer},

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use odradek_tests::{
+use odradek_harness::{
     broker::{self, Broker, Setup},
     http, wait,
 };

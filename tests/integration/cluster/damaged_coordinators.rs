@@ -3,8 +3,8 @@
 use std::fs;
 
 use odradek_client::TopicPartition;
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::ErrorCode;
-use odradek_tests::{broker::Broker, wait};
 
 use super::{Cluster, NODES, records::log_file};
 use crate::raw::{self, offsets::Position, wire::Wire};

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use odradek_harness::{broker::Broker, http, wait};
 use odradek_protocol::{
     ErrorCode,
     messages::{
@@ -11,7 +12,6 @@ use odradek_protocol::{
         produce::ProduceResponse,
     },
 };
-use odradek_tests::{broker::Broker, http, wait};
 use rustix::process::Signal;
 use serde_json::Value;
 

@@ -2,8 +2,8 @@
 
 use std::{fs, os::unix::fs::FileExt};
 
+use odradek_harness::wait;
 use odradek_protocol::LeaderEpoch;
-use odradek_tests::wait;
 
 use super::{
     Cluster, NODES,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use odradek_client::{Address, Admin, ClientConfig};
-use odradek_tests::{broker::Broker, certificates::Authority, port, wait};
+use odradek_harness::{broker::Broker, certificates::Authority, port, wait};
 
 use super::{
     Cluster, address,

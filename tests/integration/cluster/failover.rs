@@ -8,10 +8,10 @@ use odradek_client::{
     Address, ClientConfig, Producer,
     producer::{config::ProducerConfig, record::ProducerRecord},
 };
+use odradek_harness::wait;
 use odradek_protocol::messages::metadata::{
     MetadataRequest, MetadataRequestTopic, MetadataResponse,
 };
-use odradek_tests::wait;
 use rustix::process::Signal;
 
 use super::{Cluster, NODES, operating::create};
@@ -41,7 +41,7 @@ async fn metadata_waits_for_the_successor_of_a_killed_leader_and_still_lists_tha
 
     let killed = Instant::now();
     if cluster.broker(follower).printed().contains(LOST) {
-        return odradek_tests::skip("the machine is so slow that the leader was lost before");
+        return odradek_harness::skip("the machine is so slow that the leader was lost before");
     }
     cluster.broker_mut(victim).kill();
     cluster.broker(follower).wait_for_line(LOST);

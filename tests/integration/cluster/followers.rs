@@ -1,7 +1,7 @@
 //! Brokers that are not controllers: they do not vote, and otherwise work like any other broker.
 
 use odradek_client::{Address, Admin, ClientConfig, admin::topics::NewTopic};
-use odradek_tests::{broker::Broker, http, wait};
+use odradek_harness::{broker::Broker, http, wait};
 
 use super::{
     Cluster, NODES, Plan,

@@ -3,8 +3,8 @@
 use std::{net::TcpStream, sync::Arc};
 
 use odradek_client::admin::topics::NewTopic;
+use odradek_harness::{port, wait};
 use odradek_protocol::messages::metadata::{MetadataRequest, MetadataResponse};
-use odradek_tests::{port, wait};
 
 use super::{
     Cluster, Plan, address,

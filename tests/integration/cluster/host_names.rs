@@ -4,7 +4,7 @@
 
 use std::{env, fs, path::Path, process::Command};
 
-use odradek_tests::broker::Setup;
+use odradek_harness::broker::Setup;
 use tempfile::NamedTempFile;
 
 use super::Plan;
@@ -29,7 +29,7 @@ fn voters_find_each_other_after_their_name_got_another_address() {
     };
     let tried = inside().arg("true").output();
     if !tried.is_ok_and(|tried| tried.status.success()) {
-        odradek_tests::skip("there is no unshare here, or users may not have namespaces");
+        odradek_harness::skip("there is no unshare here, or users may not have namespaces");
         return;
     }
     let test = env::current_exe().unwrap();

@@ -3,12 +3,12 @@
 use std::{fs, os::unix::fs::FileExt, path::PathBuf};
 
 use odradek_client::admin::topics::NewTopic;
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::{
     ErrorCode,
     messages::list_offsets::{EARLIEST_TIMESTAMP, ListOffsetsPartition},
     records::{BatchBuilder, Batches},
 };
-use odradek_tests::{broker::Broker, wait};
 
 use super::{Cluster, NODES};
 use crate::{

@@ -2,8 +2,8 @@
 
 use std::net::TcpStream;
 
+use odradek_harness::{port, wait};
 use odradek_protocol::messages::metadata::{MetadataRequest, MetadataResponse};
-use odradek_tests::{port, wait};
 
 use super::{Cluster, NODES};
 use crate::{

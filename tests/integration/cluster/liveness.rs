@@ -2,6 +2,7 @@
 
 use std::net::TcpStream;
 
+use odradek_harness::{broker::Broker, port, wait};
 use odradek_protocol::{
     ErrorCode, Uuid,
     messages::{
@@ -16,7 +17,6 @@ use odradek_protocol::{
     },
     request::Request,
 };
-use odradek_tests::{broker::Broker, port, wait};
 use rustix::process::Signal;
 
 use super::{Cluster, NODES, Plan, operating::create};

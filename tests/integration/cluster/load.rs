@@ -3,7 +3,7 @@
 use std::process::{Command, Stdio};
 
 use odradek_client::{TopicPartition, cluster::image::Partition};
-use odradek_tests::{program, wait};
+use odradek_harness::{program, wait};
 
 use super::{Cluster, balance::ok};
 use crate::{

@@ -3,7 +3,7 @@
 use std::{fs, time::Duration};
 
 use odradek_client::admin::topics::NewTopic;
-use odradek_tests::{broker::Broker, wait};
+use odradek_harness::{broker::Broker, wait};
 use rdkafka::producer::{FutureProducer, FutureRecord, Producer as _};
 
 use super::{Cluster, NODES, operating::create};

@@ -1,11 +1,11 @@
 //! Which nodes belong to the cluster, and which are refused.
 
 use odradek_client::{Address, Admin, ClientConfig, admin::topics::NewTopic};
+use odradek_harness::{broker::Setup, port, wait};
 use odradek_protocol::{
     ErrorCode, Uuid,
     messages::fetch::{FetchRequest, FetchResponse, ReplicaState},
 };
-use odradek_tests::{broker::Setup, port, wait};
 
 use super::{Cluster, NODES, Plan};
 use crate::{

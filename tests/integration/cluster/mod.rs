@@ -75,7 +75,7 @@ use odradek_client::{
     admin::topics::NewTopic,
     cluster::image::{Partition, Topic},
 };
-use odradek_tests::{broker::Broker, cluster::Plan, wait};
+use odradek_harness::{broker::Broker, cluster::Plan, wait};
 use rdkafka::producer::FutureProducer;
 
 use crate::librdkafka::{client, closable::Closable};

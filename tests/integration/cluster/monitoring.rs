@@ -1,6 +1,6 @@
 //! Stalled requests and log levels in a cluster.
 
-use odradek_tests::{http, wait};
+use odradek_harness::{http, wait};
 use rustix::process::Signal;
 
 use super::{Cluster, NODES, operating::create};

@@ -10,8 +10,8 @@ use odradek_client::{
         topics::NewTopic,
     },
 };
+use odradek_harness::wait;
 use odradek_protocol::{ErrorCode, records::BatchBuilder};
-use odradek_tests::wait;
 
 use super::{
     Cluster, NODES,

@@ -3,7 +3,7 @@
 mod procedures;
 
 use odradek_client::admin::topics::NewTopic;
-use odradek_tests::{broker::Broker, http, wait};
+use odradek_harness::{broker::Broker, http, wait};
 use rustix::process::Signal;
 use serde_json::Value;
 

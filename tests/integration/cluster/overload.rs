@@ -7,8 +7,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use odradek_harness::broker::Broker;
 use odradek_protocol::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
-use odradek_tests::broker::Broker;
 use rdkafka::{
     producer::{FutureProducer, FutureRecord},
     util::Timeout,
@@ -117,7 +117,7 @@ async fn a_follower_gets_in_when_clients_have_taken_all_connections_of_a_shared_
     cluster.broker_mut(follower).start_again();
     cluster.broker_mut(other).stop();
     let id = topic_id(&mut clients[0], "full");
-    odradek_tests::wait::until("the follower confirms a record", || {
+    odradek_harness::wait::until("the follower confirms a record", || {
         produce(&mut clients[0], id, 0, batch_of(1, 100)).ok()
     });
 }

@@ -11,11 +11,11 @@ use odradek_client::{
     },
 };
 use odradek_connection::{Connection, ConnectionOptions};
+use odradek_harness::{certificates::Authority, wait::PATIENCE};
 use odradek_protocol::messages::{
     allocate_producer_ids::AllocateProducerIdsRequest,
     peer_hello::{self, PeerHelloRequest},
 };
-use odradek_tests::{certificates::Authority, wait::PATIENCE};
 
 use super::{Cluster, NODES};
 

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, fs::File, os::unix::fs::FileExt};
 
+use odradek_harness::wait;
 use odradek_protocol::{ErrorCode, messages::share_fetch::PartitionData, records::BatchBuilder};
-use odradek_tests::wait;
 
 use super::{Cluster, NODES};
 use crate::{

@@ -1,7 +1,7 @@
 //! Quotas in a cluster.
 
+use odradek_harness::wait;
 use odradek_protocol::ErrorCode;
-use odradek_tests::wait;
 
 use super::{Cluster, NODES};
 use crate::{

@@ -4,7 +4,7 @@ use odradek_client::{
     Address, ClientConfig, Consumer, TopicPartition,
     consumer::config::{ConsumerConfig, OffsetReset},
 };
-use odradek_tests::{broker::Broker, wait};
+use odradek_harness::{broker::Broker, wait};
 use rdkafka::{Message, Offset, TopicPartitionList, consumer::Consumer as _};
 
 use super::{Cluster, NODES};

@@ -12,8 +12,8 @@ use std::{
 };
 
 use odradek_client::admin::topics::NewTopic;
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::ErrorCode;
-use odradek_tests::{broker::Broker, wait};
 use rdkafka::producer::{FutureProducer, FutureRecord};
 use tokio::task::JoinHandle;
 

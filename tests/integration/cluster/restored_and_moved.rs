@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path, process::Command};
 
-use odradek_tests::{broker::Broker, port, wait};
+use odradek_harness::{broker::Broker, port, wait};
 
 use super::{Cluster, NODES, address, place, voters::quorum};
 

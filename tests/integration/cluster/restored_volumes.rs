@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path, process::Command};
 
-use odradek_tests::{http, wait};
+use odradek_harness::{http, wait};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use tempfile::TempDir;

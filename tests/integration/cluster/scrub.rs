@@ -2,7 +2,7 @@
 
 use std::{fs, os::unix::fs::FileExt, path::PathBuf};
 
-use odradek_tests::{broker::Broker, wait};
+use odradek_harness::{broker::Broker, wait};
 
 use super::{Cluster, NODES, followers::create_on};
 use crate::{

@@ -1,7 +1,7 @@
 //! A static quorum: `controller.quorum.voters` lists the voters, and each data folder is formatted
 //! with only the cluster id.
 
-use odradek_tests::broker::Broker;
+use odradek_harness::broker::Broker;
 
 use super::{Cluster, NODES, Plan, place};
 

@@ -8,7 +8,7 @@ use std::{
 };
 
 use odradek_client::admin::restores::{RestoreSource, TopicRestore};
-use odradek_tests::wait::PATIENCE;
+use odradek_harness::wait::PATIENCE;
 use rdkafka::producer::Producer as _;
 use tokio::time::{sleep, timeout};
 

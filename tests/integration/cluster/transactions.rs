@@ -10,11 +10,11 @@ use odradek_client::{
         transactional::{TransactionalProducer, config::TransactionalConfig},
     },
 };
+use odradek_harness::{http, wait};
 use odradek_protocol::messages::{
     find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse},
     init_producer_id::{InitProducerIdRequest, InitProducerIdResponse},
 };
-use odradek_tests::{http, wait};
 use rdkafka::{
     Message, Offset, TopicPartitionList,
     consumer::{BaseConsumer, Consumer},

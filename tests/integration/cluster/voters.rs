@@ -2,8 +2,8 @@
 
 use std::process::Command;
 
+use odradek_harness::{broker::Broker, program};
 use odradek_protocol::uuid_text;
-use odradek_tests::{broker::Broker, program};
 
 use super::{
     Cluster, NODES, Plan, place,

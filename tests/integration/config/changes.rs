@@ -3,13 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use odradek_harness::broker::Broker;
 use odradek_protocol::{
     ErrorCode,
     messages::alter_configs::{
         AlterConfigsRequest, AlterConfigsResource, AlterConfigsResponse, AlterableConfig,
     },
 };
-use odradek_tests::broker::Broker;
 use rdkafka::{
     admin::{AdminClient, AdminOptions, AlterConfig, ConfigSource, ResourceSpecifier},
     client::DefaultClientContext,

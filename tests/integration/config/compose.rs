@@ -8,8 +8,8 @@ use std::{
     process::{Command, Stdio},
 };
 
+use odradek_harness::{broker, port, process::Running, wait};
 use odradek_protocol::messages::metadata::{MetadataRequest, MetadataResponse};
-use odradek_tests::{broker, port, process::Running, wait};
 use serde_yaml::Value;
 use tempfile::TempDir;
 

@@ -3,6 +3,7 @@
 
 use std::fs;
 
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::{
     ErrorCode, Uuid,
     messages::{
@@ -11,7 +12,6 @@ use odradek_protocol::{
     },
     records::Compression,
 };
-use odradek_tests::{broker::Broker, wait};
 
 use crate::{
     broker::admin_port::metric,

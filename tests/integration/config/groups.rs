@@ -1,10 +1,10 @@
 //! The configuration of a group: its sources, its checks, and its life.
 
+use odradek_harness::broker::Broker;
 use odradek_protocol::{
     ErrorCode,
     messages::list_config_resources::{ListConfigResourcesRequest, ListConfigResourcesResponse},
 };
-use odradek_tests::broker::Broker;
 
 use crate::raw::{
     config::{DEFAULT, FROM_FILE, GROUP, SET, SET_FOR_GROUP, alter, changes, delete, set, value},

@@ -1,7 +1,7 @@
 //! Log levels that change while the broker runs.
 
+use odradek_harness::broker::Broker;
 use odradek_protocol::ErrorCode::{ClusterAuthorizationFailed, InvalidConfig, InvalidRequest};
-use odradek_tests::broker::Broker;
 
 use crate::{
     cli::said,

@@ -8,7 +8,7 @@ use std::{
     process::{Command, Output},
 };
 
-use odradek_tests::{
+use odradek_harness::{
     broker::{self, Broker},
     port,
 };

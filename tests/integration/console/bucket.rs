@@ -1,6 +1,6 @@
 //! The console of a broker with a bucket: its figures, its problems, and tiered records.
 
-use odradek_tests::{
+use odradek_harness::{
     broker::Broker,
     wait::{self, PATIENCE},
 };

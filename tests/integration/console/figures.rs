@@ -3,10 +3,10 @@
 use odradek_client::{
     Admin, TopicPartition, admin::group_offsets::CommittedOffset, producer::record::ProducerRecord,
 };
+use odradek_harness::wait;
 use odradek_protocol::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
 };
-use odradek_tests::wait;
 
 use super::{PASSWORD, fill, open, protected, tool, visitor::Visitor};
 use crate::{

@@ -6,8 +6,8 @@ use std::{
     process::{Child, Command},
 };
 
+use odradek_harness::{broker, certificates::Authority, http, port, wait};
 use odradek_security::tls::TlsSettings;
-use odradek_tests::{broker, certificates::Authority, http, port, wait};
 use tempfile::TempDir;
 
 use super::{PASSWORD, fill, open, protected, visitor::Visitor};

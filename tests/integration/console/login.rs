@@ -3,7 +3,7 @@
 use std::time::UNIX_EPOCH;
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
-use odradek_tests::{certificates::Authority, wait};
+use odradek_harness::{certificates::Authority, wait};
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use serde_json::json;
 

@@ -16,7 +16,7 @@ mod tasks;
 mod upkeep;
 pub(crate) mod visitor;
 
-use odradek_tests::{
+use odradek_harness::{
     broker::{Broker, Setup},
     port,
 };

@@ -11,7 +11,7 @@ use odradek_client::{
     Producer, Properties,
     producer::{config::ProducerConfig, record::ProducerRecord},
 };
-use odradek_tests::{broker::Broker, wait};
+use odradek_harness::{broker::Broker, wait};
 use serde_json::Value;
 
 use super::{fill, open, protected, tool, visitor::Visitor};

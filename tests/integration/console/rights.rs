@@ -1,9 +1,9 @@
 //! A person sees only the topics and the groups that their ACLs allow.
 
+use odradek_harness::wait;
 use odradek_protocol::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
 };
-use odradek_tests::wait;
 
 use super::{AUTHORIZER, PASSWORD, fill, open, protected, tool, visitor::Visitor};
 use crate::{cli::said, raw::wire::Wire};

@@ -3,7 +3,7 @@
 //! [`CASES`] states the rights independently of that table. A route without a case fails all tests.
 
 use odradek_console::routes::{ROUTES, Route, Rule, Target};
-use odradek_tests::{
+use odradek_harness::{
     broker::{Broker, Setup},
     certificates::Authority,
     http, wait,

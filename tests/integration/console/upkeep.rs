@@ -2,8 +2,8 @@
 
 use std::{fs, net::TcpStream};
 
+use odradek_harness::{broker::Broker, certificates::Authority, port, wait};
 use odradek_security::tls::TlsSettings;
-use odradek_tests::{broker::Broker, certificates::Authority, port, wait};
 use rustls::ClientConnection;
 
 use super::{open, tool, visitor::Visitor};

@@ -9,7 +9,7 @@ use std::{
     sync::Arc,
 };
 
-use odradek_tests::{broker::Broker, http, wait::PATIENCE};
+use odradek_harness::{broker::Broker, http, wait::PATIENCE};
 use rustls::{ClientConfig, ClientConnection, StreamOwned};
 
 use super::PASSWORD;

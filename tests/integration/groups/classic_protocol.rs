@@ -1,6 +1,7 @@
 //! Groups of the classic protocol, frame by frame: the responses to a member, and their timing.
 
 use bytes::Bytes;
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::{
     ErrorCode,
     messages::{
@@ -12,7 +13,6 @@ use odradek_protocol::{
         sync_group::SyncGroupResponse,
     },
 };
-use odradek_tests::{broker::Broker, wait};
 
 use crate::raw::{
     groups::{Member, broker_with_groups, describe, document, find_coordinator, list, settle},

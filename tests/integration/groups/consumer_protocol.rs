@@ -1,5 +1,6 @@
 //! Groups of the consumer protocol, frame by frame: restarts, patterns, and changes of the kind.
 
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::{
     ErrorCode,
     consumer_protocol::{Assignment, Subscription, TopicPartitions},
@@ -13,7 +14,6 @@ use odradek_protocol::{
         share_group_heartbeat::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse},
     },
 };
-use odradek_tests::{broker::Broker, wait};
 
 use crate::{
     librdkafka::client::create_topic,

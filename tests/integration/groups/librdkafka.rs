@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use odradek_tests::{broker::Broker, wait};
+use odradek_harness::{broker::Broker, wait};
 use rdkafka::consumer::Consumer;
 
 use crate::{

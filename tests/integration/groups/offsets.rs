@@ -2,12 +2,12 @@
 
 use std::{fs, time::Duration};
 
+use odradek_harness::{broker::Broker, http, wait};
 use odradek_protocol::{
     ErrorCode,
     messages::produce::{ProduceRequest, ProduceResponse},
     records::BatchBuilder,
 };
-use odradek_tests::{broker::Broker, http, wait};
 use rdkafka::{
     Message, Offset, TopicPartitionList,
     consumer::{BaseConsumer, CommitMode, Consumer},

@@ -2,8 +2,8 @@
 
 use std::{thread, time::Instant};
 
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::{ErrorCode, messages::offset_commit::OffsetCommitResponse};
-use odradek_tests::{broker::Broker, wait};
 
 use super::offsets::coordinator;
 use crate::{

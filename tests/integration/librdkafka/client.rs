@@ -2,11 +2,11 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::{
     Uuid,
     messages::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse},
 };
-use odradek_tests::{broker::Broker, wait};
 use rdkafka::{
     ClientConfig, Message, Offset, TopicPartitionList,
     admin::{AdminClient, AdminOptions, NewTopic, TopicReplication},

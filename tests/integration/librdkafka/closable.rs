@@ -2,7 +2,7 @@
 
 use std::{ops::Deref, time::Duration};
 
-use odradek_tests::wait;
+use odradek_harness::wait;
 use rdkafka::{ClientConfig, config::FromClientConfig, consumer::BaseConsumer};
 
 /// How long a test waits for a client to close.

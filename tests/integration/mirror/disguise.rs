@@ -10,6 +10,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use odradek_harness::broker::Broker;
 use odradek_protocol::{
     ApiKey, Decoder, Message, Records, RequestHeader, ResponseHeader, frame,
     messages::{
@@ -18,7 +19,6 @@ use odradek_protocol::{
         metadata::MetadataResponse,
     },
 };
-use odradek_tests::broker::Broker;
 
 use crate::raw::fetch::batches;
 

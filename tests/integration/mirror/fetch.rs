@@ -11,8 +11,8 @@ use odradek_client::admin::{
     mirrors::{MirrorSpec, MirrorState, MirrorStatus},
     records::DeleteBefore,
 };
+use odradek_harness::{broker::Broker, certificates::Authority, port, wait};
 use odradek_protocol::{TopicPartition, records::BatchBuilder};
-use odradek_tests::{broker::Broker, certificates::Authority, port, wait};
 
 use super::{NAME, Pair, admin, disguise::Disguise, log, setup};
 use crate::{

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use odradek_client::admin::mirrors::{MirrorSpec, MirrorState, Promotion};
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::{
     ErrorCode, TopicPartition,
     messages::{
@@ -17,7 +18,6 @@ use odradek_protocol::{
         share_group_heartbeat::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse},
     },
 };
-use odradek_tests::{broker::Broker, wait};
 use rdkafka::{Message as _, consumer::Consumer as _};
 
 use super::{NAME, Pair, admin, setup};

@@ -14,11 +14,11 @@ use odradek_client::{
     Address, Admin, ClientConfig,
     admin::mirrors::{MirrorSpec, MirrorState, MirrorStatus, Promotion},
 };
-use odradek_protocol::{ErrorCode, records::RecordBatch};
-use odradek_tests::{
+use odradek_harness::{
     broker::{Broker, Setup},
     wait::{self, PATIENCE},
 };
+use odradek_protocol::{ErrorCode, records::RecordBatch};
 
 use crate::{
     librdkafka::client::{topic_id, watermarks},

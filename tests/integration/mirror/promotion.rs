@@ -4,12 +4,12 @@ use odradek_client::admin::{
     mirrors::{MirrorSpec, MirrorState, MirrorStatus, Promotion},
     topics::NewPartitions,
 };
-use odradek_protocol::ErrorCode;
-use odradek_tests::{
+use odradek_harness::{
     broker::Broker,
     http,
     wait::{self, PATIENCE},
 };
+use odradek_protocol::ErrorCode;
 use rdkafka::producer::Producer;
 
 use super::{NAME, Pair, admin, setup, status_when};

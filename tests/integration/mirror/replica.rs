@@ -1,6 +1,10 @@
 //! The log of a mirror topic: its offsets, its leader epochs, and its producers.
 
 use odradek_client::admin::{mirrors::Promotion, records::DeleteBefore};
+use odradek_harness::{
+    broker::Broker,
+    wait::{self, PATIENCE},
+};
 use odradek_protocol::{
     ErrorCode, TopicPartition,
     messages::{
@@ -9,10 +13,6 @@ use odradek_protocol::{
         produce::PartitionProduceResponse,
     },
     records::BatchBuilder,
-};
-use odradek_tests::{
-    broker::Broker,
-    wait::{self, PATIENCE},
 };
 use rdkafka::producer::{FutureProducer, Producer};
 

@@ -6,7 +6,7 @@ use odradek_client::{
     ErrorCode,
     admin::mirrors::{MirrorSpec, MirrorState, MirrorStatus, Promotion},
 };
-use odradek_tests::{
+use odradek_harness::{
     broker::{Broker, Setup},
     port,
     wait::PATIENCE,

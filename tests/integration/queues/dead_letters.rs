@@ -1,7 +1,7 @@
 //! Dead letters: their content, and topics that cannot take them.
 
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::records::{BatchBuilder, BatchRecords, Compression};
-use odradek_tests::{broker::Broker, wait};
 
 use super::{
     Jobs, allow_dead_letters, configure_group,

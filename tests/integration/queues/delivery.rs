@@ -2,6 +2,7 @@
 
 use std::{fs::File, os::unix::fs::FileExt};
 
+use odradek_harness::wait::{self, PATIENCE};
 use odradek_protocol::{
     ErrorCode,
     messages::delete_records::{
@@ -9,7 +10,6 @@ use odradek_protocol::{
     },
     records::BatchBuilder,
 };
-use odradek_tests::wait::{self, PATIENCE};
 use rdkafka::producer::Producer;
 
 use super::{

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use odradek_tests::{broker::Setup, certificates::Authority, port, program, wait};
+use odradek_harness::{broker::Setup, certificates::Authority, port, program, wait};
 
 use super::{
     GROUP, Jobs, coordinator,

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::{
     ErrorCode, Records,
     messages::{
@@ -15,7 +16,6 @@ use odradek_protocol::{
     },
     records::Batches,
 };
-use odradek_tests::{broker::Broker, wait};
 use uuid::Uuid;
 
 use super::GROUP;

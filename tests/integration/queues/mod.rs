@@ -11,6 +11,7 @@ mod sessions;
 mod state;
 mod tiered;
 
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::{
     ErrorCode,
     messages::{
@@ -26,7 +27,6 @@ use odradek_protocol::{
     },
     uuid_text,
 };
-use odradek_tests::{broker::Broker, wait};
 use uuid::Uuid;
 
 use crate::{

@@ -1,10 +1,10 @@
 //! A record that fails its member takes no other record with it, and its end is visible.
 
+use odradek_harness::wait;
 use odradek_protocol::{
     messages::share_fetch::FetchTopic,
     records::{BatchBuilder, Compression},
 };
-use odradek_tests::wait;
 
 use super::{
     GROUP, Jobs, initialize,

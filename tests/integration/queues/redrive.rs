@@ -4,8 +4,8 @@ use odradek_client::{
     Admin, ClientConfig,
     redrive::{Redrive, RedriveError},
 };
+use odradek_harness::broker::Broker;
 use odradek_protocol::records::BatchBuilder;
-use odradek_tests::broker::Broker;
 
 use super::{
     Jobs, configure_group,

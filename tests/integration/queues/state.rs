@@ -2,13 +2,13 @@
 
 use std::fs::File;
 
+use odradek_harness::wait;
 use odradek_protocol::{
     ErrorCode,
     messages::delete_share_group_state::{
         DeleteShareGroupStateRequest, DeleteShareGroupStateResponse, DeleteStateData, PartitionData,
     },
 };
-use odradek_tests::wait;
 
 use super::{
     GROUP, Jobs, STATE_TOPIC, configure, initialize,

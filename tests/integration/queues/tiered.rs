@@ -27,7 +27,7 @@ async fn tiered_records_are_delivered_and_copied_into_dead_letters() {
         wait_until_tiered(&jobs.broker, "jobs", number + 1);
     }
     let (mut ann, mut offsets) = (jobs.member("ann"), Vec::new());
-    odradek_tests::wait::until("both records are delivered", || {
+    odradek_harness::wait::until("both records are delivered", || {
         offsets.extend(ann.take().into_iter().flat_map(|(offsets, _)| offsets));
         (2 <= offsets.len()).then_some(())
     });
@@ -56,6 +56,6 @@ async fn a_group_beyond_the_backup_of_its_partition_skips_no_new_record() {
     };
     append(&jobs.broker, "jobs", 0..12);
     let mut ann = jobs.member("ann");
-    let first = odradek_tests::wait::until("a delivery", || ann.take().into_iter().next());
+    let first = odradek_harness::wait::until("a delivery", || ann.take().into_iter().next());
     assert_eq!(first.0.start, 0);
 }

@@ -1,5 +1,6 @@
 //! Raw configuration requests and their exact responses.
 
+use odradek_harness::broker::Broker;
 use odradek_protocol::{
     ErrorCode,
     messages::{
@@ -13,7 +14,6 @@ use odradek_protocol::{
         },
     },
 };
-use odradek_tests::broker::Broker;
 
 use super::wire::Wire;
 

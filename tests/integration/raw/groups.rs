@@ -1,6 +1,7 @@
 //! Group members that send raw requests, and an operator's requests about groups.
 
 use bytes::Bytes;
+use odradek_harness::{broker::Broker, http, wait};
 use odradek_protocol::{
     ErrorCode,
     messages::{
@@ -13,7 +14,6 @@ use odradek_protocol::{
         sync_group::{SyncGroupRequest, SyncGroupRequestAssignment, SyncGroupResponse},
     },
 };
-use odradek_tests::{broker::Broker, http, wait};
 use serde_json::Value;
 
 use super::wire::Wire;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use odradek_harness::wait;
 use odradek_protocol::{
     ErrorCode,
     messages::{
@@ -20,7 +21,6 @@ use odradek_protocol::{
         },
     },
 };
-use odradek_tests::wait;
 
 use super::wire::Wire;
 

@@ -8,8 +8,8 @@ use std::{
 };
 
 use bytes::Bytes;
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::{Decoder, Message, RequestHeader, ResponseHeader, frame};
-use odradek_tests::{broker::Broker, wait};
 
 /// See the module's documentation.
 pub(crate) struct Wire {

@@ -5,11 +5,11 @@ use std::{
     time::{Duration, Instant},
 };
 
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::{
     ErrorCode, Uuid,
     messages::fetch::{FetchPartition, FetchRequest, FetchResponse},
 };
-use odradek_tests::{broker::Broker, wait};
 
 use crate::{
     broker::admin_port::metric,

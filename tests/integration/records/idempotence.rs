@@ -12,6 +12,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use odradek_harness::{broker::Broker, port, wait};
 use odradek_protocol::{
     ErrorCode, Uuid,
     messages::{
@@ -21,7 +22,6 @@ use odradek_protocol::{
     },
     records::BatchBuilder,
 };
-use odradek_tests::{broker::Broker, port, wait};
 
 use super::list_offsets::offset_at;
 use crate::{

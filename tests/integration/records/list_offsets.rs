@@ -1,5 +1,6 @@
 //! Offsets by timestamp, the ends of partitions, and the ends of leader epochs.
 
+use odradek_harness::broker::Broker;
 use odradek_protocol::{
     ErrorCode,
     messages::{
@@ -15,7 +16,6 @@ use odradek_protocol::{
     },
     records::{BatchBuilder, Compression},
 };
-use odradek_tests::broker::Broker;
 
 use crate::{
     librdkafka::client::{create_topic, topic_id},

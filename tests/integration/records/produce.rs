@@ -1,6 +1,6 @@
 //! Produces with every codec and every `acks` setting, and reads the records back.
 
-use odradek_tests::{broker::Broker, wait};
+use odradek_harness::{broker::Broker, wait};
 
 use crate::librdkafka::client::{
     by_key, create_topic, producer, read, send_all, values, watermarks,

@@ -2,8 +2,8 @@
 
 use std::fs;
 
+use odradek_harness::broker::Broker;
 use odradek_protocol::messages::fetch::FetchResponse;
-use odradek_tests::broker::Broker;
 
 use crate::{
     librdkafka::client::{create_topic, producer, read, send_all, topic_id, values},

@@ -7,16 +7,16 @@ use std::{
     process::Command,
 };
 
+use odradek_harness::{
+    broker::{Broker, Setup},
+    http, port, wait,
+};
 use odradek_protocol::{
     ErrorCode,
     messages::{
         init_producer_id::{InitProducerIdRequest, InitProducerIdResponse},
         list_transactions::{ListTransactionsRequest, ListTransactionsResponse},
     },
-};
-use odradek_tests::{
-    broker::{Broker, Setup},
-    http, port, wait,
 };
 use serde_json::Value;
 use tempfile::TempDir;

@@ -9,12 +9,12 @@ use std::{
 };
 
 use bytes::Bytes;
+use odradek_harness::broker::{Broker, Setup};
 use odradek_protocol::{
     Uuid,
     messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse},
     records::{BatchBuilder, BatchRecords, Compression},
 };
-use odradek_tests::broker::{Broker, Setup};
 
 use crate::{
     admin::topics::config_of,

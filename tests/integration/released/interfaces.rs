@@ -8,7 +8,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use odradek_tests::{
+use odradek_harness::{
     broker::{self, Broker},
     http, program, wait,
 };

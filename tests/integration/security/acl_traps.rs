@@ -2,6 +2,7 @@
 
 use std::net::TcpStream;
 
+use odradek_harness::{broker::Broker, port, wait};
 use odradek_protocol::{
     ErrorCode::{
         self, ClusterAuthorizationFailed, GroupAuthorizationFailed, TopicAuthorizationFailed,
@@ -33,7 +34,6 @@ use odradek_protocol::{
     records::BatchBuilder,
     request::Request,
 };
-use odradek_tests::{broker::Broker, port, wait};
 
 use crate::{
     broker::quotas::create,

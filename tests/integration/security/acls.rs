@@ -4,11 +4,11 @@ use odradek_client::{
     Error, ErrorCode,
     admin::acls::{AclBinding, AclFilter, AclResource},
 };
-use odradek_protocol::acl::{ALLOW, DENY, LITERAL, Operation, PREFIXED, ResourceType};
-use odradek_tests::{
+use odradek_harness::{
     broker::{Broker, Setup},
     port,
 };
+use odradek_protocol::acl::{ALLOW, DENY, LITERAL, Operation, PREFIXED, ResourceType};
 
 use super::{Keys, admin, create, keys, read, write};
 

@@ -2,7 +2,7 @@
 
 use std::net::TcpStream;
 
-use odradek_tests::{
+use odradek_harness::{
     broker::{Broker, Setup},
     certificates::Authority,
     http, wait,

@@ -6,7 +6,7 @@ use odradek_client::{
     Error,
     admin::configs::{ConfigChange, ConfigResource},
 };
-use odradek_tests::{broker::Broker, certificates::Authority, http, port, wait};
+use odradek_harness::{broker::Broker, certificates::Authority, http, port, wait};
 
 use super::{
     admin, keys, refusal,

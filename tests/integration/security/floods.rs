@@ -6,8 +6,8 @@ use std::{
     sync::Arc,
 };
 
+use odradek_harness::{broker::Broker, certificates::Authority, port};
 use odradek_security::tls::TlsSettings;
-use odradek_tests::{broker::Broker, certificates::Authority, port};
 use rustls::{ClientConnection, StreamOwned};
 
 use super::{

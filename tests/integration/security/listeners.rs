@@ -2,7 +2,7 @@
 
 use std::net::TcpStream;
 
-use odradek_tests::{port, wait};
+use odradek_harness::{port, wait};
 
 use super::{
     admin, refusal,

@@ -20,7 +20,7 @@ use odradek_client::{
     consumer::{config::ConsumerConfig, config::OffsetReset},
     producer::{config::ProducerConfig, record::ProducerRecord},
 };
-use odradek_tests::wait::PATIENCE;
+use odradek_harness::wait::PATIENCE;
 
 /// The timeout of a call that must fail, in milliseconds.
 const SHORT: &str = "2000";

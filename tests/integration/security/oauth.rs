@@ -14,14 +14,14 @@ use std::{
 };
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
-use odradek_security::{
-    oauth::{INVALID_TOKEN, Login},
-    tls::{TlsSettings, server::ClientAuth},
-};
-use odradek_tests::{
+use odradek_harness::{
     broker::{self, Broker},
     certificates::Authority,
     port, wait,
+};
+use odradek_security::{
+    oauth::{INVALID_TOKEN, Login},
+    tls::{TlsSettings, server::ClientAuth},
 };
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use rustls::{ServerConnection, StreamOwned};

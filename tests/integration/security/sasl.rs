@@ -6,6 +6,10 @@ use std::{
 };
 
 use odradek_client::{ScramHash, admin::users::ScramAlteration};
+use odradek_harness::{
+    broker::{Broker, Setup},
+    port, wait,
+};
 use odradek_protocol::{
     ErrorCode,
     messages::{
@@ -16,10 +20,6 @@ use odradek_protocol::{
     },
 };
 use odradek_security::scram::client::Introduction;
-use odradek_tests::{
-    broker::{Broker, Setup},
-    port, wait,
-};
 
 use super::{Keys, admin, keys, refusal, refused};
 use crate::{cli::said, raw::wire::Wire};
@@ -334,7 +334,7 @@ fn the_user_of_add_scram_logs_in_to_a_new_cluster() {
     let _broker = setup.start_on(|folder| {
         let user = "SCRAM-SHA-256=[name=first,password=a]";
         let options = ["--standalone", "--add-scram", user];
-        odradek_tests::broker::format(folder, "", "MkU3OEVBNTcwNTJENDM2QA", &options);
+        odradek_harness::broker::format(folder, "", "MkU3OEVBNTcwNTJENDM2QA", &options);
     });
     wait::until("the user is known", || {
         let mut wire = connect(port);

@@ -1,7 +1,7 @@
 //! TLS listeners: encrypted records arrive, and clients without a valid certificate are refused.
 
 use odradek_client::ErrorCode;
-use odradek_tests::{
+use odradek_harness::{
     broker::{Broker, Setup},
     certificates::Authority,
     http, port, wait,

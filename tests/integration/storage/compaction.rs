@@ -13,7 +13,7 @@ use std::{
     time::Duration,
 };
 
-use odradek_tests::{broker::Broker, wait};
+use odradek_harness::{broker::Broker, wait};
 use rdkafka::{
     Message, Offset, TopicPartitionList,
     consumer::{CommitMode, Consumer},

@@ -11,8 +11,8 @@ use std::{
     time::Duration,
 };
 
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::{ErrorCode, Uuid, messages::produce::ProduceResponse, records::BatchHeader};
-use odradek_tests::{broker::Broker, wait};
 use rdkafka::producer::FutureRecord;
 use rustix::process::Signal;
 

@@ -6,8 +6,8 @@ use std::{
     thread,
 };
 
+use odradek_harness::{broker::Broker, http};
 use odradek_protocol::{ErrorCode, Uuid, messages::produce::ProduceResponse};
-use odradek_tests::{broker::Broker, http};
 
 use super::trace::Trace;
 use crate::{

@@ -18,11 +18,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use odradek_protocol::{ErrorCode, Uuid};
-use odradek_tests::{
+use odradek_harness::{
     broker::{Broker, Setup},
     http, wait,
 };
+use odradek_protocol::{ErrorCode, Uuid};
 use rdkafka::producer::{FutureProducer, FutureRecord};
 use rustix::process::Signal;
 use tempfile::TempDir;
@@ -59,7 +59,7 @@ fn a_disk_that_fills_up_under_load_harms_nobody() {
         .args(["tmpfs", "/mnt"])
         .output();
     if !can_mount.is_ok_and(|tried| tried.status.success()) {
-        odradek_tests::skip("there is no unshare here, or users may not have namespaces");
+        odradek_harness::skip("there is no unshare here, or users may not have namespaces");
         return;
     }
     let folder = TempDir::new().unwrap();

@@ -11,12 +11,12 @@ use std::{
 };
 
 use bytes::Bytes;
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::{
     ErrorCode, Uuid,
     messages::{fetch::FetchResponse, produce::ProduceResponse},
     records::BatchHeader,
 };
-use odradek_tests::{broker::Broker, wait};
 use rustix::process::Signal;
 use serde_json::Value;
 

@@ -2,6 +2,7 @@
 
 use std::{fs, path::Path, time::Duration};
 
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::{
     ErrorCode,
     messages::{
@@ -9,7 +10,6 @@ use odradek_protocol::{
         list_offsets::{EARLIEST_TIMESTAMP, LATEST_TIMESTAMP},
     },
 };
-use odradek_tests::{broker::Broker, wait};
 use rdkafka::{Message, Offset, TopicPartitionList, consumer::Consumer};
 
 use crate::{

@@ -6,7 +6,7 @@ use std::{
     process::{Child, Command, Stdio},
 };
 
-use odradek_tests::{broker::Broker, wait};
+use odradek_harness::{broker::Broker, wait};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
@@ -45,7 +45,7 @@ impl Trace {
             .stderr(fs::File::create(directory.path().join("errors")).unwrap())
             .spawn();
         let Ok(mut strace) = spawned else {
-            odradek_tests::skip("strace is not installed");
+            odradek_harness::skip("strace is not installed");
             return None;
         };
         let tasks = format!("/proc/{}/task", broker.pid());
@@ -68,7 +68,7 @@ impl Trace {
         });
         if !attached {
             let errors = fs::read_to_string(directory.path().join("errors")).unwrap();
-            odradek_tests::skip(&format!("strace may not attach: {errors}"));
+            odradek_harness::skip(&format!("strace may not attach: {errors}"));
             return None;
         }
         Some(Self { strace, directory })

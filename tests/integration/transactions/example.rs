@@ -2,8 +2,8 @@
 
 use std::process::{Child, Command, Stdio};
 
+use odradek_harness::{broker::Broker, program, wait};
 use odradek_protocol::{ErrorCode, messages::produce::ProduceResponse, records::BatchBuilder};
-use odradek_tests::{broker::Broker, program, wait};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::raw::read_committed;

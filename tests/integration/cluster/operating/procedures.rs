@@ -10,13 +10,13 @@ use odradek_client::{
         reassignments::Reassignment,
     },
 };
+use odradek_harness::{broker::Broker, http, port, wait};
 use odradek_protocol::{
     ErrorCode,
     messages::list_partition_reassignments::{
         ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse,
     },
 };
-use odradek_tests::{broker::Broker, http, port, wait};
 use rustix::process::Signal;
 use serde_json::Value;
 

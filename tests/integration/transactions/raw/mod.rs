@@ -5,6 +5,7 @@ mod offsets;
 
 use std::{process::Command, time::Instant};
 
+use odradek_harness::{broker::Broker, http, program, wait};
 use odradek_protocol::{
     ErrorCode, Uuid,
     messages::{
@@ -27,7 +28,6 @@ use odradek_protocol::{
     },
     records::BatchBuilder,
 };
-use odradek_tests::{broker::Broker, http, program, wait};
 
 use crate::{
     librdkafka::client::{create_topic, delete_topic, topic_id},

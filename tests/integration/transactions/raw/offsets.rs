@@ -1,5 +1,6 @@
 //! Offsets inside transactions, on the wire. The group is `readers`, the partition is `t`-0.
 
+use odradek_harness::wait;
 use odradek_protocol::{
     ErrorCode, Uuid,
     messages::{
@@ -11,7 +12,6 @@ use odradek_protocol::{
         },
     },
 };
-use odradek_tests::wait;
 
 use super::{Producer, TIMEOUT_CHECK, start};
 use crate::raw::wire::Wire;

@@ -1,3 +1,0 @@
-//! The harness, for the tests in `integration/`.
-
-pub use odradek_harness::*;
