@@ -34,6 +34,7 @@
     unused_macros,
     reason = "the oracle does not know the APIs that only we have"
 )]
+#[path = "../../crates/protocol/tests/apis/mod.rs"]
 mod apis;
 
 use bytes::{Bytes, BytesMut};
