@@ -1,5 +1,4 @@
-//! Tells the broker its optimization level, for its log. No `cfg` has it, and the unoptimized
-//! profile `quick` has no debug assertions.
+//! Tells the broker its optimization level, for its log. No `cfg` has it.
 
 fn main() -> Result<(), std::env::VarError> {
     let level = std::env::var("OPT_LEVEL")?;

@@ -41,8 +41,14 @@ provide() {
     cargo --version >/dev/null 2>&1 || rustup toolchain install
 }
 
-# The tests build librdkafka, and check the broker's system calls with strace. They run the health
-# checks for Argo CD in the version of Lua that Argo CD has.
+# Builds the broker and the tools without optimizations, from crates that the unit tests can reuse.
+build_quick_programs() {
+    cargo build --locked --profile quick -p odradek-broker -p odradek-cli \
+        --features odradek-broker/test-dependencies "$@"
+}
+
+# All tests together build librdkafka, and check the broker's system calls with strace. They run
+# the health checks for Argo CD in the version of Lua that Argo CD has.
 need_for_tests() {
     need cc "gcc libc6-dev"
     need c++ g++

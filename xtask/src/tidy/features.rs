@@ -3,7 +3,7 @@
 //! Cargo gives a dependency the features that the packages of one command ask for. Two commands
 //! that ask for different features compile the dependency, and everything that uses it, once each.
 
-use std::{collections::BTreeSet, process::Command};
+use std::{collections::BTreeSet, ffi::OsStr, process::Command};
 
 use super::Findings;
 use crate::workspace;
@@ -28,6 +28,28 @@ pub(super) fn check(findings: &mut Findings) -> anyhow::Result<()> {
     for dependency in dependencies("no-dev", &["--workspace"])?.difference(&tests) {
         findings.add_whole(advice(dependency, "--workspace", "tests"));
     }
+    check_quick_build(findings)
+}
+
+/// `scripts/test` must reuse all dependencies that `scripts/start` has compiled.
+fn check_quick_build(findings: &mut Findings) -> anyhow::Result<()> {
+    const FEATURE: &str = "--features=odradek-broker/test-dependencies";
+    let mut tested = vec![FEATURE.to_owned(), PROGRAMS[0].to_owned()];
+    tested.push("--package=odradek-harness".to_owned());
+    for folder in workspace::root().join("crates").read_dir()? {
+        tested.push(format!(
+            "--package=odradek-{}",
+            folder?.file_name().display()
+        ));
+    }
+    let tested = dependencies("all", &tested)?;
+    let started = dependencies("no-dev", &[FEATURE, PROGRAMS[0], PROGRAMS[1]])?;
+    for dependency in started.difference(&tested) {
+        findings.add_whole(format!(
+            "{dependency}: compiled again with other features by scripts/test; list the missing \
+             features under `test-dependencies` in broker/Cargo.toml"
+        ));
+    }
     Ok(())
 }
 
@@ -40,7 +62,7 @@ fn advice(dependency: &str, flag: &str, folder: &str) -> String {
 
 /// Each dependency of the packages with its version and features. `edges` is the option of
 /// `cargo tree`.
-fn dependencies(edges: &str, packages: &[&str]) -> anyhow::Result<BTreeSet<String>> {
+fn dependencies(edges: &str, packages: &[impl AsRef<OsStr>]) -> anyhow::Result<BTreeSet<String>> {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut command = Command::new(cargo);
     command
