@@ -78,7 +78,7 @@ step_build() {
 
 step_tests() {
   unpack_promtool || true
-  scripts/test --no-fail-fast
+  scripts/test --all
 }
 
 # Every run uses the same seeds, and a seed gives the same result on every machine.
@@ -154,8 +154,9 @@ step_console() {
 # Tests the operator on a real Kubernetes: kind, or a cluster that scripts start on this machine
 # (xtask/src/kubernetes.rs). To run another scenario, give its name to `cargo xtask e2e`.
 step_kubernetes() {
-  if [ -z "${ODRADEK_KUBE_FIXTURE:-}" ] && [ -d ../shared/kube ]; then
-    ODRADEK_KUBE_FIXTURE=$(realpath ../shared/kube)
+  # shellcheck disable=SC2154  # set by .ci/run
+  if [ -z "${ODRADEK_KUBE_FIXTURE:-}" ] && [ -d "$clone/../shared/kube" ]; then
+    ODRADEK_KUBE_FIXTURE=$(realpath "$clone/../shared/kube")
     # The fixture refuses a work folder below /run or /var/lib, where this clone may be.
     export ODRADEK_KUBE_FIXTURE KUBE_FIXTURE_DIR=${KUBE_FIXTURE_DIR:-$HOME/.cache/kube-fixture}
   fi

@@ -30,6 +30,16 @@ jobs:
       # Each run has its own million seeds.
       - run: cargo xtask ${{ matrix.simulation }} --jobs "$(nproc)" --seeds 1000000 --seed "${GITHUB_RUN_NUMBER}000000"
 
+  # `.ci/run` calls `scripts/test --all`, which has another build.
+  quick-tests:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          persist-credentials: false
+      - run: scripts/test
+
   xtask:
     runs-on: ubuntu-24.04
     timeout-minutes: 350
