@@ -437,6 +437,9 @@ async fn stop_a_follower(nodes: &mut Vec<Node>) -> Node {
     let at = nodes.iter().position(|it| it.quorum.view().me() != led);
     let node = nodes.remove(at.unwrap());
     node.quorum.stop();
+    // Until then it may still answer the leader.
+    let view = node.quorum.view();
+    timeout(SOON, view.wait_for(|_| false)).await.unwrap();
     node
 }
 

@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
     sync::atomic::{AtomicBool, AtomicU64, Ordering},
     thread,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use bytes::Bytes;
@@ -76,6 +76,7 @@ fn recovery_points(broker: &Broker) -> Vec<(String, i64)> {
     let text = fs::read_to_string(path).unwrap_or_default();
     text.lines()
         .skip(2)
+        .filter(|line| !line.starts_with('#'))
         .filter_map(|line| {
             let (partition, offset) = line.rsplit_once(' ')?;
             Some((partition.replace(' ', "-"), offset.parse().ok()?))
@@ -96,8 +97,8 @@ async fn after_a_power_loss_it_scans_no_more_than_what_came_since_the_last_check
 /// The flusher's period in the test; the default is ten times as long.
 const FLUSH_INTERVAL: Duration = Duration::from_secs(3);
 
-/// The minimum write rate when the broker is killed, in bytes per second.
-const SPEED: f64 = 100e6;
+/// The broker is killed when so many bytes were written since a checkpoint.
+const UNFLUSHED_BYTES: u64 = 50_000_000;
 
 /// Partitions that the load is spread over.
 const PARTITIONS: i32 = 6;
@@ -110,14 +111,14 @@ async fn killed_at_full_speed(page_cache_lost: bool) {
     let mut broker = Broker::start_with(&[("log.recovery.flush.interval.ms", &interval_ms)]);
     create_topic(&broker, "load", PARTITIONS, &[]).await;
     let load = Load::new(topic_id(&mut Wire::connect(&broker), "load"));
-    let speed = thread::scope(|scope| {
+    thread::scope(|scope| {
         for _ in 0..2 {
             scope.spawn(|| load.run(&broker));
         }
-        let speed = load.until_fast_before_a_checkpoint(&broker);
+        let is_far = load.until_far_beyond_a_checkpoint(&broker);
         load.stopping.store(true, Ordering::Relaxed);
         broker.signal(Signal::KILL);
-        speed
+        assert!(is_far, "too little was written after a checkpoint");
     });
     broker.kill();
     let flushed: i64 = recovery_points(&broker)
@@ -132,14 +133,13 @@ async fn killed_at_full_speed(page_cache_lost: bool) {
 
     let report = Report::of(&broker);
     println!(
-        "killed at {:.0} MB/s after {} MB, of which {} MB were unflushed: scanned {} KB, ready after {:?}",
-        speed / 1e6,
+        "killed after {} MB, of which {} MB were unflushed: scanned {} KB, ready after {:?}",
         load.written.load(Ordering::Relaxed) / 1_000_000,
         unflushed / 1_000_000,
         report.bytes_scanned / 1000,
         broker.start_to_ready()
     );
-    assert!(SPEED <= speed, "only {speed} bytes/s were written");
+
     let one_batch_each = PARTITIONS as u64 * load.batch_bytes();
     if page_cache_lost {
         assert_eq!(report.previous_stop, "page-cache-lost");
@@ -214,29 +214,16 @@ impl Load {
         );
     }
 
-    /// Waits until the next checkpoint is nearly due after a period of fast writes. Returns the
-    /// bytes per second. On a busy machine this may take several periods.
-    fn until_fast_before_a_checkpoint(&self, broker: &Broker) -> f64 {
-        let mut speed = 0.0;
-        let mut points = Vec::new();
-        for _ in 0..6 {
-            // The checkpoint is complete when the recovery points of all partitions have moved.
-            points = wait::until("a checkpoint is written under load", || {
-                let now = recovery_points(broker);
-                let moved = |(at, point)| points.get(at).is_none_or(|before| before < point);
-                (now.len() == PARTITIONS as usize && now.iter().enumerate().all(moved))
-                    .then_some(now)
-            });
-            let before = self.written.load(Ordering::Relaxed);
-            let began = Instant::now();
-            thread::sleep(FLUSH_INTERVAL * 9 / 10);
-            let since = self.written.load(Ordering::Relaxed) - before;
-            speed = since as f64 / began.elapsed().as_secs_f64();
-            if SPEED <= speed {
-                break;
-            }
-        }
-        speed
+    /// Waits until a checkpoint was written under load, and much more since the last one. Returns
+    /// `false` if that does not happen in time.
+    fn until_far_beyond_a_checkpoint(&self, broker: &Broker) -> bool {
+        wait::try_until("much is written after a checkpoint", wait::PATIENCE, || {
+            let points = recovery_points(broker);
+            let flushed: u64 = points.iter().map(|&(_, offset)| offset as u64).sum();
+            let enough = flushed * self.batch_bytes() + UNFLUSHED_BYTES;
+            Ok(0 < flushed && enough <= self.written.load(Ordering::Relaxed))
+        })
+        .is_ok()
     }
 
     fn count(&self, response: &ProduceResponse) {

@@ -1,6 +1,7 @@
 //! Traces the system calls of a broker with strace.
 
 use std::{
+    collections::BTreeMap,
     fs,
     path::Path,
     process::{Child, Command, Stdio},
@@ -79,7 +80,23 @@ impl Trace {
         kill_process(Pid::from_child(&self.strace), Signal::INT).unwrap();
         self.strace.wait().unwrap();
         let lines = fs::read_to_string(self.directory.path().join("trace")).unwrap();
-        lines.lines().map(str::to_owned).collect()
+        // A call that another thread interrupts has two lines, which begin with its thread.
+        let (mut whole, mut begun) = (Vec::<String>::new(), BTreeMap::new());
+        for line in lines.lines() {
+            let thread = line.split(' ').next().unwrap_or_default();
+            if let Some((_, end)) = line.split_once(" resumed>")
+                && let Some(at) = begun.remove(thread)
+            {
+                let call: &mut String = &mut whole[at];
+                call.push_str(end);
+            } else if let Some(start) = line.strip_suffix(" <unfinished ...>") {
+                begun.insert(thread, whole.len());
+                whole.push(start.to_owned());
+            } else {
+                whole.push(line.to_owned());
+            }
+        }
+        whole
     }
 }
 
