@@ -521,6 +521,7 @@ async fn locate(
     let job = pool.read(is_follower, move || view.locate_on_disk(&request));
     match job.await {
         Ok(Ok(located)) => Ok(located),
+        Ok(Err(_)) if partition.is_deleted() => Err(ErrorCode::NotLeaderOrFollower),
         Ok(Err(_)) if reader == Reader::Scrub => {
             partition.repair_later(request.offset);
             Err(ErrorCode::KafkaStorageError)

@@ -1,7 +1,8 @@
 //! Takes the segments below the local start out of a log.
 //!
 //! This needs a flush and several syncs, which take seconds on a busy disk. So it runs beside the
-//! writer, like a background flush. Readers are not affected: they stop at the local start.
+//! writer, like a background flush. Readers are not affected: they stop at the local start. A
+//! writer that must sync gets its turn after each segment.
 //!
 //! **Invariant:** the producers of a segment are saved before its files are renamed.
 
@@ -10,6 +11,8 @@ use std::{
     path::PathBuf,
     sync::{Arc, atomic::Ordering},
 };
+
+use parking_lot::MutexGuard;
 
 use crate::{
     cleaner::swap::finish_swap,
@@ -62,12 +65,23 @@ impl ExpiredSegments {
         };
         let segments = Arc::clone(&*state.segments());
         let first_offset = segments.end_offset(count - 1, state.log_end_offset());
-        let first_known = first_offset.min(state.history_start.load(Ordering::Acquire));
-        if first_known < first_offset {
+        let history_start = || state.history_start.load(Ordering::Acquire);
+        if history_start() < first_offset {
             keep_producers_at(state, first_offset);
         }
-        state.drop_first_segments(count);
         for segment in segments.iter().take(count) {
+            MutexGuard::bump(&mut flushing);
+            if flushing.closed || state.is_broken() {
+                return Ok(Some(pending));
+            }
+            // A truncation or a compaction has had its turn. The next call looks again.
+            if flushing.unfinished_swap.is_some()
+                || !Arc::ptr_eq(segment, state.segments().first())
+                || self::count(state) == 0
+            {
+                break;
+            }
+            state.drop_first_segments(1);
             pending.bytes += u64::from(segment.size());
             let log_and_indexes = segment.mark_deleted()?;
             pending.paths.extend(log_and_indexes);
@@ -77,6 +91,8 @@ impl ExpiredSegments {
             // A first segment needs its snapshot for the state of the tiered records.
             pending.paths.extend(mark_snapshot_deleted(state, segment)?);
         }
+        let first_offset = state.segments().first().base_offset();
+        let first_known = first_offset.min(history_start());
         state.aborted.write().forget(&[], first_offset);
         state.save_aborted(&mut flushing)?;
         state.change_epochs(&mut flushing, |it| it.truncate_from_start(first_known))?;

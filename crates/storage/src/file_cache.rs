@@ -83,6 +83,7 @@ impl FileCache {
                 path: path.into(),
                 mode,
                 handle: None,
+                is_retired: false,
             }),
             used: AtomicBool::new(false),
             readers: Mutex::default(),
@@ -158,6 +159,8 @@ struct State {
     path: PathBuf,
     mode: OpenMode,
     handle: Option<Arc<dyn DiskFile>>,
+    /// See [`CachedFile::retire`].
+    is_retired: bool,
 }
 
 impl CachedFile {
@@ -172,6 +175,9 @@ impl CachedFile {
         if state.mode != OpenMode::Read {
             state.mode = OpenMode::Write;
         }
+        if state.is_retired {
+            return Ok(handle);
+        }
         state.handle = Some(Arc::clone(&handle));
         // This file's lock is held here. The cache only tries the locks of other files, and never
         // waits for them.
@@ -184,6 +190,13 @@ impl CachedFile {
     pub fn handle_if_open(&self) -> Option<Arc<dyn DiskFile>> {
         self.used.store(true, Ordering::Relaxed);
         self.state.try_lock()?.handle.clone()
+    }
+
+    /// Closes a file that is about to be removed. From now on it is open only while somebody holds
+    /// a handle, so a forgotten reference to its log occupies no disk space.
+    pub(crate) fn retire(&self) {
+        let mut state = self.state.lock();
+        (state.handle, state.is_retired) = (None, true);
     }
 
     /// Where the file is.

@@ -171,6 +171,7 @@ impl Log {
         self.state.flushing.lock().closed = true;
         for segment in self.state.segments().iter() {
             segment.release();
+            segment.retire();
         }
     }
 
@@ -207,6 +208,7 @@ impl Log {
         let segments = state.segments();
         for segment in segments.iter() {
             segment.moved_to(&renamed);
+            segment.retire();
         }
         Ok(PendingDeletion {
             due_ms: self.due_ms(now_ms),

@@ -196,3 +196,38 @@ fn a_late_deletion_leaves_the_files_of_a_closed_log() {
     assert!(expired.delete().unwrap().is_none());
     assert_eq!(place.file_names(".log").len(), 12);
 }
+
+#[test]
+fn a_writer_that_syncs_gets_its_turn_between_two_segments() {
+    let (place, mut log) = filled(|it| it.retention_bytes = Some(0));
+    let limits = log.config().retention();
+    let expired = log.expire(limits, Offset(99), None, NOW_MS).unwrap();
+    let state = &log.state;
+    std::thread::scope(|scope| {
+        let mut turn = state.flushing.lock();
+        let deleting = scope.spawn(|| expired.unwrap().delete());
+        let mut counts = std::collections::BTreeSet::new();
+        while !deleting.is_finished() {
+            counts.insert(state.segments().iter().len());
+            parking_lot::MutexGuard::bump(&mut turn);
+        }
+        assert!(counts.iter().any(|it| (2..12).contains(it)), "{counts:?}");
+    });
+    assert_eq!(place.file_names(".log").len(), 1);
+}
+
+#[test]
+fn a_reader_that_is_never_dropped_keeps_no_file_of_a_deleted_log_open() {
+    let (place, log) = filled(KEEP_ALL);
+    let view = log.view().clone();
+    let open_files = || {
+        let descriptors = std::fs::read_dir("/proc/self/fd").unwrap();
+        let paths = descriptors.filter_map(|it| std::fs::read_link(it.ok()?.path()).ok());
+        paths.filter(|it| it.starts_with(place.root.path())).count()
+    };
+    assert!(0 < open_files());
+    let pending = log.delete(uuid::Uuid::nil(), NOW_MS).unwrap();
+    assert_filled(&view, 0, 100);
+    pending.remove(&place.disk).unwrap();
+    assert_eq!(open_files(), 0);
+}

@@ -367,6 +367,11 @@ impl Segment {
         *self.unsynced.lock() = None;
     }
 
+    /// Closes the files, which are about to be removed. No other file may get their paths.
+    pub(crate) fn retire(&self) {
+        self.files().into_iter().for_each(|it| it.retire());
+    }
+
     /// Nothing will be written any more.
     pub(crate) fn seal(&self) {
         self.sealed.store(true, Ordering::Release);
