@@ -4,14 +4,14 @@
 //! - [`session`]: incremental fetch sessions (KIP-227)
 //! - [`subscription`]: the partitions a session follows
 //! - [`interest`]: the partitions that changed; long polls wait here
-//! - [`reading`]: reads one partition
+//! - [`reading`]: reads one partition; [`verification`]: checks its batches
 //! - [`moved`]: sends a follower past the tiered records
 //! - [`nearest`]: whether a consumer should read elsewhere (KIP-392)
 //! - [`pass`]: the results of one fetch, and whether they are enough
 //! - [`linger`]: how long a high watermark waits for records
 //!
 //! **Invariant:** the cost of a fetch depends on the number of changed partitions, not on the size
-//! of the session. Records never pass through here: a response refers to file ranges.
+//! of the session. A response refers to file ranges, and holds no records.
 
 pub(crate) mod interest;
 pub(crate) mod linger;
@@ -21,5 +21,6 @@ pub(crate) mod pass;
 pub(crate) mod reading;
 pub(crate) mod session;
 pub(crate) mod subscription;
+mod verification;
 
 pub(crate) use session::{SessionCache, SessionId};

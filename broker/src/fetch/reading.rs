@@ -1,10 +1,10 @@
 //! Reads one partition for one fetch: runs the checks, and locates the records.
 //!
-//! The checks run in Kafka's order: leader epoch, diverging log, offset. The only wait is for a
-//! lookup that needs the disk, which runs on the disk pool. Tiered records that are not in memory
-//! are left out, and the partition is read again when they have arrived.
+//! The checks run in Kafka's order: leader epoch, diverging log, offset. The only waits are for a
+//! lookup that needs the disk and for a verification, which run on the disk pool. Tiered records
+//! that are not in memory are left out, and the partition is read again when they have arrived.
 
-use std::{cmp::Ordering, io::ErrorKind, sync::Arc, time::Duration};
+use std::{cmp::Ordering, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use odradek_protocol::{BrokerId, ErrorCode, LeaderEpoch};
@@ -13,7 +13,6 @@ use odradek_replication::{
     log::{Comparison, compare},
 };
 use odradek_storage::{
-    error::ReadError,
     index::transaction::AbortedTransaction,
     leader_epoch::EpochEnd,
     purge_point::PurgePoint,
@@ -25,6 +24,7 @@ use super::{
     moved,
     nearest::Nearest,
     subscription::{Candidate, Told, Wanted},
+    verification::{report, sound_part, verify_gaps},
 };
 use crate::{
     disk::pool::DiskPool,
@@ -156,7 +156,14 @@ impl Reading {
     ) -> Result<(), ErrorCode> {
         let (located, purge_point) = loop {
             let before = partition.view().purge_point();
-            let located = locate(partition, wanted, reader, pool).await?;
+            let located = match locate(partition, wanted, reader, pool).await? {
+                Located::Slice(slice)
+                    if matches!(reader, Reader::ReadUncommitted | Reader::ReadCommitted) =>
+                {
+                    Located::Slice(sound_part(partition, slice, pool).await?)
+                }
+                located => located,
+            };
             if before == partition.view().purge_point() {
                 break (located, before);
             }
@@ -529,53 +536,4 @@ async fn locate(
         Ok(Err(error)) => Err(report(partition, request.offset, &error)),
         Err(_) => Err(ErrorCode::KafkaStorageError),
     }
-}
-
-/// Verifies a slice for a follower at `offset`, if the slice may have gaps. Returns whether it is
-/// verified. A follower accepts no other gap, because a changed base offset looks the same.
-async fn verify_gaps(
-    partition: &Arc<Partition>,
-    offset: i64,
-    slice: &LogSlice,
-    pool: &DiskPool,
-) -> Result<bool, ErrorCode> {
-    let follows = slice.first_offset == offset;
-    if follows && !partition.is_compacted_at(offset) {
-        return Ok(false);
-    }
-    let (view, end) = (partition.view().clone(), slice.end_offset);
-    let offsets = offset.min(slice.first_offset)..end.unwrap_or(i64::MAX);
-    match pool.submit(move || view.verify(&offsets)).await {
-        Ok(Ok(())) => Ok(true),
-        // The follower can still take the batches up to the first gap.
-        Ok(Err(_)) if follows => Ok(false),
-        Ok(Err(error)) => Err(report(partition, offset, &error)),
-        Err(_) => Err(ErrorCode::KafkaStorageError),
-    }
-}
-
-fn report(partition: &Arc<Partition>, offset: i64, error: &ReadError) -> ErrorCode {
-    let is_damage = error.is_damage();
-    match error {
-        ReadError::Corrupt { .. } => partition.examine(offset),
-        ReadError::Missing { offsets, .. } => partition.examine(offsets.start),
-        ReadError::Io(it) if it.source.kind() == ErrorKind::NotFound => {
-            partition.repair_later(offset);
-        }
-        ReadError::Io(_) => {}
-    }
-    // In a replicated partition, the examination reports whether a person must act.
-    if !is_damage
-        || partition
-            .replica_counts()
-            .is_some_and(|it| it.replicas == 1)
-    {
-        tracing::error!(
-            topic = %partition.topic(),
-            partition = partition.index(),
-            error = error as &dyn std::error::Error,
-            "records cannot be read"
-        );
-    }
-    ErrorCode::KafkaStorageError
 }

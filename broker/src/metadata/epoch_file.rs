@@ -85,7 +85,10 @@ impl Noted {
 pub(crate) fn missing_logs(dir: &LogDir) -> Result<BTreeSet<TopicPartition>, LogDirError> {
     let mut missing = BTreeSet::new();
     for checkpoint in [Checkpoint::RecoveryPoint, Checkpoint::HighWatermark] {
-        missing.extend(dir.read_checkpoint(checkpoint)?.into_keys());
+        match dir.read_checkpoint(checkpoint) {
+            Err(error) if error.is_malformed() => {}
+            offsets => missing.extend(offsets?.into_keys()),
+        }
     }
     let folders = dir.partitions()?;
     missing.retain(|partition| {

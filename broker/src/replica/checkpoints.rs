@@ -34,7 +34,15 @@ pub(super) fn read(
 ) -> Result<BTreeMap<TopicPartition, StoredOffsets>, LogDirError> {
     let mut stored = BTreeMap::<_, StoredOffsets>::new();
     for checkpoint in Checkpoint::ALL {
-        for (partition, offset) in log_dir.read_checkpoint(checkpoint)? {
+        let offsets = match log_dir.read_checkpoint(checkpoint) {
+            Err(error) if error.is_malformed() => {
+                // Zero is safe in each file. It only causes more work.
+                tracing::warn!(%error, "a checkpoint file is corrupt, and is rebuilt");
+                continue;
+            }
+            offsets => offsets?,
+        };
+        for (partition, offset) in offsets {
             *offset_in(checkpoint, stored.entry(partition).or_default()) = offset;
         }
     }

@@ -302,6 +302,8 @@ struct Tidied {
 /// Blocks.
 fn tidy(replicas: &Replicas, image: &MetadataImage, me: Incarnation) -> Result<Tidied, LoadError> {
     let dir = &replicas.logs.dir;
+    replicas.logs.choose_formats(image);
+    inventory::restore_topic_ids(dir, image)?;
     let mut stored = checkpoints::read(dir)?;
     // If no replica is known to have all committed records, the controller relies on the replicas
     // that had them last. This broker may be one of them, and may have lost its log. A new, empty

@@ -98,10 +98,12 @@ impl Replicas {
     ) -> Self {
         let unflushed = Arc::new(Unflushed::new(config.storage.flush_bytes));
         let space = Arc::new(DiskSpace::new(&logs.dir, config.storage.min_free_bytes));
+        let live_config = LiveConfig::new(Arc::clone(&config));
         Self {
-            live_config: LiveConfig::new(Arc::clone(&config)),
+            live_config: Arc::clone(&live_config),
             services: PartitionServices {
                 me: config.node_id,
+                config: live_config,
                 pool,
                 clock: clock.clone(),
                 metrics,

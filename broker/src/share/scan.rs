@@ -1,4 +1,4 @@
-//! Finds the batches from an offset on. Only their headers are read; the records stay in the file.
+//! Finds the batches from an offset on. Only their headers are kept; the records stay in the file.
 //!
 //! **Invariant:** a gap between or inside batches is reported only after the log has verified it. A
 //! damaged offset looks like a gap, and a share group never returns to the offsets of a gap. The
@@ -153,15 +153,20 @@ impl Scan {
         };
         if let Located::Slice(slice) = view.locate(&request)
             && slice.hot
+            && !partition.must_verify(&slice)
             && let Ok(scan) = of(&view, slice)
             && !scan.has_gaps()
         {
             return Ok(Some(scan));
         }
+        let source = Arc::clone(partition);
         let job = move || {
-            let Located::Slice(slice) = view.locate_on_disk(&request)? else {
+            let Located::Slice(mut slice) = view.locate_on_disk(&request)? else {
                 return Ok(None);
             };
+            if source.must_verify(&slice) {
+                slice = slice.verified(source.is_compacted_at(from))?;
+            }
             let mut scan = of(&view, slice)?;
             if scan.verify(&view).is_err() {
                 // The batches before the damage can still be delivered.

@@ -221,6 +221,8 @@ pub struct Storage {
     pub log_start_checkpoint_interval: Duration,
     /// `replica.high.watermark.checkpoint.interval.ms`.
     pub high_watermark_checkpoint_interval: Duration,
+    /// `log.read.verify.enable`.
+    pub verifies_reads: bool,
     /// `log.scrub.interval.ms`.
     pub scrub_interval: Duration,
     /// `log.scrub.max.bytes.per.second`; 0 turns the scrub off.

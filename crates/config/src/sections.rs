@@ -65,6 +65,7 @@ impl Storage {
             creation_threads: settings
                 .is_written("num.recovery.threads.per.data.dir")
                 .then(|| settings.number("num.recovery.threads.per.data.dir")),
+            verifies_reads: settings.boolean("log.read.verify.enable"),
             scrub_interval: settings.milliseconds("log.scrub.interval.ms"),
             scrub_bytes_per_second_max: settings.number("log.scrub.max.bytes.per.second"),
             flush_bytes: settings.number("log.recovery.flush.bytes"),

@@ -13,6 +13,7 @@
 //! | 28 | 4.2-IV0 | the configuration of a group |
 //! | 29 | 4.2-IV1 | the claim on a bucket, and the objects in it |
 //! | 30 | 4.3-IV0 | restored topics, holds and restore points; controller-only nodes; mirrors |
+//! | 31 | 4.4-IV0 | reports of lost records; synced replicas; checksums in checkpoint files |
 //!
 //! `transaction.version` selects the protocol of transactional clients. From level 2 on, each
 //! transaction has its own epoch, and partitions are added by their leaders (KIP-890).
@@ -34,7 +35,7 @@ pub const METADATA_VERSION: &str = "metadata.version";
 
 /// The levels of [`METADATA_VERSION`] that this program can work with. New clusters begin with the
 /// highest one.
-pub const METADATA_VERSIONS: RangeInclusive<i16> = FIRST..=RESTORE_POINTS;
+pub const METADATA_VERSIONS: RangeInclusive<i16> = FIRST..=DURABILITY;
 
 /// The protocol of transactions.
 pub const TRANSACTION_VERSION: &str = "transaction.version";
@@ -86,6 +87,10 @@ pub const CONTROLLERS: i16 = 30;
 
 /// The first level with mirrors.
 pub const MIRRORS: i16 = 30;
+
+/// The first level at which losses are reported, synced replicas need not wait for absent ones,
+/// and checkpoint files have checksums.
+pub const DURABILITY: i16 = 31;
 
 /// The number that the first versions of this program gave to the first level. It is still in their
 /// logs.

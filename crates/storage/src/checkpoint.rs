@@ -8,6 +8,8 @@
 //!
 //! After a crash a file has either its old content or its new one. A malformed file is an error;
 //! its content is never guessed. A missing file is not an error.
+//!
+//! A checkpoint may end with a line `# crc32c 0a1b2c3d`, which covers all bytes before it.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -81,6 +83,18 @@ impl Checkpoint {
     }
 }
 
+/// Whether a checkpoint file gets a checksum. Builds that know no `metadata.version` above 30
+/// refuse such a file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Checksum {
+    /// Kafka's format.
+    Without,
+    /// With one more line.
+    With,
+}
+
+const CHECKSUM_PREFIX: &str = "# crc32c ";
+
 /// Offsets by partition.
 pub type Offsets = BTreeMap<TopicPartition, i64>;
 
@@ -98,10 +112,11 @@ pub fn write_offsets(
     disk: &dyn Disk,
     path: &Path,
     offsets: &Offsets,
+    checksum: Checksum,
 ) -> Result<(), CheckpointError> {
     let rows = offsets.iter();
     let rows = rows.map(|(at, offset)| format!("{} {} {offset}", at.topic, at.partition));
-    write_table(disk, path, rows)
+    write_table(disk, path, rows, checksum)
 }
 
 /// Reads an offset checkpoint; a missing file is empty.
@@ -121,12 +136,14 @@ pub fn write_epochs(
     disk: &dyn Disk,
     path: &Path,
     entries: &[EpochEntry],
+    checksum: Checksum,
 ) -> Result<(), CheckpointError> {
     let rows = entries.iter();
     write_table(
         disk,
         path,
         rows.map(|entry| format!("{} {}", entry.epoch, entry.start_offset)),
+        checksum,
     )
 }
 
@@ -156,11 +173,38 @@ impl PartitionMetadata {
     /// then, there are no records that could be mistaken for another topic's.
     pub fn write(&self, disk: &dyn Disk, partition_dir: &Path) -> Result<(), CheckpointError> {
         let path = partition_dir.join(Self::FILE_NAME);
-        let text = format!(
+        replace_file(disk, &path, self.text().as_bytes()).map_err(io_error(&path))
+    }
+
+    fn text(self) -> String {
+        format!(
             "version: 0\ntopic_id: {}\n",
             uuid_text::encode(self.topic_id)
-        );
-        replace_file(disk, &path, text.as_bytes()).map_err(io_error(&path))
+        )
+    }
+
+    /// Rewrites a file that differs from this one in a single bit, because no other topic has such
+    /// an id. With `or_cut`, also a file that has only the beginning of this one. Returns whether
+    /// it did.
+    pub fn restore(
+        &self,
+        disk: &dyn Disk,
+        partition_dir: &Path,
+        or_cut: bool,
+    ) -> Result<bool, CheckpointError> {
+        let Some(found) = read_bytes(disk, &partition_dir.join(Self::FILE_NAME))? else {
+            return Ok(false);
+        };
+        let right = self.text().into_bytes();
+        let bits = found.iter().zip(&right).map(|(a, b)| (a ^ b).count_ones());
+        let is_damaged = match bits.sum::<u32>() {
+            0 => or_cut && found.len() < right.len(),
+            bits => bits == 1 && found.len() == right.len(),
+        };
+        if is_damaged {
+            self.write(disk, partition_dir)?;
+        }
+        Ok(is_damaged)
     }
 
     /// Reads the file; `None` if there is none.
@@ -242,12 +286,23 @@ fn write_table(
     disk: &dyn Disk,
     path: &Path,
     rows: impl ExactSizeIterator<Item = String>,
+    checksum: Checksum,
 ) -> Result<(), CheckpointError> {
     let mut text = format!("0\n{}\n", rows.len());
     for row in rows {
         writeln!(text, "{row}").expect("writing to a string cannot fail");
     }
+    if checksum == Checksum::With {
+        text = format!("{text}{}", checksum_line(&text));
+    }
     write_text(disk, path, &text)
+}
+
+fn checksum_line(table: &str) -> String {
+    format!(
+        "{CHECKSUM_PREFIX}{:08x}\n",
+        crc32c::crc32c(table.as_bytes())
+    )
 }
 
 fn read_table<T>(
@@ -259,7 +314,20 @@ fn read_table<T>(
     let Some(text) = read_text(disk, path)? else {
         return Ok(Vec::new());
     };
-    let mut lines = Lines::new(path, &text);
+    let (table, checksum) = text.split_at(text.find(CHECKSUM_PREFIX).unwrap_or(text.len()));
+    // A file that was cut inside its last number would look complete.
+    if !table.ends_with('\n') && !table.is_empty() {
+        return Err(malformed(
+            path,
+            table.lines().count(),
+            "the end of the line",
+        ));
+    }
+    if !checksum.is_empty() && checksum != checksum_line(table) {
+        let line = table.lines().count() + 1;
+        return Err(malformed(path, line, "the checksum of the lines before it"));
+    }
+    let mut lines = Lines::new(path, table);
     lines.parse("version 0", |line| (line == "0").then_some(()))?;
     let count: usize = lines.parse("the number of rows", natural)?;
     let rows = (0..count)

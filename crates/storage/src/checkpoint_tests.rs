@@ -31,7 +31,7 @@ fn an_offset_checkpoint_is_written_as_kafka_reads_it() {
         "what was there before, and longer than the new",
     );
     let offsets = Offsets::from([(TopicPartition::new("clicks", 3), 12)]);
-    write_offsets(&RealDisk, &path, &offsets).unwrap();
+    write_offsets(&RealDisk, &path, &offsets, Checksum::Without).unwrap();
     assert_eq!(fs::read_to_string(&path).unwrap(), "0\n1\nclicks 3 12\n");
     assert_eq!(
         fs::read_dir(path.parent().unwrap()).unwrap().count(),
@@ -106,7 +106,7 @@ fn leader_epochs_are_written_as_kafka_reads_them() {
             start_offset: 1_234_567_890_123,
         },
     ];
-    write_epochs(&RealDisk, &path, &entries).unwrap();
+    write_epochs(&RealDisk, &path, &entries, Checksum::Without).unwrap();
     assert_eq!(
         fs::read_to_string(&path).unwrap(),
         "0\n2\n0 0\n7 1234567890123\n"
@@ -188,5 +188,24 @@ fn damaged_meta_properties_are_an_error() {
             matches!(error, CheckpointError::Malformed { .. }),
             "{from} -> {to}: {error}"
         );
+    }
+}
+
+#[test]
+fn with_a_checksum_no_flipped_bit_and_no_cut_gives_other_offsets() {
+    let (_dir, path) = content("log-start", "");
+    let offsets = Offsets::from([(TopicPartition::new("clicks", 3), 1250)]);
+    write_offsets(&RealDisk, &path, &offsets, Checksum::With).unwrap();
+    let sound = fs::read(&path).unwrap();
+    assert_eq!(read_offsets(&RealDisk, &path).unwrap(), offsets);
+    let flipped = (0..sound.len() * 8).map(|bit| {
+        let mut bytes = sound.clone();
+        bytes[bit / 8] ^= 1 << (bit % 8);
+        bytes
+    });
+    for bytes in flipped.chain((0..sound.len()).map(|len| sound[..len].to_vec())) {
+        fs::write(&path, &bytes).unwrap();
+        let read = read_offsets(&RealDisk, &path).ok();
+        assert!(read.is_none_or(|it| it == offsets), "{bytes:?}");
     }
 }

@@ -19,7 +19,8 @@ use odradek_protocol::records::{
 use crate::{
     error::{IoError, LogError, ReadError},
     log::Log,
-    read::LogView,
+    read::{LogSlice, LogView},
+    scan::BatchWalk,
     segment::Segment,
     verify::{CheckedWalk, DamagedRange},
 };
@@ -33,6 +34,42 @@ pub struct VerifiedChunk {
     pub damaged: Option<Range<i64>>,
     /// The offset after the batches and the damage.
     pub next_offset: i64,
+}
+
+impl LogSlice {
+    /// Shortens the slice to its first sound batches; fails if the first batch is corrupt.
+    ///
+    /// A changed base offset looks like a gap, or overlaps the next batch. The slice ends before
+    /// such a batch, because a read that begins there checks it against its neighbours.
+    pub fn verified(mut self, may_have_gaps: bool) -> Result<Self, ReadError> {
+        let end = self.position + u64::from(self.len);
+        let mut walk = BatchWalk::verifying(Arc::clone(&self.file), self.position..end);
+        // The position and the offset after the sound batches.
+        let mut sound: Option<(u32, i64)> = None;
+        let mut before_last = None;
+        loop {
+            let batch = match walk.next_batch() {
+                Ok(Some(batch)) => batch,
+                Ok(None) => return Ok(self),
+                Err(error) if sound.is_none() => return Err(error),
+                Err(_) => break,
+            };
+            let base_offset = batch.header.base_offset;
+            match sound {
+                Some((_, next)) if base_offset < next => sound = before_last.or(sound),
+                Some((_, next)) if next < base_offset && !may_have_gaps => {}
+                _ => {
+                    before_last = sound.replace((batch.end_position(), batch.header.next_offset()));
+                    continue;
+                }
+            }
+            break;
+        }
+        if let Some((position, offset)) = sound {
+            (self.len, self.end_offset) = (position - self.position as u32, Some(offset));
+        }
+        Ok(self)
+    }
 }
 
 impl LogView {

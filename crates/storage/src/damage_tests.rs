@@ -222,3 +222,42 @@ fn the_checkpoint_overrules_the_epoch_of_a_synced_batch() {
     assert_eq!(log.view().latest_epoch(), Some(LeaderEpoch(3)));
     assert_eq!(recovery.suspect_from, Some(7));
 }
+
+#[test]
+fn a_verified_slice_ends_before_a_changed_value_or_offset() {
+    use crate::test_support::{Place, fill_to, read};
+
+    // A value, a lowered offset and a raised one, in the fourth of six batches.
+    for (at, bit, has_gaps, end) in [
+        (70, 1, false, 3),
+        (7, 1, true, 2),
+        (7, 4, false, 3),
+        (7, 4, true, 3),
+    ] {
+        let place = Place::new(crate::config::LogConfig::default());
+        let mut log = place.open();
+        fill_to(&mut log, 6, 20);
+        let path = place.file("00000000000000000000.log");
+        let mut bytes = std::fs::read(&path).unwrap();
+        let len = bytes.len() / 6;
+        bytes[3 * len + at] ^= bit;
+        std::fs::write(path, bytes).unwrap();
+        let verified = |offset| {
+            let request = crate::read::ReadRequest {
+                offset,
+                upper_offset: 6,
+                max_bytes: 9999,
+                at_least_one: true,
+            };
+            let crate::read::Located::Slice(slice) = read(log.view(), &request) else {
+                panic!("there are records");
+            };
+            slice
+                .verified(has_gaps)
+                .map(|it| (it.end_offset.unwrap(), it.len as usize / len))
+        };
+        assert_eq!(verified(0).unwrap(), (end, end as usize));
+        assert_eq!(verified(3).is_err(), at == 70);
+        assert_eq!(verified(4).unwrap(), (6, 2));
+    }
+}

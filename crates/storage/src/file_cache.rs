@@ -192,6 +192,22 @@ impl CachedFile {
         self.state.try_lock()?.handle.clone()
     }
 
+    /// Closes the handle, because another file has taken the path.
+    pub(crate) fn reopen(&self) {
+        self.state.lock().handle = None;
+    }
+
+    /// Like [`handle`](Self::handle), but creates the file if somebody has removed it.
+    pub(crate) fn handle_or_create(self: &Arc<Self>) -> io::Result<Arc<dyn DiskFile>> {
+        self.handle().or_else(|error| {
+            if error.kind() != io::ErrorKind::NotFound {
+                return Err(error);
+            }
+            self.state.lock().mode = OpenMode::Create;
+            self.handle()
+        })
+    }
+
     /// Closes a file that is about to be removed. From now on it is open only while somebody holds
     /// a handle, so a forgotten reference to its log occupies no disk space.
     pub(crate) fn retire(&self) {

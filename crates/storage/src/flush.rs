@@ -165,7 +165,7 @@ fn save_epochs(state: &LogState) -> Result<bool, LogError> {
         return Ok(true);
     }
     let epochs = state.epochs.read().clone();
-    let Err(error) = epochs.save(state.disk(), state.dir()) else {
+    let Err(error) = epochs.save(&state.context, state.dir()) else {
         return Ok(true);
     };
     state.epochs_unsaved.store(true, Ordering::Release);

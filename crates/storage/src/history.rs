@@ -160,7 +160,7 @@ impl Log {
         let mut flushing = state.flushing.lock();
         // The folder must be durable before its files count.
         state.sync_own_name()?;
-        epochs.save(state.disk(), state.dir())?;
+        epochs.save(&state.context, state.dir())?;
         // Recovery keeps the epochs only if it finds this snapshot.
         producers.save(state.disk(), state.dir(), offset.0)?;
         flushing.snapshot_offset = Some(offset.0);

@@ -13,6 +13,7 @@ use odradek_protocol::LeaderEpoch;
 
 pub use crate::checkpoint::EpochEntry;
 use crate::checkpoint::{self, CheckpointError};
+use crate::context::LogContext;
 use crate::disk::Disk;
 
 /// The file's name in the partition directory.
@@ -45,8 +46,9 @@ impl LeaderEpochCache {
     }
 
     /// Replaces the partition's checkpoint durably.
-    pub fn save(&self, disk: &dyn Disk, partition_dir: &Path) -> Result<(), CheckpointError> {
-        checkpoint::write_epochs(disk, &partition_dir.join(FILE_NAME), &self.entries)
+    pub fn save(&self, context: &LogContext, partition_dir: &Path) -> Result<(), CheckpointError> {
+        let (disk, path) = (context.disk().as_ref(), partition_dir.join(FILE_NAME));
+        checkpoint::write_epochs(disk, &path, &self.entries, context.health.checksum())
     }
 
     /// All entries, oldest first.

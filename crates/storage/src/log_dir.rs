@@ -27,7 +27,7 @@ use std::fmt;
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Poll, Waker};
 
@@ -36,7 +36,7 @@ use thiserror::Error;
 use uuid::Uuid;
 
 use self::guard::GuardedDisk;
-use crate::checkpoint::{self, Checkpoint, CheckpointError, DirIdentity, Offsets};
+use crate::checkpoint::{self, Checkpoint, CheckpointError, Checksum, DirIdentity, Offsets};
 use crate::disk::{self, Disk, EntryKind, FileLock, OpenMode, PageCacheIdentity};
 use crate::error::is_no_space;
 
@@ -155,6 +155,11 @@ pub enum LogDirError {
 }
 
 impl LogDirError {
+    /// Whether the content of a checkpoint file is damaged.
+    pub const fn is_malformed(&self) -> bool {
+        matches!(self, Self::Checkpoint(CheckpointError::Malformed { .. }))
+    }
+
     /// Whether the disk, or the quota on it, is full.
     pub fn is_no_space(&self) -> bool {
         match self {
@@ -165,8 +170,8 @@ impl LogDirError {
     }
 }
 
-/// Whether a log directory is still online, and how much spare space it has. All users of the
-/// directory share it.
+/// Whether a log directory is still online, how much spare space it has, and the format of its
+/// checkpoints. All users of the directory share it.
 ///
 /// After a failed sync the content of the disk is unknown. The directory goes offline until the
 /// process ends, and the sync is never retried. [`LogDir::disk`] enforces this.
@@ -176,6 +181,7 @@ pub struct DirHealth {
     /// The tasks that wait in [`DirHealth::failed`].
     waiting: parking_lot::Mutex<Vec<Waker>>,
     spare_bytes: AtomicU64,
+    has_checksums: AtomicBool,
 }
 
 impl Default for DirHealth {
@@ -185,6 +191,7 @@ impl Default for DirHealth {
             offline: OnceLock::new(),
             waiting: parking_lot::Mutex::default(),
             spare_bytes: AtomicU64::new(u64::MAX),
+            has_checksums: AtomicBool::new(false),
         }
     }
 }
@@ -198,6 +205,19 @@ impl DirHealth {
     /// The spare space of the disk, in bytes, as last measured.
     pub fn spare_bytes(&self) -> u64 {
         self.spare_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Gives each checkpoint file that is written from now on a checksum.
+    pub fn use_checksums(&self) {
+        self.has_checksums.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn checksum(&self) -> Checksum {
+        if self.has_checksums.load(Ordering::Relaxed) {
+            Checksum::With
+        } else {
+            Checksum::Without
+        }
     }
 
     /// Takes the directory offline for good. Only the first reason is kept.
@@ -445,7 +465,12 @@ impl LogDir {
         offsets: &Offsets,
     ) -> Result<(), LogDirError> {
         let path = self.path.join(which.file_name());
-        Ok(checkpoint::write_offsets(&*self.disk, &path, offsets)?)
+        Ok(checkpoint::write_offsets(
+            &*self.disk,
+            &path,
+            offsets,
+            self.health.checksum(),
+        )?)
     }
 }
 

@@ -36,6 +36,7 @@ use self::{
     writes::{complete_if_space, cut_file, write_again},
 };
 use crate::{
+    checkpoint::CheckpointError,
     context::LogContext,
     disk::Disk,
     error::{IoError, OpenError},
@@ -81,7 +82,13 @@ pub(crate) fn open(
 ) -> Result<(Arc<LogState>, SegmentWriter, Recovery), OpenError> {
     let disk = context.disk().as_ref();
     finish_swaps(&context.files, &options.dir)?;
-    let mut epochs = LeaderEpochCache::load(disk, &options.dir)?;
+    let mut epochs = match LeaderEpochCache::load(disk, &options.dir) {
+        // The batches on this disk do not have the epochs of a history.
+        Err(CheckpointError::Malformed { .. }) if options.history_start.is_none() => {
+            LeaderEpochCache::default()
+        }
+        loaded => loaded?,
+    };
     start::finish_retention(context, options, &mut epochs)?;
     let found = find_segments(disk, &options.dir)?;
     let mut opening = Opening {
@@ -356,6 +363,7 @@ impl Opening<'_> {
             relative_offset: active.relative(end_offset),
             position: active.size(),
         });
+        self.rebuild_lost_epochs(&segments, end_offset);
         let first_known = self.first_known(segments.first().base_offset())?;
         // The next start must find a missing start again.
         let first_known = match self.options.history_start {
@@ -415,7 +423,7 @@ impl Opening<'_> {
     /// even if the file cannot be written now; the next change writes the file.
     fn trim_epochs(&mut self, kept: Range<i64>) -> Result<(), IoError> {
         if self.epochs.truncate_from_end(kept.end)
-            && let Err(error) = self.epochs.save(self.disk(), &self.options.dir)
+            && let Err(error) = self.epochs.save(self.context, &self.options.dir)
         {
             tracing::warn!(
                 error = &error as &dyn std::error::Error,

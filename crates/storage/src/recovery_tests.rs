@@ -519,3 +519,40 @@ fn damaged_files_are_repaired_or_refused_but_never_cause_a_panic() {
         "{opened} opened, {refused} refused"
     );
 }
+
+#[test]
+fn lost_leader_epochs_are_rebuilt_from_the_batches() {
+    let place = Place::new(small_segments());
+    let mut log = place.open();
+    for (epoch, first) in [(3, 0), (3, 1), (5, 2), (8, 3), (8, 4)] {
+        let context = crate::append::AppendContext {
+            leader_epoch: odradek_protocol::LeaderEpoch(epoch),
+            ..crate::test_support::from_client()
+        };
+        let request = crate::test_support::request(crate::test_support::batch(first, 1, 4000));
+        log.append_group(&[request], context)
+            .results
+            .pop()
+            .unwrap()
+            .unwrap();
+    }
+    log.close_clean(NOW_MS).unwrap();
+    let path = place.file("leader-epoch-checkpoint");
+    let sound = std::fs::read_to_string(&path).unwrap();
+    assert_eq!(sound, "0\n3\n3 0\n5 2\n8 3\n");
+    for previous_stop in [PreviousStop::Clean, PreviousStop::PageCacheLost] {
+        for damaged in [None, Some(""), Some(&sound[..9]), Some("0\n1\n3 0\n")] {
+            match damaged {
+                Some(text) => std::fs::write(&path, text).unwrap(),
+                None => std::fs::remove_file(&path).unwrap(),
+            }
+            let (_, recovery) = place.try_open(previous_stop, 5).unwrap();
+            assert_eq!(recovery.suspect_from, None);
+            assert_eq!(
+                std::fs::read_to_string(&path).unwrap(),
+                sound,
+                "{damaged:?}"
+            );
+        }
+    }
+}

@@ -198,7 +198,7 @@ fn replay_from(
     Ok(())
 }
 
-fn note_epoch(found: &mut Vec<FoundEpoch>, epoch: Option<LeaderEpoch>, offset: i64) {
+pub(crate) fn note_epoch(found: &mut Vec<FoundEpoch>, epoch: Option<LeaderEpoch>, offset: i64) {
     match found.last_mut() {
         Some(latest) if latest.epoch == epoch => latest.last = offset,
         _ => found.push(FoundEpoch {

@@ -4,7 +4,7 @@
 //! checksums. Both hold at most one window of the file in memory, for any batch size. Both check
 //! lengths: a batch that does not end inside the file is an error.
 
-use std::{io, ops::Range, sync::Arc};
+use std::{io, ops::Range, path::PathBuf, sync::Arc};
 
 use bytes::Bytes;
 use odradek_protocol::records::{
@@ -57,7 +57,8 @@ impl BatchAt {
 /// Walks from batch to batch.
 #[derive(Debug)]
 pub(crate) struct BatchWalk {
-    cached: Arc<CachedFile>,
+    /// For the path in errors.
+    cached: Option<Arc<CachedFile>>,
     file: Arc<dyn DiskFile>,
     position: u64,
     end: u64,
@@ -86,17 +87,28 @@ impl BatchWalk {
         positions: Range<u32>,
         verify_from: u32,
     ) -> Result<Self, ReadError> {
-        let file = cached.handle().map_err(|source| io_error(cached, source))?;
+        let file = cached
+            .handle()
+            .map_err(|source| io_error(cached.path(), source))?;
         Ok(Self {
-            cached: Arc::clone(cached),
-            file,
-            position: u64::from(positions.start),
-            end: u64::from(positions.end),
+            cached: Some(Arc::clone(cached)),
             verify_from: u64::from(verify_from),
+            ..Self::verifying(file, u64::from(positions.start)..u64::from(positions.end))
+        })
+    }
+
+    /// Verifies all batches between these positions of an open file. Errors have no path.
+    pub(crate) fn verifying(file: Arc<dyn DiskFile>, positions: Range<u64>) -> Self {
+        Self {
+            cached: None,
+            file,
+            position: positions.start,
+            end: positions.end,
+            verify_from: 0,
             window: Vec::new(),
             window_start: 0,
             header_window: SMALL_WINDOW_BYTES,
-        })
+        }
     }
 
     /// The position of the next batch; after an error, the position of the bad batch.
@@ -253,7 +265,7 @@ impl BatchWalk {
             let read = self
                 .file
                 .read_at(&mut self.window, position)
-                .map_err(|source| io_error(&self.cached, source))?;
+                .map_err(|source| io_error(self.path(), source))?;
             self.window.truncate(read);
             self.window_start = position;
         }
@@ -261,20 +273,24 @@ impl BatchWalk {
         Ok(self.window.get(skip..).unwrap_or_default())
     }
 
+    fn path(&self) -> PathBuf {
+        self.cached.as_ref().map(|it| it.path()).unwrap_or_default()
+    }
+
     /// The error for damage at the position of the walk.
     pub(crate) fn corrupt(&self, source: BatchError) -> ReadError {
         ReadError::Corrupt {
-            path: self.cached.path(),
+            path: self.path(),
             position: self.position,
             source,
         }
     }
 }
 
-fn io_error(file: &CachedFile, source: io::Error) -> ReadError {
+fn io_error(path: PathBuf, source: io::Error) -> ReadError {
     ReadError::Io(IoError {
         action: "read",
-        path: file.path(),
+        path,
         source,
     })
 }

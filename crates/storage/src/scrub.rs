@@ -11,6 +11,7 @@ use odradek_protocol::records::RecordBatch;
 
 use crate::{
     error::{LogError, ReadError},
+    index::audit::IndexAudit,
     log::Log,
     read::LogView,
     segment::Segment,
@@ -151,6 +152,16 @@ impl LogView {
     /// Verifies about `bytes_max` from the start of `offsets`, within one segment. Skips a
     /// [lost file](Self::lost_files).
     pub fn scrub(&self, offsets: &Range<i64>, bytes_max: u64) -> Result<Scrubbed, ReadError> {
+        self.scrub_with(offsets, bytes_max, &mut IndexAudit::default())
+    }
+
+    /// Like [`scrub`](Self::scrub), for consecutive steps that also compare the indexes.
+    pub fn scrub_with(
+        &self,
+        offsets: &Range<i64>,
+        bytes_max: u64,
+        audit: &mut IndexAudit,
+    ) -> Result<Scrubbed, ReadError> {
         let mut step = Scrubbed {
             next_offset: offsets.end,
             ..Scrubbed::default()
@@ -166,7 +177,7 @@ impl LogView {
             positions: 0..0,
         };
         if !range.segment.is_lost(self.state.disk()) {
-            let walked = self.walk_sound(&mut range, offsets, bytes_max);
+            let walked = self.walk_sound(&mut range, offsets, bytes_max, audit);
             // A truncation or a compaction may have changed the files meanwhile.
             if !range.is_current(self) {
                 step.next_offset = offsets.start;
@@ -185,12 +196,16 @@ impl LogView {
         range: &mut CorruptRange,
         offsets: &Range<i64>,
         bytes_max: u64,
+        audit: &mut IndexAudit,
     ) -> Result<u64, ReadError> {
         let (mut walk, mut bytes) = (self.walk(&range.segment, offsets.start)?, 0);
         while walk.next_offset() < offsets.end && bytes < bytes_max {
             match walk.next_batch() {
                 Ok(Some(batch)) if batch.header.last_offset() < offsets.start => {}
-                Ok(Some(batch)) => bytes += batch.header.total_len() as u64,
+                Ok(Some(batch)) => {
+                    bytes += batch.header.total_len() as u64;
+                    audit.note(&range.segment, &batch)?;
+                }
                 // Each segment ends where the next one begins, also after compaction.
                 Ok(None) => {
                     range.offsets = walk.next_offset()..walk.end_offset();

@@ -49,7 +49,7 @@ pub(crate) const CLEANED_SUFFIX: &str = ".cleaned";
 pub(crate) const SWAP_SUFFIX: &str = ".swap";
 
 /// The timestamp of a segment in which no record has one.
-const NO_TIMESTAMP: i64 = -1;
+pub(crate) const NO_TIMESTAMP: i64 = -1;
 
 /// The path of one of a segment's files.
 pub(crate) fn segment_path(dir: &Path, base_offset: i64, suffix: &str) -> PathBuf {
@@ -77,6 +77,8 @@ pub(crate) struct Segment {
     synced_size: AtomicU32,
     /// The largest timestamp; `None` until the time index is read.
     largest: Mutex<Option<TimeEntry>>,
+    /// Whether `largest` comes from the batches, and not only from the time index.
+    is_largest_confirmed: AtomicBool,
     /// The handle of the log file while it has writes that are not synced: see
     /// [`file_cache`](crate::file_cache) for why it must stay open.
     unsynced: Mutex<Option<PinnedFile>>,
@@ -127,6 +129,7 @@ impl Segment {
             size: AtomicU32::new(0),
             synced_size: AtomicU32::new(0),
             largest: Mutex::new(Some(largest)),
+            is_largest_confirmed: AtomicBool::new(true),
             unsynced: Mutex::new(None),
             sealed: AtomicBool::new(false),
             indexes_synced: AtomicBool::new(false),
@@ -157,6 +160,7 @@ impl Segment {
             size: AtomicU32::new(size),
             synced_size: AtomicU32::new(size),
             largest: Mutex::new(None),
+            is_largest_confirmed: AtomicBool::new(false),
             unsynced: Mutex::new(None),
             sealed: AtomicBool::new(false),
             indexes_synced: AtomicBool::new(false),
@@ -334,11 +338,27 @@ impl Segment {
     /// The time that retention uses, in ms: the largest timestamp, or the file's modification time
     /// if no record has a timestamp.
     pub(crate) fn newest_ms(&self, disk: &dyn Disk) -> Result<i64, IoError> {
-        let largest = self.largest_timestamp()?.timestamp;
+        let largest = self.confirmed_timestamp()?;
         if NO_TIMESTAMP < largest {
             return Ok(largest);
         }
         self.modified_ms(disk)
+    }
+
+    /// The largest timestamp according to the batches. The first call usually reads one or two.
+    fn confirmed_timestamp(&self) -> Result<i64, IoError> {
+        let (is_sealed, claimed) = (self.is_sealed(), self.largest_timestamp()?);
+        if self.is_largest_confirmed.load(Ordering::Acquire) {
+            return Ok(claimed.timestamp);
+        }
+        let found = self.largest_in_batches(claimed)?;
+        // The writer of an active segment would put its own value back.
+        if is_sealed {
+            self.set_largest_timestamp(Some(found));
+        }
+        let is_final = is_sealed || found == claimed;
+        self.is_largest_confirmed.store(is_final, Ordering::Release);
+        Ok(found.timestamp)
     }
 
     /// The modification time of the file, in ms.
@@ -385,6 +405,7 @@ impl Segment {
     /// Makes a sealed segment writable again, after the segments that followed it were truncated.
     pub(crate) fn unseal(&self) {
         self.sealed.store(false, Ordering::Release);
+        self.is_largest_confirmed.store(false, Ordering::Release);
         self.indexes_synced.store(false, Ordering::Release);
     }
 

@@ -356,7 +356,7 @@ impl LogState {
     ) -> Result<(), LogError> {
         let mut epochs = self.epochs.read().clone();
         if change(&mut epochs) {
-            epochs.save(self.disk(), self.dir())?;
+            epochs.save(&self.context, self.dir())?;
             // An append may have begun an epoch meanwhile.
             change(&mut self.epochs.write());
         }

@@ -40,6 +40,7 @@ const DYNAMIC_KEYS: &[(&str, &str)] = &[
     ("log.message.timestamp.after.max.ms", "3600000"),
     ("log.message.timestamp.before.max.ms", "9223372036854775807"),
     ("log.message.timestamp.type", "CreateTime"),
+    ("log.read.verify.enable", "true"),
     ("log.remote.copy.lag.bytes", "-1"),
     ("log.remote.copy.lag.ms", "0"),
     ("log.retention.bytes", "-1"),

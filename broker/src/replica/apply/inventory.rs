@@ -46,6 +46,37 @@ pub(in crate::replica) struct Inventory {
     pub(in crate::replica) unwanted: Vec<PartitionDir>,
 }
 
+/// Rewrites each damaged `partition.metadata` that still shows its topic. A file that was cut short
+/// proves little, so it is rewritten only if there is no other replica to copy.
+pub(in crate::replica) fn restore_topic_ids(
+    log_dir: &LogDir,
+    image: &MetadataImage,
+) -> Result<(), LogDirError> {
+    for found in log_dir.partitions()? {
+        let PartitionDir::Live(partition) = found else {
+            continue;
+        };
+        let Some(topic) = image.topic(&partition.topic) else {
+            continue;
+        };
+        let is_alone = topic
+            .partition(partition.partition)
+            .is_some_and(|it| it.replicas.len() == 1);
+        let (right, path) = (
+            PartitionMetadata { topic_id: topic.id },
+            log_dir.partition_path(&partition),
+        );
+        // Opening the log reports an error.
+        if right
+            .restore(&**log_dir.disk(), &path, is_alone)
+            .unwrap_or(false)
+        {
+            tracing::warn!(%partition, "partition.metadata was corrupt, and is rebuilt");
+        }
+    }
+    Ok(())
+}
+
 /// Lists the directory. Changes nothing.
 pub(in crate::replica) fn take_inventory(
     log_dir: &LogDir,

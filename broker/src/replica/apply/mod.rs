@@ -119,6 +119,7 @@ impl Applier {
             .changed_since(&before.configs)
             .iter()
             .any(depends);
+        replicas.logs.choose_formats(image);
         *replicas.brokers.lock() = image.brokers.len();
         if reconfigured {
             replicas.live_config.update(&image.configs);

@@ -40,8 +40,6 @@ pub(crate) struct Unrepaired {
     /// Where damage was seen.
     pub(crate) offsets: BTreeSet<i64>,
     pub(crate) has_task: bool,
-    /// A resignation has not helped, so readers cause no further one.
-    pub(crate) stays_in_sync: bool,
 }
 
 impl Partition {
@@ -205,12 +203,8 @@ impl Partition {
         if found.is_some() && self.restore_headers(offsets) {
             found = self.find_damage(offsets);
         }
-        let Some(offset) = found else { return };
-        let stays_in_sync = self.unrepaired.lock().stays_in_sync;
-        if let Some(partition) = self.this.upgrade().filter(|_| stays_in_sync) {
-            partition.repair_later(offset);
-        } else {
-            self.update(|it| it.found_damage(offset, &self.view));
+        if let Some(offset) = found {
+            self.update(|it| it.reader_found_damage(offset, &self.view));
         }
     }
 

@@ -10,6 +10,7 @@
 //! - [`mirroring`]: appends the batches of another cluster; [`read_only`]: refuses producers;
 //!   [`purge_hold`]: keeps tombstones for the mirrors of other clusters.
 //! - [`examination`]: finds damaged records; [`rereads`]: consumers that are stuck at them.
+//! - [`recent`]: the records that consumers get without a check.
 //! - `upkeep`: flushes, configuration, retention, deletion; [`record_deletion`]: a new log start.
 //! - [`tiering`]: the records in the bucket; [`meter`]: the recent traffic of clients.
 //! - [`watcher`]: notifies fetches when the partition changes.
@@ -41,6 +42,7 @@ mod meter;
 pub(super) mod mirroring;
 mod purge_hold;
 mod read_only;
+mod recent;
 pub(super) mod record_deletion;
 mod rereads;
 mod shared_state;
@@ -61,6 +63,7 @@ use std::{
     },
 };
 
+use odradek_config::dynamic::LiveConfig;
 use odradek_metadata::topic_name::is_internal;
 use odradek_protocol::{BrokerId, LeaderEpoch};
 use odradek_replication::{
@@ -90,6 +93,7 @@ use copy_limit::{CopyLimits, Limited};
 use guarded_log::GuardedLog;
 use meter::Meter;
 use purge_hold::PurgeHold;
+use recent::Recent;
 use rereads::Rereads;
 use shared_state::SharedState;
 use space::{AppendFor, DiskSpace};
@@ -115,6 +119,8 @@ pub(crate) struct PartitionIdentity {
 pub(crate) struct PartitionServices {
     /// The broker that has this replica.
     pub(crate) me: BrokerId,
+    /// The configuration of the broker.
+    pub(crate) config: Arc<LiveConfig>,
     /// Runs the drains.
     pub(crate) pool: Arc<DiskPool>,
     /// The time of appends.
@@ -181,6 +187,7 @@ pub(crate) struct Partition {
     priority_queue: AppendQueue,
     /// The replication throttles that apply to this partition.
     limited: Mutex<Limited>,
+    recent: Recent,
     rereads: Mutex<Rereads>,
     purge_hold: Mutex<PurgeHold>,
     pub(super) unrepaired: Mutex<examination::Unrepaired>,
@@ -227,6 +234,7 @@ impl Partition {
             queue: AppendQueue::default(),
             priority_queue: AppendQueue::default(),
             limited: Mutex::default(),
+            recent: Recent::default(),
             rereads: Mutex::default(),
             purge_hold: Mutex::default(),
             unrepaired: Mutex::default(),

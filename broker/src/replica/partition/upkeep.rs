@@ -7,6 +7,7 @@
 
 use std::sync::{Arc, atomic::Ordering};
 
+use odradek_protocol::Offset;
 use odradek_replication::ReplicaState;
 use odradek_storage::{
     append::{AppendRequest, Appended},
@@ -77,6 +78,9 @@ impl Partition {
             }
         }
         let now_ms = self.services.clock.monotonic_ms();
+        if let Some(first) = results.iter().flatten().find(|it| !it.duplicate) {
+            self.recent.appended(first.base_offset, now_ms);
+        }
         let before_ms = self.appended_ms.swap(now_ms, Ordering::Relaxed);
         if before_ms / RENEW_EVERY_MS != now_ms / RENEW_EVERY_MS {
             let partition = (self.identity.topic_id, self.identity.index);
@@ -134,6 +138,9 @@ impl Partition {
     /// Uploaded segments go only below `seen_end`, up to which their objects were just seen.
     pub(crate) fn clean_up(&self, seen_end: i64) -> Result<Option<PendingDeletion>, LogError> {
         let expiry_ms = self.services.clock.now_for_expiry();
+        // The first look at a segment may read its batches, so it happens without the lock.
+        let (limits, below) = self.permit_retention(&self.config(), seen_end).expired();
+        let _ = self.view.expired_end(limits, Offset(below), expiry_ms);
         let start = self.local_start();
         let expired = {
             let Some(mut log) = self.lock_log() else {

@@ -12,6 +12,7 @@
 //! - [`mirror`]: the leader of a mirror topic.
 //! - [`gate`]: whether the replica serves a purpose.
 //! - [`permits`]: the only way to remove records.
+//! - [`repair`]: the remedy for a damaged log.
 //!
 //! **Invariants:**
 //! - The leader epoch never goes back. Within one epoch, the leader's high watermark never goes
@@ -25,6 +26,7 @@ pub mod gate;
 pub mod lead;
 pub mod mirror;
 pub mod permits;
+pub mod repair;
 #[cfg(test)]
 mod tests;
 pub mod tiered_copy;
@@ -64,6 +66,8 @@ pub struct ReplicaState {
     health: LogHealth,
     /// See [`Self::found_intact`].
     intact: Option<(BrokerId, Range<i64>)>,
+    /// See [`Self::reader_found_damage`].
+    stays_in_sync: bool,
     /// A fetch in flight may have asked for a lower offset than the sound end.
     is_fetch_stale: bool,
     /// See [`Self::missing_start`].
@@ -173,6 +177,7 @@ impl ReplicaState {
             role: Role::Closed,
             health: LogHealth::Sound,
             intact: None,
+            stays_in_sync: false,
             is_fetch_stale: false,
             missing_start: 0..0,
             failure: None,

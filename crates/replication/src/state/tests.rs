@@ -394,3 +394,35 @@ fn a_returning_follower_keeps_its_tiered_records_until_their_objects_are_seen() 
         assert_eq!(state.leader_answered(EPOCH, &moved, &Log).is_ok(), restarts);
     }
 }
+
+#[test]
+fn a_corrupt_follower_gives_its_records_up_only_for_an_intact_leader() {
+    use std::ops::ControlFlow::Break;
+
+    use super::repair::{Remedy, Surveyed};
+
+    for (copy, remedy, keeps_records) in [
+        (Surveyed::Intact(120), Remedy::Replace, false),
+        (Surveyed::Unknown, Remedy::Keep, false),
+        (Surveyed::Damaged, Remedy::Keep, true),
+    ] {
+        let mut state = replica(&led_by(2));
+        state.reader_found_damage(50, &Log);
+        let mut survey = state.begin_survey(50);
+        let found = match state.surveyed(&mut survey, (BrokerId(2), copy), &Log) {
+            Break(remedy) => remedy,
+            _ => state.end_survey(&survey, &Log),
+        };
+        assert_eq!(found, remedy);
+        assert_eq!(
+            state.intact_end(BrokerId(2), 50).is_some(),
+            remedy == Remedy::Replace
+        );
+        drop(state.take_effects());
+        state.reader_found_damage(50, &Log);
+        assert_eq!(
+            state.take_effects().contains(&Effect::Resign),
+            !keeps_records
+        );
+    }
+}

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::LazyLock, time::Duration};
 
 use odradek_metadata::decide::leaderless::asks_for_log;
 use odradek_protocol::{
-    ErrorCode, LeaderEpoch,
+    BrokerId, ErrorCode, LeaderEpoch,
     messages::{
         alter_partition::{BrokerState, PartitionRequest},
         fetch::PartitionData,
@@ -17,7 +17,11 @@ use odradek_replication::{
     leader::{IsrAnswer, RequiredAcks},
     log::{Comparison, LogFacts, compare},
     resignation::{self, ResigningLog},
-    state::{follow::Demand, lead::IsrProposal},
+    state::{
+        follow::Demand,
+        lead::IsrProposal,
+        repair::{Survey, Surveyed},
+    },
 };
 use tokio::time::Instant;
 
@@ -49,11 +53,12 @@ pub(crate) enum Event {
     /// A running broker is fenced, and gets no metadata. Clients and other brokers reach it.
     Isolate(usize),
     Reconnect(usize),
-    /// A replica takes its first record for damaged.
-    Corrupt(usize),
-    /// A damaged follower reads the committed records of its leader.
-    Verify(usize),
-    /// The damaged record is repaired in place.
+    /// The disk changes the record at this offset, and a reader notices that.
+    Corrupt(usize, i64),
+    /// A damaged replica reads the other members of the ISR, or chooses its remedy from an earlier
+    /// read.
+    Survey(usize),
+    /// The damaged record is repaired in place, from any replica that runs.
     Patch(usize),
     Reassign(&'static [i32]),
     UncleanElection,
@@ -76,6 +81,7 @@ pub(crate) struct Broker {
     flushed: Log,
     checkpoint: i64,
     proposal: Option<IsrProposal>,
+    survey: Option<(Survey, Vec<(BrokerId, Surveyed)>)>,
     /// The records with `acks=all` that this broker has accepted, with their offsets.
     unanswered: Vec<(i64, Record)>,
 }
@@ -109,9 +115,12 @@ impl Cluster {
                 replica(at).is_some() && self.brokers[at].life == Life::Running
             }
             Event::Flush(at) | Event::Crash(at) => replica(at).is_some(),
-            Event::Corrupt(at) => replica(at).is_some() && 0 < self.brokers[at].log.end(),
-            Event::Verify(at) | Event::Patch(at) => {
-                replica(at).is_some_and(|it| it.health().corrupt_from().is_some())
+            Event::Corrupt(at, offset) => {
+                let log = &self.brokers[at].log;
+                replica(at).is_some() && offset < log.end() && log.rotten.is_none()
+            }
+            Event::Survey(at) | Event::Patch(at) => {
+                replica(at).is_some() && self.brokers[at].log.rotten.is_some()
             }
             Event::Start(at, _) => self.brokers[at].life == Life::Down,
             Event::Reconnect(at) => self.brokers[at].life == Life::Isolated,
@@ -190,20 +199,25 @@ impl Cluster {
                 self.brokers[at].life = Life::Running;
                 self.ask(Request::Unfence(at), controller);
             }
-            Event::Corrupt(at) => {
+            Event::Corrupt(at, offset) => {
                 let broker = &mut self.brokers[at];
-                broker.replica.as_mut()?.found_damage(0, &broker.log);
-            }
-            Event::Verify(at) => {
-                let leader = self.brokers[at].replica.as_ref()?.following()?.leader;
-                let source = self.brokers[leader.0 as usize].replica.as_ref()?;
-                let offsets = 0..source.high_watermark();
-                self.brokers[at]
+                broker.log.rotten = Some(offset);
+                broker
                     .replica
                     .as_mut()?
-                    .found_intact(leader, offsets);
+                    .reader_found_damage(offset, &broker.log);
             }
-            Event::Patch(at) => self.brokers[at].replica.as_mut()?.keep_records(0),
+            Event::Survey(at) => self.survey(at, &controller.versions[self.metadata])?,
+            Event::Patch(at) => {
+                let offset = self.brokers[at].log.rotten.take()?;
+                let record = self.brokers[at].log.sound(offset);
+                let mut others = self.brokers.iter().enumerate().filter(|(it, _)| *it != at);
+                others.find(|(_, it)| it.replica.is_some() && it.log.sound(offset) == record)?;
+                let broker = &mut self.brokers[at];
+                broker.survey = None;
+                broker.replica.as_mut()?.keep_records(offset);
+                broker.replica.as_mut()?.repair_ended();
+            }
             Event::Reassign(to) => _ = self.ask(Request::Reassign(to), controller),
             Event::UncleanElection => _ = self.ask(Request::UncleanElection, controller),
         }
@@ -237,6 +251,38 @@ impl Cluster {
         }
     }
 
+    fn survey(&mut self, at: usize, metadata: &Metadata) -> Option<()> {
+        let broker = &mut self.brokers[at];
+        let (replica, first) = (broker.replica.as_mut()?, broker.log.rotten?);
+        if let Some((mut survey, copies)) = broker.survey.take() {
+            let mut copies = copies.into_iter();
+            if !copies.any(|it| replica.surveyed(&mut survey, it, &broker.log).is_break()) {
+                replica.end_survey(&survey, &broker.log);
+            }
+            return Some(());
+        }
+        let (survey, leader) = (
+            replica.begin_survey(first),
+            replica.following().map(|it| it.leader),
+        );
+        let mut peers = metadata.partition.isr.clone();
+        peers.retain(|it| *it != id(at));
+        peers.sort_by_key(|it| Some(*it) != leader);
+        let read = |peer: BrokerId| {
+            let Broker { replica, log, .. } = &self.brokers[peer.0 as usize];
+            let copy = match replica.as_ref().map(ReplicaState::high_watermark) {
+                None => Surveyed::Unknown,
+                Some(end) if log.rotten.is_some_and(|it| (first..end).contains(&it)) => {
+                    Surveyed::Damaged
+                }
+                Some(end) => Surveyed::Intact(end.max(first)),
+            };
+            (peer, copy)
+        };
+        self.brokers[at].survey = Some((survey, peers.into_iter().map(read).collect()));
+        Some(())
+    }
+
     fn fetch(&mut self, at: usize, me: FollowerIdentity) -> Option<()> {
         let following = self.brokers[at].replica.as_ref()?.following()?;
         let [follower, leader] = self
@@ -248,7 +294,14 @@ impl Cluster {
         let data = leader.answer(epoch, me, end, log.epoch_below(end))?;
         match replica.leader_answered(epoch, &data, log) {
             Ok(Demand::Append(fetched)) => {
-                let record = leader.log.records.get(end as usize);
+                if leader.log.rotten == Some(end) {
+                    leader
+                        .replica
+                        .as_mut()?
+                        .reader_found_damage(end, &leader.log);
+                    return Some(());
+                }
+                let record = leader.log.sound(end);
                 let is_news = record.is_some() || replica.high_watermark() < data.high_watermark;
                 if let Some(it) = record {
                     log.append(*it);
@@ -264,6 +317,10 @@ impl Cluster {
                 log.truncate(offset);
                 follower.checkpoint = follower.checkpoint.min(offset);
                 replica.truncated(truncation, log.end());
+                if log.rotten.is_none() {
+                    follower.survey = None;
+                    replica.repair_ended();
+                }
             }
             Ok(other) => panic!("no log is compacted or tiered: {other:?}"),
             Err(_) => {}
@@ -301,7 +358,7 @@ impl Cluster {
 
 impl Broker {
     fn close(&mut self) {
-        (self.replica, self.proposal) = (None, None);
+        (self.replica, self.proposal, self.survey) = (None, None, None);
         self.unanswered.clear();
     }
 

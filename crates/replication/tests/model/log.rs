@@ -20,6 +20,8 @@ pub(crate) struct Log {
     pub(crate) records: Vec<Record>,
     /// An epoch that has begun at the log end, and has no record.
     pub(crate) begun: Option<LeaderEpoch>,
+    /// The offset of a record that the disk has changed.
+    pub(crate) rotten: Option<i64>,
 }
 
 impl Log {
@@ -30,7 +32,15 @@ impl Log {
 
     pub(crate) fn truncate(&mut self, offset: i64) {
         self.records.truncate(offset as usize);
+        self.rotten.take_if(|it| offset <= *it);
         self.begun = None;
+    }
+
+    /// The record at `offset`, unless it is rotten.
+    pub(crate) fn sound(&self, offset: i64) -> Option<&Record> {
+        self.records
+            .get(offset as usize)
+            .filter(|_| self.rotten != Some(offset))
     }
 
     fn epochs(&self) -> LeaderEpochCache {

@@ -129,17 +129,31 @@ fn a_power_loss_everywhere_loses_nothing_that_one_replica_has_flushed() {
 
 #[test]
 fn a_damaged_replica_drops_only_records_that_others_have() {
-    after(&[&COMMIT], &[anywhere(1, Corrupt), anywhere(2, Crash)]).is_safe();
+    after(
+        &[&COMMIT],
+        &[anywhere(1, |at| Corrupt(at, 0)), anywhere(2, Crash)],
+    )
+    .is_safe();
 }
 
 #[test]
 fn a_patch_at_any_moment_loses_nothing() {
     let faults = [
-        anywhere(1, Corrupt),
+        anywhere(1, |at| Corrupt(at, 0)),
         anywhere(1, Event::Patch),
         anywhere(1, Crash),
     ];
     after(&[&COMMIT], &faults).is_safe();
+}
+
+#[test]
+fn two_damaged_replicas_keep_the_last_sound_copy_of_each_record() {
+    let second = [Produce(0, RequiredAcks::All), Fetch(1), Fetch(1)];
+    for [of_leader, of_follower] in [[0, 1], [1, 0]] {
+        let damage = [Corrupt(0, of_leader), Corrupt(1, of_follower)];
+        let scenario = after(&[&COMMIT_ON_TWO, &second, &damage], &[]);
+        scenario.explore(|it| it == Violation::Lost).unwrap();
+    }
 }
 
 #[test]

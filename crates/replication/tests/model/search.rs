@@ -106,7 +106,7 @@ impl Scenario {
                 Event::Fetch(at),
                 Event::Propose(at),
                 Event::Report(at),
-                Event::Verify(at),
+                Event::Survey(at),
                 Event::Reconnect(at),
                 Event::Start(at, Volume::Intact),
             ]
@@ -118,11 +118,9 @@ impl Scenario {
     }
 
     fn safety(cluster: &Cluster) -> [(Violation, bool); 3] {
-        let logs = || cluster.brokers.iter().map(|it| &it.log.records);
         let copies = |offset: i64, record: &Record| {
-            logs()
-                .filter(|it| it.get(offset as usize) == Some(record))
-                .count()
+            let logs = cluster.brokers.iter().map(|it| &it.log);
+            logs.filter(|it| it.sound(offset) == Some(record)).count()
         };
         let (mut is_replaced, mut is_denied) = (false, false);
         for broker in &cluster.brokers {

@@ -16,15 +16,19 @@
 //! entry gives the segment's largest timestamp. A segment is sealed when all entries are in their
 //! files.
 //!
+//! No checksum covers an index. Entries that have vanished read as zeros, like any other damage.
+//! [`audit`] compares the entries with the batches.
+//!
 //! **Invariant:** an entry is written after the records it points to. So the entries in the file
 //! are still valid after the process dies.
 
+pub mod audit;
 pub mod offset;
 pub mod time;
 pub mod transaction;
 
 use std::{
-    io::IoSlice,
+    io::{ErrorKind, IoSlice},
     path::PathBuf,
     sync::{
         Arc,
@@ -81,17 +85,22 @@ impl<const LEN: usize> IndexFile<LEN> {
         &self.file
     }
 
+    /// Reads the file that has replaced this one from now on.
+    pub(crate) fn reopen(&self) {
+        self.file.reopen();
+        self.entries.store(UNKNOWN, Ordering::Release);
+    }
+
     /// How many entries are in the file. A torn one at the end does not count.
     pub(crate) fn entries(&self) -> Result<u32, IoError> {
         let known = self.entries.load(Ordering::Acquire);
         if known != UNKNOWN {
             return Ok(known);
         }
-        let len = self
-            .file
-            .handle()
-            .and_then(|handle| handle.len())
-            .map_err(|source| self.error("measure", source))?;
+        let len = match self.file.handle().and_then(|handle| handle.len()) {
+            Err(error) if error.kind() == ErrorKind::NotFound => 0,
+            len => len.map_err(|source| self.error("measure", source))?,
+        };
         let entries = u32::try_from(len / LEN as u64).unwrap_or(UNKNOWN - 1);
         self.entries.store(entries, Ordering::Release);
         Ok(entries)
@@ -167,7 +176,7 @@ impl<const LEN: usize> IndexFile<LEN> {
         self.entries.store(entries, Ordering::Release);
         let len = u64::from(entries) * LEN as u64;
         self.file
-            .handle()
+            .handle_or_create()
             .and_then(|handle| {
                 if handle.len()? == len {
                     Ok(())
@@ -181,7 +190,7 @@ impl<const LEN: usize> IndexFile<LEN> {
     /// Makes the entries in the file durable.
     pub(crate) fn sync(&self) -> Result<(), IoError> {
         self.file
-            .handle()
+            .handle_or_create()
             .and_then(|handle| handle.sync_data())
             .map_err(|source| self.error("sync", source))
     }
@@ -189,7 +198,7 @@ impl<const LEN: usize> IndexFile<LEN> {
     fn append(&self, new: &[[u8; LEN]]) -> Result<(), IoError> {
         let entries = self.entries()?;
         self.file
-            .handle()
+            .handle_or_create()
             .and_then(|handle| {
                 let mut parts = [IoSlice::new(new.as_flattened())];
                 handle.write_all_at(&mut parts, u64::from(entries) * LEN as u64)
@@ -204,10 +213,17 @@ impl<const LEN: usize> IndexFile<LEN> {
         if buffer.is_empty() {
             return Ok(());
         }
-        self.file
-            .handle()
-            .and_then(|handle| handle.read_exact_at(buffer, u64::from(first_entry) * LEN as u64))
-            .map_err(|source| self.error("read", source))
+        let position = u64::from(first_entry) * LEN as u64;
+        let handle = self.file.handle();
+        match handle.and_then(|it| it.read_exact_at(buffer, position)) {
+            Err(error)
+                if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::UnexpectedEof) =>
+            {
+                buffer.fill(0);
+                Ok(())
+            }
+            read => read.map_err(|source| self.error("read", source)),
+        }
     }
 
     fn error(&self, action: &'static str, source: std::io::Error) -> IoError {

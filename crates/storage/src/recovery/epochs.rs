@@ -3,10 +3,20 @@
 //! No checksum covers the epoch of a batch. Below the recovery point the checkpoint file is
 //! complete, so a batch that contradicts the file is damaged. Above the recovery point only the
 //! order is known: epochs never fall. An epoch that breaks these rules is not learned.
+//!
+//! Only several batches that agree can show that the file itself is wrong.
 
 use odradek_protocol::LeaderEpoch;
 
-use crate::{leader_epoch::LeaderEpochCache, replay::FoundEpoch};
+use super::Opening;
+use crate::{
+    error::ReadError,
+    leader_epoch::LeaderEpochCache,
+    log_dir::PreviousStop,
+    replay::{FoundEpoch, note_epoch},
+    segments::Segments,
+    verify::CheckedWalk,
+};
 
 /// The result of [`learn_epochs`].
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -57,4 +67,67 @@ pub(super) fn learn_epochs(
         }
     }
     learned
+}
+
+impl Opening<'_> {
+    /// Reads the epochs from all batches, if the file lacks that of the last synced batch: it was
+    /// missing, malformed or an older version.
+    pub(super) fn rebuild_lost_epochs(&mut self, segments: &Segments, end_offset: i64) {
+        let synced_end = match self.options.previous_stop {
+            PreviousStop::Clean => end_offset,
+            _ => end_offset.min(self.options.recovery_point),
+        };
+        let (first, last) = (segments.first().base_offset(), synced_end - 1);
+        let saved = self.epochs.epoch_for_offset(last);
+        let is_newer = |run: &FoundEpoch| saved < run.epoch;
+        let Some(found) = runs(segments, last, synced_end)
+            .filter(|it| first <= last && it.last().is_some_and(is_newer))
+            .and_then(|_| runs(segments, first, synced_end))
+        else {
+            return;
+        };
+        let newer: Vec<_> = found.iter().rev().take_while(|it| is_newer(it)).collect();
+        if saved.is_some() && matches!(newer[..], [only] if only.first == only.last) {
+            return;
+        }
+        let mut epochs = self.epochs.clone();
+        let known_to = saved.and(newer.last()).map_or(first, |it| it.first);
+        epochs.truncate_from_end(known_to);
+        let unknown = &found[found.partition_point(|it| it.first < known_to)..];
+        if let Some(offset) = learn_epochs(&mut epochs, unknown, first, 0).suspect_from {
+            self.suspect(offset);
+        }
+        let dir = &self.options.dir;
+        let error = epochs.save(self.context, dir).err();
+        tracing::warn!(
+            dir = %dir.display(),
+            error = error.as_ref().map(|it| it as &dyn std::error::Error),
+            "leader-epoch-checkpoint was corrupt or missing, and is rebuilt from the batches"
+        );
+        self.epochs = epochs;
+    }
+}
+
+/// The epochs of the batches between about `from` and `end`; `None` if they cannot be read.
+fn runs(segments: &Segments, from: i64, end: i64) -> Option<Vec<FoundEpoch>> {
+    let read = || {
+        let mut found = Vec::new();
+        for segment in segments
+            .iter()
+            .skip(segments.index_of(from).unwrap_or(usize::MAX))
+        {
+            if end <= segment.base_offset() {
+                break;
+            }
+            let mut walk = CheckedWalk::headers(segment, from)?;
+            while walk.next_offset() < end
+                && let Some(batch) = walk.next_batch()?
+            {
+                let epoch = LeaderEpoch::from_wire(batch.header.partition_leader_epoch);
+                note_epoch(&mut found, epoch, batch.header.base_offset);
+            }
+        }
+        Ok::<_, ReadError>(found)
+    };
+    read().ok()
 }

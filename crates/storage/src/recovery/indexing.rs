@@ -165,26 +165,8 @@ impl Opening<'_> {
     /// Builds both indexes of a segment from its headers.
     pub(super) fn rebuild_indexes(&mut self, found: &SegmentFiles) -> Result<(), OpenError> {
         let (files, dir) = (&self.context.files, &self.options.dir);
-        let segment = Segment::without_indexes(files, dir, found.base_offset, found.size)?;
-        let segment = Arc::new(segment);
-        let mut writer = SegmentWriter::new(Arc::clone(&segment), self.options.now_ms, None)?;
-        let mut walk = BatchWalk::headers(segment.log(), 0..segment.size())?;
-        let mut next_offset = segment.base_offset();
-        // If the headers end too early, the later scan handles that.
-        while let Ok(Some(mut batch)) = walk.next_batch()
-            && segment.can_hold(&batch.header)
-        {
-            // The index must not vouch for an offset that a neighbour contradicts.
-            let (header, next) = (&mut batch.header, walk.peek().ok().flatten());
-            if header.base_offset < next_offset
-                || next.is_some_and(|it| it.base_offset < header.next_offset())
-            {
-                header.base_offset = next_offset;
-            }
-            next_offset = header.next_offset();
-            writer.reindex(&batch, &self.options.config);
-        }
-        writer.complete_files()?;
+        let place = (found.base_offset, found.size);
+        let segment = Segment::reindexed(files, dir, place, &self.options.config)?;
         segment.install_indexes(self.disk(), dir)?;
         self.recovery.indexes_rebuilt += 1;
         Ok(())

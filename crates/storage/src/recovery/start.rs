@@ -54,7 +54,7 @@ pub(super) fn finish_retention(
     // Deleted segments must not reappear after their epochs are removed.
     disk.sync_dir(dir).map_err(IoError::on("sync", dir))?;
     epochs.truncate_from_start(kept_from);
-    if let Err(error) = epochs.save(disk, dir) {
+    if let Err(error) = epochs.save(context, dir) {
         tracing::warn!(
             error = &error as &dyn std::error::Error,
             "cannot save leader epochs"

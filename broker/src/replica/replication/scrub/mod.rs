@@ -1,5 +1,5 @@
 //! Reads all committed records in the background, so that damage is found while other replicas
-//! still have sound copies. [`repair`] replaces them.
+//! still have sound copies. [`repair`] replaces them. Damaged indexes are rebuilt on the way.
 //!
 //! A pass over all records takes hours or days. Lost segment files are cheap to find, so a second
 //! loop looks for them every minute. Files that were lost before the start leave a hole between two
@@ -18,7 +18,7 @@ use std::{
 };
 
 use odradek_metadata::MetadataImage;
-use odradek_storage::{error::ReadError, read::LogView};
+use odradek_storage::{error::ReadError, index::audit::IndexAudit, read::LogView};
 use rustix::io::Errno;
 use tokio::{
     sync::{Mutex, watch},
@@ -117,7 +117,8 @@ impl Scrub<'_> {
         self.wait(Instant::now(), GAP_CHECK_AFTER).await;
         for (ends, partition) in ends {
             for offset in ends {
-                self.step(&partition, offset).await;
+                self.step(&partition, offset, &mut IndexAudit::default())
+                    .await;
             }
         }
     }
@@ -125,12 +126,13 @@ impl Scrub<'_> {
     /// Returns `false` if a part of the log could not be read.
     async fn verify(&self, partition: &Arc<Partition>) -> bool {
         let (mut offset, end) = (0, partition.high_watermark());
+        let mut audit = IndexAudit::default();
         loop {
             offset = offset.max(partition.local_start().0);
             if end.min(partition.high_watermark()) <= offset || partition.is_deleted() {
                 return true;
             }
-            let Some(next_offset) = self.step(partition, offset).await else {
+            let Some(next_offset) = self.step(partition, offset, &mut audit).await else {
                 return false;
             };
             offset = next_offset;
@@ -160,14 +162,24 @@ impl Scrub<'_> {
     }
 
     /// Verifies the next records. Returns where the next step begins; `None` after an error.
-    async fn step(&self, partition: &Arc<Partition>, offset: i64) -> Option<i64> {
-        let (view, offsets) = (partition.view().clone(), offset..partition.high_watermark());
+    async fn step(
+        &self,
+        partition: &Arc<Partition>,
+        offset: i64,
+        audit: &mut IndexAudit,
+    ) -> Option<i64> {
+        let (scrubbed, mut lent) = (Arc::clone(partition), std::mem::take(audit));
+        let job = move || {
+            let offsets = offset..scrubbed.high_watermark();
+            let step = scrubbed
+                .view()
+                .scrub_with(&offsets, STEP_BYTES_MAX, &mut lent);
+            rebuild_damaged_indexes(&scrubbed, &mut lent);
+            (step, lent)
+        };
         let services = &self.replicas.services;
-        let step = services
-            .pool
-            .upkeep(move || view.scrub(&offsets, STEP_BYTES_MAX))
-            .await
-            .ok()?;
+        let step;
+        (step, *audit) = services.pool.upkeep(job).await.ok()?;
         let bytes = step.as_ref().map_or(0, |it| it.bytes);
         services.metrics.scrubbed_bytes.inc_by(bytes);
         self.pay(bytes).await;
@@ -223,6 +235,24 @@ impl Scrub<'_> {
             }
             debt -= rate;
             sleep(Duration::from_secs(1)).await;
+        }
+    }
+}
+
+/// Blocks.
+fn rebuild_damaged_indexes(partition: &Partition, audit: &mut IndexAudit) {
+    let rebuilt = partition
+        .view()
+        .rebuild_damaged_indexes(audit, &partition.config());
+    let partition = partition.identity();
+    match rebuilt {
+        Ok(None) => {}
+        Ok(Some(base_offset)) => {
+            tracing::warn!(%partition, base_offset, "scrub: an index was corrupt, and is rebuilt");
+        }
+        Err(error) => {
+            let error = ErrorChain(&error);
+            tracing::warn!(%partition, %error, "scrub: cannot rebuild a corrupt index");
         }
     }
 }

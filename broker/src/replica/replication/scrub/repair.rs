@@ -6,12 +6,23 @@
 //!    them, and replicates them again. A leader first hands over to a follower that has them.
 //! 4. Otherwise the log keeps all records, and stays in the ISR or returns to it.
 
-use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    ops::{ControlFlow, Range},
+    sync::Arc,
+    time::Duration,
+};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use odradek_metadata::topic_name::is_internal;
 use odradek_protocol::PartitionEpoch;
-use odradek_replication::state::permits::WriteOffPermit;
+use odradek_replication::{
+    ReplicaState,
+    state::{
+        permits::WriteOffPermit,
+        repair::{Remedy, Surveyed},
+    },
+};
 use odradek_storage::{
     error::{LogError, ReadError},
     scrub::{CorruptRange, Finding},
@@ -137,6 +148,7 @@ impl Repair<'_> {
         let is_done = unrepaired.offsets.is_empty() && self.corrupt_from().is_none();
         if is_done {
             *unrepaired = Unrepaired::default();
+            self.partition.update(ReplicaState::repair_ended);
             self.scrub
                 .replicas
                 .services
@@ -184,7 +196,7 @@ impl Repair<'_> {
             let is_moot = self
                 .corrupt_from()
                 .is_some_and(|it| it.max(partition.local_start().0) < *first);
-            if is_moot || self.replace(*first, problem).await {
+            if is_moot || self.survey(*first, problem).await != Remedy::Keep {
                 return;
             }
         }
@@ -300,61 +312,40 @@ impl Repair<'_> {
         Some(())
     }
 
-    /// Lets the log be replicated again from `first` on. Returns `false` if no ISR member is known
-    /// to have those records intact.
-    async fn replace(&mut self, first: i64, problem: &str) -> bool {
+    /// Reads the other members of the ISR, until the replica has chosen a remedy for the damage at
+    /// `first`.
+    async fn survey(&mut self, first: i64, problem: &str) -> Remedy {
         let partition = Arc::clone(&self.partition);
-        let (view, marked) = (partition.view(), self.corrupt_from());
-        let (mut is_leader_damaged, mut must_ask_as_follower) = (false, false);
+        let (view, mut survey) = (
+            partition.view(),
+            partition.state(|it| it.begin_survey(first)),
+        );
         let mut peers = self.peers();
         peers.retain(|id| self.metadata(|it| it.isr.contains(id)) == Some(true));
         for broker in peers {
-            let verified = self.verify(broker, first).await;
-            let is_leader = self.follows(broker);
-            match verified {
-                // The log may have been truncated meanwhile.
-                _ if marked != self.corrupt_from() => return true,
-                // A replica that has just started may not know yet what is committed.
-                Ok(end)
-                    if marked.is_none() && end <= first && first < partition.high_watermark() => {}
-                Ok(end) if is_leader || partition.is_leader() => {
-                    if !std::mem::replace(&mut self.is_replaced, true) {
-                        let partition = partition.identity();
-                        tracing::warn!(
-                            %partition,
-                            %broker,
-                            "scrub: {problem}: another replica is intact"
-                        );
-                    }
-                    partition.update(|it| {
-                        if it.health().corrupt_from() == marked {
-                            if marked.is_none_or(|it| first.max(view.local_start().0) < it) {
-                                it.found_damage(first, view);
-                            }
-                            it.found_intact(broker, first..end);
-                        }
-                    });
-                    self.fetched_bytes = 0;
-                    return true;
+            let copy = match self.verify(broker, first).await {
+                Ok(end) => Surveyed::Intact(end),
+                Err(NoCopy::Damaged | NoCopy::Lost(_)) => Surveyed::Damaged,
+                Err(NoCopy::NotLeader) => Surveyed::NotLeader,
+                Err(_) => Surveyed::Unknown,
+            };
+            let step = partition.update(|it| it.surveyed(&mut survey, (broker, copy), view));
+            let ControlFlow::Break(remedy) = step else {
+                continue;
+            };
+            if remedy == Remedy::Replace {
+                self.fetched_bytes = 0;
+                if !std::mem::replace(&mut self.is_replaced, true) {
+                    let partition = partition.identity();
+                    tracing::warn!(%partition, %broker, "scrub: {problem}: another replica is intact");
                 }
-                // The leader has noticed its own damage now, and hands over.
-                Ok(_) => return marked.is_some(),
-                Err(NoCopy::Damaged | NoCopy::Lost(_)) => is_leader_damaged |= is_leader,
-                Err(_) if is_leader => return false,
-                Err(reason) => must_ask_as_follower |= reason == NoCopy::NotLeader,
             }
+            return remedy;
         }
-        if let Some(offset) = marked.filter(|_| is_leader_damaged) {
-            partition.unrepaired.lock().stays_in_sync = true;
-            self.keep_records(offset);
-        }
-        if must_ask_as_follower
-            && partition.is_leader()
-            && !partition.unrepaired.lock().stays_in_sync
-        {
-            partition.update(|it| it.found_damage(first, view));
-        }
-        false
+        let marked = self.corrupt_from();
+        let remedy = partition.update(|it| it.end_survey(&survey, view));
+        self.is_replaced &= marked.is_none() || self.corrupt_from().is_some();
+        remedy
     }
 
     /// Runs `job` on the disk pool; `None` after an error.

@@ -266,6 +266,14 @@ pub(super) const KEYS: &[Key] = &[
         "Used for `log.flush.interval.ms` when that is unset.",
     ),
     key(
+        "log.read.verify.enable",
+        Kind::Boolean,
+        Some("true"),
+        "Odradek only: whether the broker verifies the CRC of batches before a consumer gets them. \
+         Consumers that keep up with the last seconds of a partition are not affected.",
+    )
+    .while_running(),
+    key(
         "log.scrub.interval.ms",
         Kind::Long(100, i64::MAX),
         Some("604800000"),

@@ -1,0 +1,89 @@
+//! Verifies the batches that a reader must not take on trust, and reports damage.
+
+use std::{io::ErrorKind, sync::Arc};
+
+use odradek_protocol::ErrorCode;
+use odradek_storage::{error::ReadError, read::LogSlice};
+
+use crate::{disk::pool::DiskPool, replica::Partition};
+
+/// The part of `slice` that a consumer may get. Some clients check no CRC.
+pub(super) async fn sound_part(
+    partition: &Arc<Partition>,
+    slice: LogSlice,
+    pool: &DiskPool,
+) -> Result<LogSlice, ErrorCode> {
+    if !partition.must_verify(&slice) {
+        return Ok(slice);
+    }
+    let offset = slice.first_offset;
+    let may_have_gaps = partition.is_compacted_at(offset);
+    match pool
+        .read(false, move || slice.verified(may_have_gaps))
+        .await
+    {
+        Ok(Ok(slice)) => Ok(slice),
+        Ok(Err(error)) => {
+            partition.examine(offset);
+            // No other broker could help, so the application must learn of it.
+            let is_alone = partition
+                .replica_counts()
+                .is_some_and(|it| it.replicas == 1);
+            Err(if is_alone && error.is_damage() {
+                ErrorCode::CorruptMessage
+            } else {
+                ErrorCode::KafkaStorageError
+            })
+        }
+        Err(_) => Err(ErrorCode::KafkaStorageError),
+    }
+}
+
+/// Verifies a slice for a follower at `offset`, if the slice may have gaps. Returns whether it is
+/// verified. A follower accepts no other gap, because a changed base offset looks the same.
+pub(super) async fn verify_gaps(
+    partition: &Arc<Partition>,
+    offset: i64,
+    slice: &LogSlice,
+    pool: &DiskPool,
+) -> Result<bool, ErrorCode> {
+    let follows = slice.first_offset == offset;
+    if follows && !partition.is_compacted_at(offset) {
+        return Ok(false);
+    }
+    let (view, end) = (partition.view().clone(), slice.end_offset);
+    let offsets = offset.min(slice.first_offset)..end.unwrap_or(i64::MAX);
+    match pool.submit(move || view.verify(&offsets)).await {
+        Ok(Ok(())) => Ok(true),
+        // The follower can still take the batches up to the first gap.
+        Ok(Err(_)) if follows => Ok(false),
+        Ok(Err(error)) => Err(report(partition, offset, &error)),
+        Err(_) => Err(ErrorCode::KafkaStorageError),
+    }
+}
+
+pub(super) fn report(partition: &Arc<Partition>, offset: i64, error: &ReadError) -> ErrorCode {
+    let is_damage = error.is_damage();
+    match error {
+        ReadError::Corrupt { .. } => partition.examine(offset),
+        ReadError::Missing { offsets, .. } => partition.examine(offsets.start),
+        ReadError::Io(it) if it.source.kind() == ErrorKind::NotFound => {
+            partition.repair_later(offset);
+        }
+        ReadError::Io(_) => {}
+    }
+    // In a replicated partition, the examination reports whether a person must act.
+    if !is_damage
+        || partition
+            .replica_counts()
+            .is_some_and(|it| it.replicas == 1)
+    {
+        tracing::error!(
+            topic = %partition.topic(),
+            partition = partition.index(),
+            error = error as &dyn std::error::Error,
+            "records cannot be read"
+        );
+    }
+    ErrorCode::KafkaStorageError
+}
