@@ -15,6 +15,7 @@
 //! - [`mirror`]: the records and the changes of mirrors
 //! - [`origin`]: where a restored topic came from
 //! - [`topic_name`]: which names are legal, and which belong to the broker itself
+//! - `wire_enum`: declares the enums inside records
 //!
 //! This crate uses no files, sockets, clocks or randomness. `odradek-quorum` stores the bytes, and
 //! the broker connects the two crates.
@@ -31,6 +32,7 @@ pub mod origin;
 pub mod records;
 pub mod tier_records;
 pub mod topic_name;
+mod wire_enum;
 
 pub use delta::{Delta, TopicChange};
 pub use duty::Duty;

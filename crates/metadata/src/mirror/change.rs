@@ -10,10 +10,8 @@ use odradek_protocol::{
 };
 use uuid::Uuid;
 
-use super::{
-    records::{OffsetRange, Promoted, PromotionMode, Settings},
-    wire_enum::wire_enum,
-};
+use super::records::{OffsetRange, Promoted, PromotionMode, Settings};
+use crate::wire_enum::wire_enum;
 
 wire_enum! {
     /// One atomic step. Times are in milliseconds since 1970, and topic ids are this cluster's.

@@ -14,7 +14,6 @@
 
 mod change;
 mod records;
-mod wire_enum;
 
 pub use change::{Change, ConfigValue, PromotedTopic, SourceTopic};
 pub use records::{

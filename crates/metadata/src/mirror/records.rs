@@ -5,7 +5,7 @@
 use odradek_protocol::{message, primitives::Nullable};
 use uuid::Uuid;
 
-use super::wire_enum::wire_enum;
+use crate::wire_enum::wire_enum;
 
 wire_enum! {
     /// The state of a topic, which decides who writes to it.
