@@ -32,6 +32,17 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.namespace }}/{{ $labels.pod }} leads partitions that refuse acks=all."
+      - alert: OdradekRecordsLost
+        expr: max by (namespace) (odradek_lost_records{container="broker"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "A cluster in {{ $labels.namespace }} has lost acknowledged records: run odradek lost-records."
+      - alert: OdradekRecordsMayBeLost
+        expr: max by (namespace) (odradek_loss_reports{container="broker"}) > 0 unless max by (namespace) (odradek_lost_records{container="broker"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A cluster in {{ $labels.namespace }} may have lost acknowledged records: run odradek lost-records."
       - alert: OdradekLogCorrupt
         expr: max by (namespace, pod) (odradek_log_corrupt_replicas{container="broker"}) > 0
         for: 15m

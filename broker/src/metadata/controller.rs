@@ -25,6 +25,7 @@ use odradek_metadata::{
         election_configs, fencing,
         internal_topics::{self, InternalTopic},
         leaderless::{self, UncleanElection},
+        losses::change_losses,
         mirror::change_mirrors,
         producer_ids, quotas,
         reassign_partitions::reassign_partitions,
@@ -227,6 +228,9 @@ impl Controller {
                 let (records, outcome) = collected(results);
                 Decided::new(records, outcome, reply)
             }
+            Request::ChangeLosses { changes, reply } => {
+                Decided::new(change_losses(image, &changes), (), reply)
+            }
             request => decide(image, request, voters, rules, &self.random),
         };
         let records = &mut decided.records;
@@ -395,7 +399,9 @@ fn decide(
             Decided::new(if_not(validate_only, records), outcome, reply)
         }
         Request::AllocateProducerIds { reply } => allocate_producer_ids(image, reply),
-        Request::Tier(_) | Request::ChangeMirrors { .. } => unreachable!("the caller has these"),
+        Request::Tier(_) | Request::ChangeMirrors { .. } | Request::ChangeLosses { .. } => {
+            unreachable!("the caller has these")
+        }
     }
 }
 

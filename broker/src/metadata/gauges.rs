@@ -4,11 +4,16 @@ use super::MetadataHandle;
 use crate::diagnostics::gauge::Gauge;
 
 /// Reads all gauges now.
-pub(crate) fn gauges(metadata: &MetadataHandle) -> [Gauge; 7] {
+pub(crate) fn gauges(metadata: &MetadataHandle) -> [Gauge; 9] {
     let (is_active, image) = (metadata.is_active_controller(), metadata.image());
     let partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
     let offline = partitions.filter(|partition| partition.leader.is_none());
     let fenced = image.brokers.values().filter(|it| it.fenced).count();
+    let partitions = image.topics.iter().flat_map(|topic| &topic.partitions);
+    let losses = partitions
+        .flat_map(|it| &it.losses)
+        .filter(|it| !it.is_dismissed);
+    let (reports, records) = losses.fold((0, 0), |sum, it| (sum.0 + 1, sum.1 + it.records()));
     [
         Gauge {
             name: "kafka_controller_kafkacontroller_activecontrollercount",
@@ -39,6 +44,16 @@ pub(crate) fn gauges(metadata: &MetadataHandle) -> [Gauge; 7] {
             name: "odradek_fenced_controllers",
             help: "Controller-only nodes that have stopped, or do not answer",
             value: image.controllers.values().filter(|it| it.fenced).count() as u64,
+        },
+        Gauge {
+            name: "odradek_lost_records",
+            help: "Committed records of the cluster that are certainly lost, until they are dismissed",
+            value: records,
+        },
+        Gauge {
+            name: "odradek_loss_reports",
+            help: "Reports of records that are lost or may be lost, until they are dismissed",
+            value: reports,
         },
         Gauge {
             name: "odradek_metadata_log_failed",

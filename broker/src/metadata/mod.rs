@@ -14,7 +14,8 @@
 //! - [`initial_levels`]: the feature levels of a new cluster.
 //! - [`producer_ids`]: hands out producer ids from the block this broker was given.
 //! - [`registration`]: builds this broker's registration; [`epoch_file`]: stores its epoch.
-//! - [`tier`]: the requests about the bucket; [`mirrors`]: those about mirrors.
+//! - [`tier`]: the requests about the bucket; [`mirrors`]: those about mirrors;
+//!   [`losses`]: those about lost records.
 //! - [`voter_file`]: notices that the log of a voter was deleted.
 //! - [`remote`]: requests to a controller on another broker; [`duty_change`]: changes a broker's
 //!   duty through the local or remote controller.
@@ -39,6 +40,7 @@ pub(crate) mod known_voters;
 pub(crate) mod log_answer;
 mod log_copy;
 mod log_reader;
+mod losses;
 mod mirrors;
 mod producer_ids;
 pub(crate) mod publisher;

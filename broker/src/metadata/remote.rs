@@ -7,6 +7,7 @@
 
 use std::{ops::Range, time::Duration};
 
+use odradek_metadata::loss::PartitionReports;
 use odradek_metadata::{
     ConfigMap, ResourceKind,
     decide::{
@@ -20,6 +21,7 @@ use odradek_protocol::{
     BrokerId, ErrorCode,
     messages::{
         allocate_producer_ids::AllocateProducerIdsRequest,
+        alter_partition::AlterPartitionResponse,
         alter_tier::{AlterTierRequest, AlterTierResponse},
         broker_registration::{BrokerRegistrationRequest, Feature, Listener},
         create_topics::{
@@ -157,7 +159,23 @@ impl RemoteController {
         &self,
         request: &AlterTierRequest,
     ) -> Result<AlterTierResponse, Refusal> {
-        let code = |answer: &AlterTierResponse| answer.error_code;
+        self.ask_again(request, |answer| answer.error_code).await
+    }
+
+    /// Sends changes of losses. A repetition changes nothing.
+    pub(super) async fn report_partitions(
+        &self,
+        request: &PartitionReports,
+    ) -> Result<AlterPartitionResponse, Refusal> {
+        self.ask_again(request, |answer| answer.error_code).await
+    }
+
+    /// Sends a request that may be repeated.
+    async fn ask_again<R: Request>(
+        &self,
+        request: &R,
+        code: impl Fn(&R::Response) -> ErrorCode,
+    ) -> Result<R::Response, Refusal> {
         tokio::select! {
             biased; // The answer first.
             answer = self.ask(request, REQUEST_TIMEOUT, code, |_| true) => answer,

@@ -21,7 +21,7 @@ use odradek_metadata::decide::{
     unreachable_leaders::Unreachable,
     update_features::FeatureUpdate,
 };
-use odradek_metadata::{mirror::Change, records::ControllerRecord};
+use odradek_metadata::{loss::LossChange, mirror::Change, records::ControllerRecord};
 use odradek_protocol::{
     BrokerId, TopicPartition,
     messages::{
@@ -157,6 +157,10 @@ pub(super) enum Request {
     ChangeMirrors {
         changes: Vec<Change>,
         reply: Reply<Vec<Result<(), Refusal>>>,
+    },
+    ChangeLosses {
+        changes: Vec<LossChange>,
+        reply: Reply<()>,
     },
     Tier(TierRequest),
 }

@@ -174,6 +174,11 @@ impl Node {
             background.stop.clone(),
         );
         background.tracker.spawn_on(following, replication);
+        let reporting =
+            replica::report_losses(Arc::clone(&services.replicas), services.metadata.clone());
+        background
+            .tracker
+            .spawn(background.stop.clone().run_until_cancelled_owned(reporting));
         services.mirrors.start(budget, background);
         self.prefetch_names();
         self.watch_peers();

@@ -6,7 +6,7 @@ use odradek_metadata::{BrokerImage, MetadataImage, PartitionImage, TopicImage};
 use odradek_protocol::BrokerId;
 use odradek_quorum::QuorumStatus;
 
-use super::elections;
+use super::{elections, losses};
 use crate::telemetry::cluster_status::{
     BrokerState, BrokerSummary, ClusterStatus, ControllerSummary, PartitionCounts, Trouble,
     TroubledPartition,
@@ -71,6 +71,7 @@ pub(super) fn status(
         controllers: controllers(image, quorum),
         partitions,
         troubled_partitions: troubled.collect(),
+        lost_records: losses::document(image, TROUBLED_MAX),
     }
 }
 

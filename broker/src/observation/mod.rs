@@ -6,6 +6,7 @@
 //! - [`monitor`]: the thread that looks for stalled requests.
 //! - [`cluster`]: the document of `/v1/cluster`; [`elections`]: its partitions without a leader.
 //! - [`restart_safety`]: the document of `/v1/restart-safety`.
+//! - [`losses`]: `/v1/lost-records`.
 //! - [`brokers`]: `/v1/brokers`, with the documents from [`duties`] and [`recovery`].
 //! - [`transactions`]: the transaction data in several of these; [`transaction_names`] asks the
 //!   coordinators.
@@ -16,6 +17,7 @@ mod cluster;
 mod duties;
 mod elections;
 mod gauges;
+mod losses;
 pub(crate) mod monitor;
 mod recovery;
 mod restart_safety;
@@ -129,6 +131,7 @@ impl Observed {
         let restart_safety = Box::new(move |ids| of_restarts.restart_safety(ids));
         let (services, permission) = (Arc::clone(&observed.services), port.permission.clone());
         let membership = membership::routes(permission.clone(), observed.membership(), None);
+        let losses = losses::routes(&services.metadata, permission.clone(), runtime);
         let brokers = brokers::answers(&observed, permission, runtime);
         let runtime = runtime.clone();
         let status = Box::new(move || observed.status_with_names(runtime.clone()));
@@ -142,7 +145,9 @@ impl Observed {
             cluster,
             restart_safety,
             group,
-            others: broker_routes::routes(brokers).merge(membership),
+            others: broker_routes::routes(brokers)
+                .merge(membership)
+                .merge(losses),
         };
         let expiry = |_| services.metrics.certificate_expiry(ADMIN_LISTENER);
         let (metrics, clock) = (Arc::clone(&services.metrics), services.clock.clone());

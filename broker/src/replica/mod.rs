@@ -17,6 +17,7 @@
 //! - [`cold_cache`]: tiered records in memory.
 //! - [`gauges`](mod@gauges): values for `/metrics`.
 //! - [`lost_leaders`]: the leaders that have just stopped answering.
+//! - [`loss_reports`]: tells the controller which committed records are gone.
 //!
 //! Each module may use those to its right: `manager` -> `apply`, `background`, `replication` ->
 //! `replicas` -> `checkpoints` -> `catalog` -> `partition`. `cargo xtask tidy` checks this.
@@ -35,6 +36,7 @@ mod gauges;
 #[cfg(test)]
 mod leadership_tests;
 mod log_dirs;
+mod loss_reports;
 mod lost_leaders;
 mod manager;
 #[cfg(test)]
@@ -62,6 +64,7 @@ pub(crate) use apply::inventory::Incarnation;
 pub(crate) use catalog::PartitionError;
 pub(crate) use gauges::gauges;
 pub(crate) use log_dirs::Logs;
+pub(crate) use loss_reports::report_losses;
 pub(crate) use manager::Manager;
 pub(crate) use partition::{
     Partition,

@@ -116,6 +116,7 @@ impl Replicas {
                 resigning: Arc::default(),
                 disputes: Arc::default(),
                 to_repair: Arc::default(),
+                found_losses: Arc::default(),
                 file_errors: Arc::default(),
                 cold: Arc::new(ColdCache::new(config.tier.cache_bytes)),
             },

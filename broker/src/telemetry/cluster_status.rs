@@ -18,6 +18,8 @@ pub(crate) struct ClusterStatus {
     pub(crate) partitions: PartitionCounts,
     /// The first partitions with problems, the worst ones first.
     pub(crate) troubled_partitions: Vec<TroubledPartition>,
+    /// With the first reports only.
+    pub(crate) lost_records: super::lost_records::LostRecords,
 }
 
 /// One registered broker.

@@ -10,6 +10,7 @@
 //! - [`probe`]: asks a running broker whether it is ready.
 //! - [`status`]: the document of `/v1/broker`; [`cluster_status`]: the document of `/v1/cluster`.
 //! - [`record_deletions`]: the document of `/v1/record-deletions`.
+//! - [`lost_records`]: the document of `/v1/lost-records`.
 //! - [`restart_safety`]: `/v1/restart-safety`, which says whether brokers can be stopped safely.
 //! - [`broker_routes`]: `/v1/brokers`, where brokers are drained and removed; [`broker_duty`] has
 //!   its documents.
@@ -33,6 +34,7 @@ pub(crate) mod health;
 pub(crate) mod log_levels;
 pub(crate) mod log_limiter;
 pub mod logging;
+pub(crate) mod lost_records;
 pub(crate) mod membership;
 pub(crate) mod metrics;
 pub(crate) mod percentiles;

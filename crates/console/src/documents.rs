@@ -13,6 +13,8 @@ pub(crate) struct Cluster {
     pub(crate) controllers: Vec<Controller>,
     pub(crate) partitions: PartitionCounts,
     pub(crate) troubled_partitions: Vec<TroubledPartition>,
+    #[serde(default)]
+    pub(crate) lost_records: LostRecords,
 }
 
 impl Cluster {
@@ -24,6 +26,20 @@ impl Cluster {
             if is_broker { "Broker" } else { "Node" }
         ))
     }
+}
+
+/// The reports that nobody has dismissed.
+#[derive(Debug, Default, Deserialize)]
+pub(crate) struct LostRecords {
+    pub(crate) records: usize,
+    pub(crate) total: usize,
+    pub(crate) reports: Vec<LossReport>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(crate) struct LossReport {
+    pub(crate) topic: String,
+    pub(crate) message: String,
 }
 
 /// A controller-only node.

@@ -304,6 +304,22 @@ impl Transaction {
         })
     }
 
+    /// Whether this state still counts if later records of the coordinator's log are lost. The
+    /// producer may have begun other transactions since, and in the older protocol a marker would
+    /// end one of those.
+    pub fn outlives_loss(&self) -> bool {
+        self.decision() == Some(Outcome::Commit) && self.version == TransactionVersion::Newer
+    }
+
+    /// Gives the next transaction this producer id. The lost records may have used later epochs of
+    /// the present one.
+    pub const fn continue_with(&mut self, fresh_id: i64) {
+        self.next = Some(ProducerIdentity {
+            id: fresh_id,
+            epoch: 0,
+        });
+    }
+
     /// Commit or abort, if the transaction is decided but not yet complete.
     pub fn decision(&self) -> Option<Outcome> {
         match self.status {

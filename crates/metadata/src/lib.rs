@@ -12,6 +12,7 @@
 //! - [`completeness`]: up to when a backup is complete
 //! - [`duty`]: whether a broker is cordoned, drained or leaving
 //! - [`features`]: which records all brokers of a cluster can read
+//! - [`loss`]: committed records that are gone, or may be
 //! - [`mirror`]: the records and the changes of mirrors
 //! - [`origin`]: where a restored topic came from
 //! - [`topic_name`]: which names are legal, and which belong to the broker itself
@@ -27,6 +28,7 @@ pub mod delta;
 pub mod duty;
 pub mod features;
 pub mod image;
+pub mod loss;
 pub mod mirror;
 pub mod origin;
 pub mod records;

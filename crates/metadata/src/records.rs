@@ -23,6 +23,7 @@ use thiserror::Error;
 use uuid::Uuid;
 
 use crate::{
+    loss::Loss,
     mirror::{MirrorLedgerRecord, MirrorPartitionRecord, MirrorRecord, MirrorTopicRecord},
     tier_records::{BucketRecord, Pointer, TailRecord},
 };
@@ -157,6 +158,8 @@ message! {
         pub overruled: Vec<i32>, tag 7 in 0..;
         /// From level 27 on: the logs that replicas have reported, while there is no leader.
         pub logs: Vec<ReplicaLog>, tag 8 in 0..;
+        /// From level 31 on: the committed records that are lost or may be, the oldest loss first.
+        pub losses: Vec<Loss>, tag 9 in 0..;
     }
 
     /// The log of one replica, as its broker has reported it.
@@ -167,6 +170,11 @@ message! {
         pub broker_epoch: i64;
         /// The report.
         pub log: LogSummary;
+        /// From level 31 on: the replica synced each record before it acknowledged it.
+        pub is_synced: bool, tag 0 in 0..;
+        /// From level 31 on: the highest high watermark in this report and in those that it has
+        /// replaced. It may be above the log end.
+        pub committed_end: i64, tag 1 in 0..;
     }
 
     /// A topic was deleted, with its partitions and configs.

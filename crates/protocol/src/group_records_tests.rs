@@ -121,6 +121,7 @@ fn values_of_every_older_version_are_read() {
         expire_timestamp_ms: 13,
         topic_id: Uuid::from_u128(17),
         mirror_origin: 0,
+        loss_epoch: 0,
     };
     for version in 0..=VALUE_VERSIONS.readable.max {
         let read = OffsetValue::decode(&VALUE_VERSIONS.encode(&written, version).unwrap()).unwrap();

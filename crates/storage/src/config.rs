@@ -97,6 +97,11 @@ impl LogConfig {
         }
     }
 
+    /// Whether every append is on the disk before it is acknowledged.
+    pub const fn syncs_each_append(&self) -> bool {
+        self.flush_messages <= 1
+    }
+
     /// A segment is rolled when its first record is older than this, in ms. The active segment is
     /// never compacted, so `max.compaction.lag.ms` also limits this time.
     pub fn roll_after_ms(&self) -> u64 {

@@ -12,7 +12,7 @@
 //! - `segments`, `segment`, `segment_writer`, `preallocation`, `index`: the files of a log
 //! - `aborted`: the transactions whose records consumers skip
 //! - `state`: the state that writer, readers and flusher share
-//! - [`flush`]: from the page cache to the disk
+//! - [`flush`]: from the page cache to the disk; `synced`: whether each append went there
 //! - [`read`], [`timestamps`]: offsets and times to ranges of files
 //! - [`positions`]: batch positions in memory, so that reading fresh records reads no file
 //! - [`cleaner`]: compaction, which keeps the last record of each key
@@ -69,6 +69,7 @@ mod segment_writer;
 mod segments;
 mod state;
 mod swap;
+mod synced;
 mod truncate;
 mod verify;
 

@@ -40,22 +40,21 @@ pub struct Log {
 impl Log {
     /// Opens or creates the log in a partition directory, and runs recovery after a crash.
     pub fn open(context: &LogContext, options: OpenOptions) -> Result<(Self, Recovery), OpenError> {
-        let (state, writer, recovery) = recovery::open(context, &options)?;
+        let (state, writer, mut recovery) = recovery::open(context, &options)?;
         let purge_point = PurgePoint::load(state.disk(), state.dir(), state.log_end_offset())?;
         *state.purge_point.write() = purge_point;
         state
             .bytes_since_snapshot
             .store(recovery.bytes_replayed, Ordering::Relaxed);
         let view = LogView::new(Arc::clone(&state));
-        Ok((
-            Self {
-                state,
-                view,
-                config: options.config,
-                writer,
-            },
-            recovery,
-        ))
+        let mut log = Self {
+            state,
+            view,
+            config: options.config,
+            writer,
+        };
+        recovery.was_synced = log.find_synced_mark()?;
+        Ok((log, recovery))
     }
 
     /// The read side; clones share it.
@@ -80,7 +79,10 @@ impl Log {
 
     /// Changes the topic's configuration from the next append on.
     pub fn update_config(&mut self, config: LogConfig) {
-        self.config = config;
+        // After a failure the directory is offline, so no append follows.
+        if config.syncs_each_append() || self.unmark_synced().is_ok() {
+            self.config = config;
+        }
     }
 
     /// Notes that this replica leads in `epoch`, from the log end offset on.

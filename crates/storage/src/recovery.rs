@@ -67,6 +67,8 @@ pub struct Recovery {
     pub suspect_from: Option<i64>,
     /// The log began at this offset, and nothing shows that the broker has deleted its first files.
     pub missing_from: Option<i64>,
+    /// The last process synced each append before it was acknowledged.
+    pub was_synced: bool,
 }
 
 /// The error for a file that ends where a batch is expected.

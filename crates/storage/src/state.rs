@@ -90,6 +90,8 @@ pub(crate) struct LogState {
     /// The log's directory and its initial files may not be durable yet. This matters once the log
     /// has a record.
     pub(crate) dir_unsynced: AtomicBool,
+    /// See [`synced`](crate::synced).
+    pub(crate) is_marked_synced: AtomicBool,
 }
 
 /// The state that the `flushing` lock protects.
@@ -183,6 +185,7 @@ impl LogState {
             broken: AtomicBool::new(false),
             names_unsynced: AtomicBool::new(opened.names_unsynced),
             dir_unsynced: AtomicBool::new(opened.recovery_point == 0),
+            is_marked_synced: AtomicBool::new(false),
         })
     }
 

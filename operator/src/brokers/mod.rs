@@ -108,6 +108,24 @@ pub struct RecordDeletions {
     pub topics: BTreeMap<String, i64>,
 }
 
+/// The reports of lost records that nobody has dismissed.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+pub struct LostRecords {
+    /// The committed records that are certainly lost.
+    pub records: u64,
+    /// The number of reports.
+    pub total: usize,
+    /// The first reports, the worst one first.
+    pub reports: Vec<LossReport>,
+}
+
+/// One loss in one partition.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+pub struct LossReport {
+    /// A sentence with the partition and the offsets.
+    pub message: String,
+}
+
 /// A partition without a leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Leaderless {
@@ -292,6 +310,12 @@ pub trait Brokers: Accounts + Backups + Loads + Mirrors + Send + Sync + 'static 
         &self,
         address: &str,
     ) -> impl Future<Output = Result<Vec<Leaderless>, kube::Error>> + Send;
+
+    /// The lost records, as the broker with this admin port knows them.
+    fn lost_records(
+        &self,
+        address: &str,
+    ) -> impl Future<Output = Result<LostRecords, kube::Error>> + Send;
 
     /// The stalls of the broker with this admin port, the most likely cause first. `None` if the
     /// broker is of an earlier version.

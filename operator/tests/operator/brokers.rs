@@ -13,8 +13,8 @@ use odradek_client::{
 };
 use odradek_operator::{
     brokers::{
-        Brokers, Duty, Leaderless, Membership, Order, Quorum, RecordDeletions, Recovery,
-        RestartSafety, Stall, Trouble, Voter,
+        Brokers, Duty, Leaderless, LostRecords, Membership, Order, Quorum, RecordDeletions,
+        Recovery, RestartSafety, Stall, Trouble, Voter,
         accounts::{Account, Change},
         tier::Tier,
         topics::{Existing, Step},
@@ -56,6 +56,7 @@ pub(crate) struct MemoryBrokers {
     pub(crate) have_new_disks: Arc<Mutex<bool>>,
     /// The partitions without a leader.
     pub(crate) leaderless: Arc<Mutex<Vec<Leaderless>>>,
+    pub(crate) lost_records: Arc<Mutex<LostRecords>>,
     /// The text of their readiness response.
     pub(crate) readiness: Arc<Mutex<String>>,
     /// Whether their admin ports are out of reach.
@@ -127,7 +128,8 @@ impl MemoryBrokers {
             }};
         }
         with_copies! {
-            accounts account_changes existing load told have_new_disks leaderless readiness silent
+            accounts account_changes existing load told have_new_disks leaderless lost_records
+            readiness silent
             silent_address controller behind known voters second_is_broker_only moves_hang
             unregistered has_old_controller cordoned orders in_sync min_in_sync single throttle
             defaults own_configs newer_features elections stalls tiers record_deletions history
@@ -261,6 +263,10 @@ impl Brokers for MemoryBrokers {
 
     async fn leaderless(&self, _: &str) -> Result<Vec<Leaderless>, kube::Error> {
         Ok(self.leaderless.lock().clone())
+    }
+
+    async fn lost_records(&self, _: &str) -> Result<LostRecords, kube::Error> {
+        Ok(self.lost_records.lock().clone())
     }
 
     async fn stalls(&self, address: &str) -> Result<Option<Vec<Stall>>, kube::Error> {

@@ -91,6 +91,35 @@ async fn a_partition_without_a_leader_is_explained_and_stalls_if_it_needs_a_pers
 }
 
 #[tokio::test]
+async fn lost_records_cause_one_event_and_a_condition_until_they_are_dismissed() {
+    let (server, brokers) = (ApiServer::default(), MemoryBrokers::new(3));
+    server.put_cluster(json!({ "replicas": 3 }));
+    settle(&server).await;
+    let message = "orders-0: offsets 100 to 1099 are lost";
+    let lost = json!({ "records": 1000, "total": 1, "reports": [{ "message": message }] });
+    *brokers.lost_records.lock() = serde_json::from_value(lost).unwrap();
+    let is_shown = async || {
+        reconcile("demo", "default", &operator(&server, &brokers))
+            .await
+            .unwrap();
+        server.cluster()["status"]["conditions"]
+            .to_string()
+            .contains(message)
+    };
+    assert!(is_shown().await && is_shown().await);
+    let events = server
+        .events()
+        .into_iter()
+        .filter(|it| it["reason"] == "RecordsLost");
+    assert_eq!(
+        events.filter(|it| it.to_string().contains(message)).count(),
+        1
+    );
+    *brokers.lost_records.lock() = odradek_operator::brokers::LostRecords::default();
+    assert!(!is_shown().await);
+}
+
+#[tokio::test]
 async fn a_cluster_that_is_applied_again_is_the_same_cluster() {
     let server = ApiServer::default();
     server.put_cluster(json!({ "replicas": 3 }));

@@ -204,6 +204,13 @@ const TOOLS: &[Tool] = &[
         no_topic: None,
     },
     Tool {
+        name: "lost-records",
+        call: "--bootstrap-server BROKER",
+        file: "",
+        required: &[("", "bootstrap-server")],
+        no_topic: None,
+    },
+    Tool {
         name: "metadata-quorum",
         call: "--bootstrap-server BROKER describe --status",
         file: "",

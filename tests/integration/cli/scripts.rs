@@ -180,6 +180,7 @@ fn there_is_a_script_for_every_tool() {
         "broker",
         "completions",
         "leaderless",
+        "lost-records",
         "mirror",
         "rebalance",
         "redrive",

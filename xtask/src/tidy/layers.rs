@@ -37,7 +37,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "broker/src/replica",
         &[
             "manager",
-            "apply background gauges replication",
+            "apply background gauges loss_reports replication",
             "cuts",
             "replicas",
             "checkpoints",

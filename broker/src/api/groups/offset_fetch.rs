@@ -3,8 +3,10 @@
 //! With `require_stable`, a partition gets a retriable error while an open transaction has a
 //! pending offset for it (KIP-447).
 
+use std::{sync::Arc, time::Duration};
+
 use odradek_coordinator::group::GroupError;
-use odradek_metadata::MetadataImage;
+use odradek_metadata::{MetadataImage, PartitionImage};
 use odradek_protocol::{
     ErrorCode, LeaderEpoch,
     messages::offset_fetch::{
@@ -12,12 +14,16 @@ use odradek_protocol::{
         OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponseTopic,
     },
 };
+use tokio::time::timeout;
 
 use super::mirror_gate;
 use crate::{
     api::{context::RequestContext, error_code},
     coordinator::offsets::{CommittedOffset, GroupOffsets},
 };
+
+/// A partition that stays offline must not keep a consumer from its other partitions.
+const LOSS_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// From this version on, a request asks about several groups (KIP-709).
 const GROUPS_FROM: i16 = 8;
@@ -62,6 +68,7 @@ async fn of_group(
     require_stable: bool,
 ) -> OffsetFetchResponseGroup {
     let admitted = mirror_gate::offset_fetch(ctx, &group).await;
+    await_losses(ctx, &group).await;
     let read = admitted.and_then(|()| read(ctx, &group, require_stable));
     let OffsetFetchRequestGroup {
         group_id, topics, ..
@@ -80,6 +87,26 @@ async fn of_group(
         topics,
         error_code,
     }
+}
+
+/// Waits for a moment while a requested partition may turn out to have lost its end. That would
+/// lower the committed offset. After a power loss, groups and partitions return at about one time.
+async fn await_losses(ctx: &RequestContext, group: &OffsetFetchRequestGroup) {
+    let is_undecided = |partition: &PartitionImage| {
+        partition.leader.is_none() && partition.elr.is_empty()
+            || partition.last_lost_end().is_some_and(|it| !it.is_settled())
+    };
+    let is_decided = |image: &Arc<MetadataImage>| {
+        group.topics.iter().flatten().all(|wanted| {
+            let topic = image.topic(&wanted.name);
+            let indexes = wanted.partition_indexes.iter();
+            !indexes
+                .filter_map(|it| topic?.partition(*it))
+                .any(is_undecided)
+        })
+    };
+    let mut images = ctx.services.metadata.watch();
+    let _ = timeout(LOSS_WAIT_MAX, images.wait_for(is_decided)).await;
 }
 
 fn read(

@@ -1,15 +1,27 @@
-//! AlterPartition: a partition leader on another broker reports which replicas are in sync.
+//! AlterPartition: another broker reports which replicas are in sync, or which records are lost.
 
+use odradek_metadata::loss::PartitionReports;
 use odradek_protocol::messages::alter_partition::{AlterPartitionRequest, AlterPartitionResponse};
 
 use crate::api::{context::RequestContext, error_code};
 
-/// Changes the in-sync sets, if this broker is the active controller.
+/// Changes the partitions, if this broker is the active controller.
 pub(in crate::api) async fn handle(
     ctx: &RequestContext,
-    request: AlterPartitionRequest,
+    request: PartitionReports,
 ) -> AlterPartitionResponse {
-    let altered = ctx.services.metadata.alter_partitions(request).await;
+    let metadata = &ctx.services.metadata;
+    let altered = if request.losses.is_empty() {
+        let request = AlterPartitionRequest {
+            broker_id: request.broker_id,
+            broker_epoch: request.broker_epoch,
+            topics: request.topics,
+        };
+        metadata.alter_partitions(request).await
+    } else {
+        let committed = metadata.commit_losses(request.losses).await;
+        committed.map(|()| AlterPartitionResponse::default())
+    };
     altered.unwrap_or_else(|error| AlterPartitionResponse {
         error_code: error_code::of_change(&error).code,
         ..Default::default()

@@ -6,7 +6,7 @@ use odradek_protocol::{
     ErrorCode,
     messages::broker_document::{
         BrokerDocumentRequest, BrokerDocumentResponse, MIRROR_GROUPS, MIRROR_PROGRESS,
-        MIRROR_STATUS,
+        MIRROR_STATUS, OPEN_TRANSACTIONS,
     },
 };
 use tokio::sync::oneshot;
@@ -24,6 +24,14 @@ pub(in crate::api) async fn handle(
     };
     if ctx.connection.broker.get().is_none() || !authorize::may_be_broker(ctx) {
         return refused(ErrorCode::ClusterAuthorizationFailed);
+    }
+    if request.kind == OPEN_TRANSACTIONS {
+        let json = Box::pin(ctx.services.transactions.answer_about_open(&request.name)).await;
+        let answer = |json| BrokerDocumentResponse {
+            json,
+            ..Default::default()
+        };
+        return json.map_or_else(|| refused(ErrorCode::InvalidRequest), answer);
     }
     if request.kind == MIRROR_GROUPS {
         return Box::pin(ctx.services.mirrors.groups.answer(&request)).await;

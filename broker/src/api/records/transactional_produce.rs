@@ -72,8 +72,11 @@ pub(in crate::api) fn unconfirmed(
             let is_open = found
                 .view()
                 .has_open_transaction(producer.id, producer.epoch);
-            (!is_open).then(|| Unconfirmed {
+            let writer = ctx.services.transactions.marker_writer();
+            let is_doubtful = writer.doubtful(&found, producer.id).is_some();
+            (!is_open || is_doubtful).then(|| Unconfirmed {
                 producer,
+                is_doubtful,
                 asked_at: found.view().log_end_offset(),
                 partition: TopicPartition::new(Arc::clone(found.topic()), found.index()),
             })
@@ -88,6 +91,8 @@ pub(in crate::api) struct Unconfirmed {
     partition: TopicPartition,
     producer: ProducerIdentity,
     asked_at: i64,
+    /// An earlier transaction of the producer is about to be aborted.
+    is_doubtful: bool,
 }
 
 fn find(
@@ -131,6 +136,7 @@ pub(in crate::api) async fn admissions(
         let admission = match code.unwrap_or(ErrorCode::CoordinatorNotAvailable) {
             // A transaction has one producer.
             _ if asked.producer != producer => Err(ErrorCode::InvalidProducerIdMapping),
+            ErrorCode::None if asked.is_doubtful => Err(SEND_AGAIN),
             ErrorCode::None => Ok(Admission::Transaction(Confirmation {
                 asked_at: asked.asked_at,
             })),

@@ -137,6 +137,15 @@ async fn transaction(
         producer_epoch: producer.epoch,
         confirmation,
     };
+    if services
+        .transactions
+        .marker_writer()
+        .doubtful(&log, producer.id)
+        .is_some()
+    {
+        // The client tries again, until that transaction is aborted.
+        return Err(ErrorCode::CoordinatorLoadInProgress);
+    }
     if log.view().has_open_transaction(producer.id, producer.epoch) {
         return Ok(in_transaction(None));
     }

@@ -197,10 +197,14 @@ impl Coordinator {
                 return Err(PositionError::MetadataTooLarge);
             }
             let origin = Origin::of_commit(&image, topic.id);
-            // A record has no place for both an origin and an expiry time.
+            let loss = topic
+                .partition(position.partition)
+                .and_then(|it| it.last_lost_end());
+            let loss_epoch = loss.map_or(0, |it| it.leader_epoch);
+            // A record with an expiry time has no place for these two.
             let expire_timestamp_ms = commit
                 .retention_ms
-                .filter(|_| origin == Origin::Client)
+                .filter(|_| origin == Origin::Client && loss_epoch == 0)
                 .map(|retention_ms| now_ms.saturating_add(retention_ms));
             pending.push(Pending {
                 topic: Arc::clone(&topic.name),
@@ -213,6 +217,7 @@ impl Coordinator {
                     expire_timestamp_ms,
                     topic_id: topic.id,
                     origin,
+                    loss_epoch,
                 },
             });
             Ok(())

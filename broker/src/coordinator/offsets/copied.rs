@@ -152,6 +152,11 @@ fn merge(
             expire_timestamp_ms: None,
             topic_id: it.topic.id,
             origin: Origin::Copied,
+            loss_epoch: it
+                .topic
+                .partition(partition)
+                .and_then(|it| it.last_lost_end())
+                .map_or(0, |it| it.leader_epoch),
         };
         let is_equal = |present: &CommittedOffset| {
             committed

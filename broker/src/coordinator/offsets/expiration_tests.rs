@@ -68,6 +68,7 @@ fn committed_at(commit_timestamp_ms: i64) -> CommittedOffset {
         expire_timestamp_ms: None,
         topic_id: Uuid::nil(),
         origin: crate::coordinator::offsets::Origin::Client,
+        loss_epoch: 0,
     }
 }
 

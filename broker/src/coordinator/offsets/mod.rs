@@ -51,6 +51,8 @@ pub(crate) struct CommittedOffset {
     /// The topic's id, or zero if the writer of the record did not know it.
     pub(crate) topic_id: Uuid,
     pub(crate) origin: Origin,
+    /// The leader epoch of the last loss that was known at the commit, or 0.
+    pub(crate) loss_epoch: i32,
 }
 
 /// The offsets of one group. See the module's documentation.
@@ -267,6 +269,7 @@ impl CommittedOffset {
             expire_timestamp_ms: self.expire_timestamp_ms.unwrap_or(-1),
             topic_id: self.topic_id,
             mirror_origin: self.origin.to_wire(),
+            loss_epoch: self.loss_epoch,
         }
     }
 }
@@ -282,6 +285,7 @@ impl From<OffsetValue> for CommittedOffset {
                 .then_some(value.expire_timestamp_ms),
             topic_id: value.topic_id,
             origin: Origin::from_wire(value.mirror_origin),
+            loss_epoch: value.loss_epoch,
         }
     }
 }

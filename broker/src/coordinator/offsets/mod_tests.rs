@@ -10,6 +10,7 @@ fn at(offset: i64) -> CommittedOffset {
         expire_timestamp_ms: None,
         topic_id: Uuid::nil(),
         origin: Origin::Client,
+        loss_epoch: 0,
     }
 }
 

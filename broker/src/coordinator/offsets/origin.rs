@@ -1,6 +1,6 @@
 //! Tells the offsets that a mirror has copied from those that a group has committed here.
 
-use odradek_metadata::MetadataImage;
+use odradek_metadata::{MetadataImage, loss::Loss};
 use odradek_protocol::{LeaderEpoch, Uuid};
 
 use super::CommittedOffset;
@@ -49,8 +49,8 @@ impl CommittedOffset {
         self.origin != Origin::Client && self.origin == Origin::of_commit(image, self.topic_id)
     }
 
-    /// Where the group goes on. A forced promotion may end below a copied offset, and the group
-    /// must not skip the new records between the two.
+    /// Where the group goes on. A forced promotion may end below a copied offset, and so may a log
+    /// that has lost its end. The group must not skip the new records between the two.
     pub(crate) fn position(&self, image: &MetadataImage, index: i32) -> (i64, Option<LeaderEpoch>) {
         if self.origin == Origin::Copied
             && !image.mirrors.state(self.topic_id).is_mirrored()
@@ -59,7 +59,21 @@ impl CommittedOffset {
         {
             return (promoted.end, None);
         }
-        (self.offset, self.leader_epoch)
+        let partition = image
+            .topic_by_id(self.topic_id)
+            .and_then(|it| it.partition(index));
+        let losses = partition.into_iter().flat_map(|it| &it.losses);
+        let reused =
+            losses.filter(|it| it.reuses_offsets() && it.is_settled() && self.precedes(it));
+        match reused.map(|it| it.first_offset).min() {
+            Some(first) if first < self.offset => (first, None),
+            _ => (self.offset, self.leader_epoch),
+        }
+    }
+
+    /// Whether the group read its last record before `loss`.
+    fn precedes(&self, loss: &Loss) -> bool {
+        self.leader_epoch.map_or(self.loss_epoch, |it| it.0) < loss.leader_epoch
     }
 
     /// A copied offset ages only from the promotion on, because its group was in use elsewhere.

@@ -11,6 +11,7 @@ fn at(offset: i64) -> CommittedOffset {
         expire_timestamp_ms: None,
         topic_id: Uuid::nil(),
         origin: crate::coordinator::offsets::Origin::Client,
+        loss_epoch: 0,
     }
 }
 

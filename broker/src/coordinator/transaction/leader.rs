@@ -3,6 +3,9 @@
 //!
 //! In a partition of `__consumer_offsets`, the marker also applies or drops the transaction's
 //! pending offsets.
+//!
+//! **Invariant:** a transaction that was open when the log lost its end is committed only by a
+//! marker that names it. Its own marker may be among the lost records, and may have aborted it.
 
 use std::{sync::Arc, time::Duration};
 
@@ -21,7 +24,7 @@ use odradek_protocol::{
 use odradek_storage::{
     append::{Admission, AppendRequest},
     error::AppendError as LogAppendError,
-    producer_state::TransactionError as LogTransactionError,
+    producer_state::{ProducerSummary, TransactionError as LogTransactionError},
 };
 use tokio::time::timeout;
 
@@ -32,6 +35,7 @@ use crate::{
         state_log::{Appending, Marker, StateLogError},
     },
     machine::clock::Clock,
+    metadata::MetadataHandle,
     replica::{AppendError, AppendReply, Partition, PartitionError, Replicas, RequiredAcks},
 };
 
@@ -87,6 +91,7 @@ impl MarkerError {
 /// Writes markers into the partitions that this broker leads.
 #[derive(Debug, Clone)]
 pub(crate) struct MarkerWriter {
+    pub(crate) metadata: MetadataHandle,
     pub(crate) replicas: Arc<Replicas>,
     pub(crate) groups: Arc<Coordinator>,
     pub(crate) clock: Clock,
@@ -100,6 +105,60 @@ impl MarkerWriter {
         partition: &TopicPartition,
         end: &EndOfTransaction,
     ) -> impl Future<Output = Result<(), MarkerError>> + Send + use<> {
+        let enqueued = match self.checked(partition, end) {
+            Ok(end) => self.enqueue_marker(partition, &end),
+            Err(error) => Enqueued::OfClients(Err(error)),
+        };
+        enqueued.done()
+    }
+
+    /// The open transaction of this producer, if it may have begun before the log lost its end. It
+    /// takes no further records.
+    pub(crate) fn doubtful(
+        &self,
+        partition: &Partition,
+        producer_id: i64,
+    ) -> Option<ProducerSummary> {
+        let image = self.metadata.image();
+        let topic = image.topic_by_id(partition.identity().topic_id)?;
+        let loss = topic.partition(partition.index())?.last_lost_end()?;
+        let mut open = partition.view().open_transactions().into_iter();
+        let open = open.find(|it| it.producer_id == producer_id)?;
+        loss.follows(open.transaction_start?).then_some(open)
+    }
+
+    /// `end`, or an abort in its place. The coordinator must try again while a loss is unsettled.
+    fn checked(
+        &self,
+        at: &TopicPartition,
+        end: &EndOfTransaction,
+    ) -> Result<EndOfTransaction, PartitionError> {
+        let (image, mut end) = (self.metadata.image(), end.clone());
+        let known = image
+            .topic(&at.topic)
+            .and_then(|it| it.partition(at.partition));
+        let Some(loss) = known.and_then(|it| it.last_lost_end()) else {
+            return Ok(end);
+        };
+        let partition = self.replicas.partition(&at.topic, at.partition)?;
+        if !loss.is_settled() {
+            return Err(PartitionError::NotLeader);
+        }
+        // Only the newer protocol gives each transaction an epoch of its own.
+        let is_named = |open: &ProducerSummary| {
+            end.version == TransactionVersion::Newer
+                && open.epoch.checked_add(1) == Some(end.producer.epoch)
+        };
+        if self
+            .doubtful(&partition, end.producer.id)
+            .is_some_and(|it| !is_named(&it))
+        {
+            (end.outcome, end.participants) = (Outcome::Abort, Bytes::new());
+        }
+        Ok(end)
+    }
+
+    fn enqueue_marker(&self, partition: &TopicPartition, end: &EndOfTransaction) -> Enqueued {
         let EndOfTransaction {
             producer,
             outcome,
@@ -122,7 +181,7 @@ impl MarkerWriter {
             ),
             raises_epoch: version == TransactionVersion::Newer,
         };
-        let enqueued = if &*partition.topic == OFFSETS_TOPIC {
+        if &*partition.topic == OFFSETS_TOPIC {
             let index = partition.partition;
             let ending = self
                 .groups
@@ -130,8 +189,7 @@ impl MarkerWriter {
             Enqueued::OfGroups(ending)
         } else {
             Enqueued::OfClients(self.enqueue(partition, marker))
-        };
-        enqueued.done()
+        }
     }
 
     fn enqueue(

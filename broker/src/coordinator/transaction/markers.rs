@@ -56,6 +56,8 @@ pub(crate) enum Lane {
     Markers(i32),
     /// From a leader: does this partition belong to the transaction?
     Partitions(i32),
+    /// From a leader: does any coordinator know these open transactions?
+    Orphans,
     /// From the admin port: transactional ids and high watermarks.
     AdminPort,
     /// From the console: documents. Their answers may wait for requests of the lane above.
@@ -117,10 +119,18 @@ impl Executor for Markers {
 
     fn take_over(self: Arc<Self>, shard: &Arc<TransactionShard>, id: &Arc<str>) {
         let (shard, id) = (Arc::clone(shard), Arc::clone(id));
-        let counted = self.unmarked.token();
+        let (counted, metadata) = (self.unmarked.token(), self.metadata.clone());
         self.tasks.spawn(async move {
             let _counted = counted;
-            let storing = store_again(&shard, &id);
+            let storing = async {
+                while shard.needs_fresh_id(&id) {
+                    match metadata.next_producer_id().await {
+                        Ok(fresh_id) => shard.replace_producer_id(&id, fresh_id),
+                        Err(_) => sleep(PAUSES[1]).await,
+                    }
+                }
+                store_again(&shard, &id).await;
+            };
             shard.ended().run_until_cancelled(storing).await;
         });
     }

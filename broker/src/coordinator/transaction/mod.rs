@@ -11,9 +11,11 @@
 //! Other modules:
 //! - [`restore`]: loads the transactional ids from the log, at the start.
 //! - [`upkeep`]: aborts timed-out transactions and expires unused ids.
+//! - [`orphans`]: ends the transactions that a loss of records has left open.
 
 pub(crate) mod leader;
 pub(crate) mod markers;
+mod orphans;
 mod restore;
 pub(crate) mod shard;
 mod upkeep;
@@ -97,6 +99,7 @@ impl Transactions {
             me: config.node_id,
             metadata: metadata.clone(),
             writer: MarkerWriter {
+                metadata: metadata.clone(),
                 replicas: Arc::clone(replicas),
                 groups: Arc::clone(groups),
                 clock: clock.clone(),
@@ -129,7 +132,8 @@ impl Transactions {
             tokio::join!(
                 self.follow_metadata(),
                 self.abort_overdue(),
-                self.forget_expired()
+                self.forget_expired(),
+                self.abort_orphans(),
             )
         };
         stop.run_until_cancelled(all).await;
@@ -162,7 +166,8 @@ impl Transactions {
             .shards
             .follow(image, self.config.node_id, |index, epoch| {
                 let (clock, executor) = (self.clock.clone(), Arc::clone(&self.markers));
-                TransactionShard::new(index, self.state_log(index, epoch), clock, executor)
+                let (log, images) = (self.state_log(index, epoch), self.metadata.watch());
+                TransactionShard::new(index, log, clock, images, executor)
             });
         if !new.is_empty() {
             let chunk_bytes = self.config.transactions.load_bytes;

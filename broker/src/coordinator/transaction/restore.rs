@@ -3,11 +3,15 @@
 //! **Invariants:**
 //! - The last record of an id wins, no matter which earlier records compaction has kept.
 //! - A shard is loaded only when its whole log is committed.
+//! - A record from before a loss of the log's end may be outdated. Its transactional id is
+//!   forgotten, as if it had expired, so its producer id never commits anything again.
+//!   [`orphans`](super::orphans) aborts what that producer has left open.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use odradek_coordinator::transaction::Transaction;
+use odradek_metadata::loss::Loss;
 use odradek_protocol::{
     records::{BatchRecords, control::Outcome},
     transaction_records::{self, TransactionValue},
@@ -19,6 +23,7 @@ use crate::coordinator::{load::Load, replay::Replay, shards::StateShard};
 /// Puts records into a shard.
 pub(crate) struct Loading {
     shard: Arc<TransactionShard>,
+    loss: Option<Loss>,
     broken_records: u64,
 }
 
@@ -33,13 +38,14 @@ impl Load for TransactionShard {
     /// The log of a new leader may end with a commit that no other replica has. If this broker sent
     /// some markers for it and died, the next coordinator would abort the rest of the transaction.
     fn may_begin(&self) -> bool {
-        !self.log().has_uncommitted_past()
+        !self.log().has_uncommitted_past() && self.last_loss().is_none_or(|it| it.is_settled())
     }
 
     fn begin(self: &Arc<Self>) -> Loading {
         self.forget_all();
         Loading {
             shard: Arc::clone(self),
+            loss: self.last_loss(),
             broken_records: 0,
         }
     }
@@ -53,6 +59,8 @@ impl Load for TransactionShard {
 impl Replay for Loading {
     fn take(&mut self, batch: &BatchRecords, _producer: Option<i64>) -> bool {
         for record in batch {
+            let offset = record.as_ref().map_or(0, |it| it.offset);
+            let precedes_loss = self.loss.as_ref().is_some_and(|it| it.follows(offset));
             let read = record.ok().and_then(|record| {
                 let key = Bytes::copy_from_slice(record.key?);
                 let id = transaction_records::decode_key(&key).ok()?;
@@ -64,7 +72,7 @@ impl Replay for Loading {
             });
             match read {
                 Some((Some(id), transaction)) => {
-                    if !self.shard.restore(&id, transaction) {
+                    if !self.shard.restore(&id, transaction, precedes_loss) {
                         return false;
                     }
                 }

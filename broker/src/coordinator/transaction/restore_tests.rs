@@ -49,7 +49,8 @@ fn shard(broker: &TestBroker, limit: Duration, executor: Arc<Counted>) -> Arc<Tr
         0,
         epoch,
     );
-    TransactionShard::new(0, log, clock, executor)
+    let images = tokio::sync::watch::channel(Arc::default()).1;
+    TransactionShard::new(0, log, clock, images, executor)
 }
 
 /// Whether a coordinator in the present leader epoch loads its shard within that time.
@@ -85,7 +86,7 @@ async fn an_inherited_decision_is_carried_out_once_and_only_after_a_commit_in_th
     let shard = shard(&broker, Duration::from_millis(100), Arc::clone(&counted));
     let mut decided = Transaction::new(7, 1000, 0);
     decided.status = TransactionStatus::PrepareCommit;
-    shard.restore("id", Some(decided));
+    shard.restore("id", Some(decided), false);
     shard.loaded();
     assert!(shard.store_inherited("id").unwrap().done().await.is_err());
     assert_eq!(carried_out(), 0);

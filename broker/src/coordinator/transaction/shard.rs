@@ -12,13 +12,15 @@
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
 use odradek_coordinator::transaction::{Decision, Refusal, Transaction};
+use odradek_metadata::{MetadataImage, loss::Loss};
 use odradek_protocol::{EncodeError, transaction_records};
 use parking_lot::{Mutex, MutexGuard};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     coordinator::{
+        internal_topic::TRANSACTIONS_TOPIC,
         shards::StateShard,
         state_log::{Appending, StateLog, StateLogError, StateRecord},
     },
@@ -78,6 +80,7 @@ pub(crate) struct TransactionShard {
     partition: i32,
     log: StateLog,
     clock: Clock,
+    images: watch::Receiver<Arc<MetadataImage>>,
     executor: Arc<dyn Executor>,
     state: Mutex<ShardState>,
     /// Notified when a change was written, or refused by the log.
@@ -109,6 +112,8 @@ struct Entry {
     is_changing: bool,
     /// An earlier coordinator has decided the transaction, and this one has not stored that yet.
     is_inherited: bool,
+    /// That decision is from before a loss, and its producer id is not replaced yet.
+    needs_fresh_id: bool,
 }
 
 /// A response that must wait until its change is in the log.
@@ -135,9 +140,11 @@ impl TransactionShard {
         partition: i32,
         log: StateLog,
         clock: Clock,
+        images: watch::Receiver<Arc<MetadataImage>>,
         executor: Arc<dyn Executor>,
     ) -> Arc<Self> {
         Arc::new(Self {
+            images,
             partition,
             log,
             clock,
@@ -288,6 +295,7 @@ impl TransactionShard {
             transaction: None,
             is_changing: false,
             is_inherited: false,
+            needs_fresh_id: false,
         });
         entry.is_changing = true;
         let shard = Arc::clone(self);
@@ -328,16 +336,50 @@ impl TransactionShard {
         self.state.lock().ids.clear();
     }
 
-    /// Restores a transactional id from its record; a tombstone removes it. Returns `false` if the
-    /// shard is gone.
-    pub(super) fn restore(&self, id: &str, transaction: Option<Transaction>) -> bool {
+    /// The last time that the shard's log lost its end, or may have.
+    pub(super) fn last_loss(&self) -> Option<Loss> {
+        let image = self.images.borrow();
+        let partition = image.topic(TRANSACTIONS_TOPIC)?.partition(self.partition)?;
+        partition.last_lost_end().cloned()
+    }
+
+    /// Whether [`replace_producer_id`](Self::replace_producer_id) must come before
+    /// [`store_inherited`](Self::store_inherited).
+    pub(super) fn needs_fresh_id(&self, id: &str) -> bool {
+        self.state
+            .lock()
+            .ids
+            .get(id)
+            .is_some_and(|it| it.needs_fresh_id)
+    }
+
+    /// See [`Transaction::continue_with`].
+    pub(super) fn replace_producer_id(&self, id: &str, fresh_id: i64) {
+        if let Some(entry) = self.state.lock().ids.get_mut(id)
+            && let Some(transaction) = &mut entry.transaction
+        {
+            transaction.continue_with(fresh_id);
+            entry.needs_fresh_id = false;
+        }
+    }
+
+    /// Restores a transactional id from its record; a tombstone removes it. So does a record that
+    /// `precedes_loss`, unless it [outlives](Transaction::outlives_loss) that. Returns `false` if
+    /// the shard is gone.
+    pub(super) fn restore(
+        &self,
+        id: &str,
+        transaction: Option<Transaction>,
+        precedes_loss: bool,
+    ) -> bool {
         let mut state = self.state.lock();
         if state.phase != Phase::Loading {
             return false;
         }
-        match transaction {
+        match transaction.filter(|it| !precedes_loss || it.outlives_loss()) {
             Some(transaction) => {
                 let entry = Entry {
+                    needs_fresh_id: precedes_loss,
                     is_inherited: transaction.decision().is_some(),
                     transaction: Some(transaction),
                     is_changing: false,

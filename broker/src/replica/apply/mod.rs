@@ -12,7 +12,8 @@
 //! other failure, the broker tries again at intervals.
 //!
 //! - [`changes`]: the differences between two images, for this broker.
-//! - [`local_log`]: opens, creates and deletes one log directory.
+//! - [`local_log`]: opens, creates and deletes one log directory; [`opening`]: makes it a replica.
+//! - [`synced`]: whether the internal topics sync each append.
 //! - [`pointers`]: tells partitions about their records in the bucket.
 //! - [`repair`]: opens offline logs again, and takes unusable logs offline.
 //! - [`turns`]: leaves room on the disk pool for other upkeep.
@@ -25,9 +26,11 @@
 mod changes;
 pub(super) mod inventory;
 mod local_log;
+mod opening;
 mod pointers;
 mod repair;
 pub(super) mod strays;
+mod synced;
 mod turns;
 
 use std::{
@@ -38,17 +41,15 @@ use std::{
 use odradek_metadata::{ConfigMap, Duty, MetadataImage, TopicImage};
 use odradek_protocol::TopicPartition;
 use odradek_replication::{ReplicaState, assignment::Assignment, follower::FollowerIdentity};
-use odradek_storage::{
-    config::LogConfig, log_dir::PreviousStop, recovery::Recovery, retention::PendingDeletion,
-};
+use odradek_storage::{config::LogConfig, recovery::Recovery, retention::PendingDeletion};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use uuid::Uuid;
 
 use super::{
-    catalog::{OfflinePartition, Slot},
+    catalog::Slot,
     partition::{
-        Partition, PartitionIdentity,
+        PartitionIdentity,
         append_queue::AppendError,
         copy_limit::{self, Limited},
         stored::StoredOffsets,
@@ -57,7 +58,9 @@ use super::{
 };
 use crate::{diagnostics::error_chain::ErrorChain, metadata::publisher::ActedIndex};
 use changes::{Changes, Place};
-use local_log::{DeleteLogError, LogToOpen, OpenLogError};
+use local_log::{DeleteLogError, LogToOpen};
+use opening::open_log;
+use synced::SyncedTopics;
 
 /// The offsets in the checkpoint files, by partition.
 pub(super) type StoredByPartition = BTreeMap<TopicPartition, StoredOffsets>;
@@ -67,6 +70,7 @@ pub(super) type StoredByPartition = BTreeMap<TopicPartition, StoredOffsets>;
 pub(super) struct Applier {
     replicas: Arc<Replicas>,
     state: Mutex<State>,
+    synced: Mutex<SyncedTopics>,
     /// Notified when [`Applier::settle_logs`] has work.
     work: Notify,
     acted: ActedIndex,
@@ -103,6 +107,7 @@ impl Applier {
         Self {
             replicas,
             state: Mutex::default(),
+            synced: Mutex::default(),
             work: Notify::new(),
             acted,
         }
@@ -114,11 +119,9 @@ impl Applier {
         let state = &mut *self.state.lock();
         let before = std::mem::replace(&mut state.image, Arc::clone(image));
         let depends = |resource| replicas.config.depends_on(resource);
-        let reconfigured = image
-            .configs
-            .changed_since(&before.configs)
-            .iter()
-            .any(depends);
+        let resources = image.configs.changed_since(&before.configs);
+        let reconfigured = resources.iter().any(depends);
+        let internal = self.synced.lock().update(image, &resources);
         replicas.logs.choose_formats(image);
         *replicas.brokers.lock() = image.brokers.len();
         if reconfigured {
@@ -174,7 +177,10 @@ impl Applier {
             self.tell_leaders(image);
         }
         state.logs.arriving.extend(arriving);
-        state.logs.reconfigured.extend(reconfigured);
+        state
+            .logs
+            .reconfigured
+            .extend(internal.into_iter().chain(reconfigured));
         self.work.notify_one();
     }
 
@@ -327,7 +333,9 @@ impl Applier {
 
     fn log_config(&self, image: &MetadataImage, topic: &TopicImage) -> LogConfig {
         let defaults = &self.replicas.live_config.now().topic_defaults;
-        defaults.log_config(&image.configs.of_topic(&topic.name))
+        let mut configs = image.configs.of_topic(&topic.name);
+        self.synced.lock().extend_to(&topic.name, &mut configs);
+        defaults.log_config(&configs)
     }
 
     /// Deletes the logs of ended partitions: renames their directories, and removes their entries
@@ -523,71 +531,4 @@ fn delete_log(
         local_log::sync_renames(logs)?;
     }
     Ok(deletion)
-}
-
-/// Opens a log, and returns its catalog slot: online, or offline after an error. Blocks.
-fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recovery) {
-    let may_create = !replicas.checkpoints.may_list_deleted();
-    let opened = local_log::open(&replicas.logs, to_open, may_create, replicas.now_ms());
-    let partition = opened.and_then(|(log, recovery)| {
-        let partition = Partition::new(
-            to_open.identity.clone(),
-            replicas.services.clone(),
-            log,
-            &to_open.assignment,
-            &to_open.stored,
-        )?;
-        Ok((partition, recovery))
-    });
-    match partition {
-        Ok((partition, recovery)) => {
-            if replicas.logs.dir.previous_stop() == PreviousStop::SyncFailed {
-                partition
-                    .update(|it| it.doubt_from(to_open.stored.recovery_point, partition.view()));
-            }
-            // An eviction leaves no other trace until the next checkpoint of the log starts.
-            let tiered_end = partition.pointer().map_or(0, |it| it.tiered_end);
-            let is_evicted = partition.local_start().0 <= tiered_end;
-            if let Some(offset) = recovery.missing_from.filter(|_| !is_evicted) {
-                if to_open.assignment.others.is_empty() {
-                    tracing::warn!(
-                        partition = %to_open.identity,
-                        offset,
-                        "the first segment files are missing"
-                    );
-                } else {
-                    partition.update(|it| it.lacks_start_from(offset, partition.view()));
-                }
-            }
-            if let Some(offset) = recovery.suspect_from {
-                partition.update(|it| it.suspect_from(offset, partition.view()));
-                let partition = &to_open.identity;
-                tracing::warn!(%partition, offset, "the disk may have changed the last records");
-            }
-            (Slot::Online(partition), recovery)
-        }
-        Err(error) => {
-            let reason = ErrorChain(&error).to_string();
-            let PartitionIdentity { topic, index, .. } = &to_open.identity;
-            let before = replicas.catalog.read().slot(topic, *index);
-            if matches!(before, Some(Slot::Offline(it)) if it.is_damaged == error.is_damage()
-                && it.needs_space == error.is_no_space())
-            {
-                tracing::debug!(partition = %to_open.identity, reason, "log is still offline");
-            } else if matches!(error, OpenLogError::DirectoryFailed) {
-                // The failure of the directory has been logged once, as an error.
-                tracing::warn!(partition = %to_open.identity, reason, "partition is offline");
-            } else {
-                tracing::error!(partition = %to_open.identity, reason, "partition is offline");
-            }
-            let partition = OfflinePartition {
-                reason,
-                needs_space: error.is_no_space(),
-                is_damaged: error.is_damage(),
-                open_in: None,
-                stored: to_open.stored,
-            };
-            (Slot::Offline(Arc::new(partition)), Recovery::default())
-        }
-    }
 }

@@ -11,6 +11,7 @@
 
 use std::{collections::BTreeSet, ops::Range, sync::Arc};
 
+use odradek_metadata::loss::Cause;
 use odradek_protocol::records::RecordBatch;
 use odradek_replication::state::permits::WriteOffPermit;
 use odradek_storage::{error::LogError, scrub::CorruptRange};
@@ -79,8 +80,12 @@ impl Partition {
     /// Lets readers pass a hole. Returns whether it was still there. Blocks.
     pub(crate) fn write_off_hole(&self, permit: &WriteOffPermit) -> Result<bool, LogError> {
         let now_ms = self.services.clock.now_ms();
-        self.lock_log()
-            .map_or(Ok(false), |mut log| log.write_off_hole(permit, now_ms))
+        let log = self.lock_log();
+        let was_there = log.map_or(Ok(false), |mut log| log.write_off_hole(permit, now_ms))?;
+        if was_there {
+            self.has_lost(Cause::Corruption, permit.offsets().clone());
+        }
+        Ok(was_there)
     }
 
     /// Keeps new records out of a deleted file. Blocks.
@@ -164,6 +169,7 @@ impl Partition {
     }
 
     fn report_write_off(&self, offsets: &Range<i64>) {
+        self.has_lost(Cause::Corruption, offsets.clone());
         tracing::error!(
             partition = %self.identity,
             ?offsets,

@@ -13,6 +13,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use odradek_metadata::loss::Cause;
 use odradek_protocol::{LeaderEpoch, messages::alter_partition::LogSummary};
 use odradek_replication::{
     Failure, ReplicaState,
@@ -211,6 +212,10 @@ impl Partition {
         let (high_watermark, loses_nothing) = (self.high_watermark(), history.is_some());
         let truncation = self.update(|it| it.begin_truncation(permit, &self.view));
         let truncation = truncation.ok_or(FollowError::EpochOver)?;
+        if !self.state(ReplicaState::is_electable) {
+            // The records may be committed. A failure has taken the directory offline.
+            let _ = log.unmark_synced();
+        }
         let changed = log.truncate(&truncation, history, self.services.clock.now_ms());
         let log_end = self.view.log_end_offset();
         self.cleaning.truncated(log_end);
@@ -234,6 +239,12 @@ impl Partition {
     }
 
     fn report_loss(&self, lost: &Range<i64>, high_watermark: i64) {
+        if lost.start < high_watermark {
+            self.has_lost(
+                Cause::UncleanElection,
+                lost.start..lost.end.min(high_watermark),
+            );
+        }
         let counter = &self.services.metrics.unclean_election_lost_records;
         counter.inc_by((lost.end - lost.start).cast_unsigned());
         tracing::warn!(

@@ -140,6 +140,14 @@ impl GuardedLog {
         self.0.flush(now_ms)
     }
 
+    pub(super) fn mark_synced(&mut self, now_ms: i64) -> Result<(), LogError> {
+        self.0.mark_synced(now_ms)
+    }
+
+    pub(super) fn unmark_synced(&mut self) -> Result<(), LogError> {
+        self.0.unmark_synced()
+    }
+
     pub(super) fn update_config(&mut self, config: LogConfig) {
         self.0.update_config(config);
     }

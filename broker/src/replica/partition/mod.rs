@@ -11,6 +11,7 @@
 //!   [`purge_hold`]: keeps tombstones for the mirrors of other clusters.
 //! - [`examination`]: finds damaged records; [`rereads`]: consumers that are stuck at them.
 //! - [`recent`]: the records that consumers get without a check.
+//! - [`losses`]: the records that this replica has given up, until the metadata has them.
 //! - `upkeep`: flushes, configuration, retention, deletion; [`record_deletion`]: a new log start.
 //! - [`tiering`]: the records in the bucket; [`meter`]: the recent traffic of clients.
 //! - [`watcher`]: notifies fetches when the partition changes.
@@ -38,6 +39,7 @@ pub(super) mod examination;
 pub(super) mod following;
 mod guarded_log;
 mod leading;
+pub(super) mod losses;
 mod meter;
 pub(super) mod mirroring;
 mod purge_hold;
@@ -82,7 +84,7 @@ use tokio::{sync::oneshot, time::Instant};
 use uuid::Uuid;
 
 use crate::{
-    disk::DiskPool,
+    disk::{DiskPool, Work},
     machine::clock::Clock,
     replica::cold_cache::ColdCache,
     telemetry::{log_limiter::LogLimiter, metrics::Metrics, traffic::Traffic},
@@ -145,6 +147,8 @@ pub(crate) struct PartitionServices {
     pub(crate) disputes: Arc<Worklist<PartitionIdentity>>,
     /// Partitions that need a task to repair their log.
     pub(crate) to_repair: Arc<Worklist<Partition>>,
+    /// Records that replicas here have given up.
+    pub(crate) found_losses: Arc<losses::FoundLosses>,
     /// Limits the log lines about appends that could not open or create a file.
     pub(crate) file_errors: Arc<LogLimiter>,
     /// Tiered records in memory.
@@ -429,6 +433,11 @@ impl Partition {
     pub(super) fn assign(&self, assignment: &Assignment) {
         self.set_in_bucket(assignment.in_bucket.clone());
         self.update(|it| it.assign(assignment, &self.view, Instant::now()));
+        if let Some(partition) = self.this.upgrade().filter(|_| self.lacks_synced_mark()) {
+            self.services
+                .pool
+                .spawn_as(Work::Flush, move || partition.mark_synced());
+        }
     }
 
     /// Puts records into the queue and returns at once; the reply comes when they are in the log.

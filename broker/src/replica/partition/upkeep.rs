@@ -132,6 +132,25 @@ impl Partition {
             log.update_config(config);
             self.note_flush_ms(log);
         }
+        self.mark_synced();
+    }
+
+    /// Whether [`mark_synced`](Self::mark_synced) has any work. Does not block.
+    pub(super) fn lacks_synced_mark(&self) -> bool {
+        !self.view.is_marked_synced()
+            && self.config().syncs_each_append()
+            && self.state(|it| it.is_electable() && it.health().damaged_from().is_none())
+    }
+
+    /// Notes on the disk that a power loss costs this replica no committed record. Without that
+    /// note, an election waits for all replicas.
+    pub(super) fn mark_synced(&self) {
+        if let Some(mut log) = self.lock_log().filter(|_| self.lacks_synced_mark())
+            && let Err(error) = log.mark_synced(self.services.clock.now_ms())
+        {
+            let (partition, error) = (&self.identity, ErrorChain(&error));
+            tracing::warn!(%partition, %error, "cannot note that each append is synced");
+        }
     }
 
     /// Deletes segments whose retention is over, and forgets inactive producers.

@@ -12,7 +12,7 @@ use std::{
 
 use odradek_metadata::{MetadataImage, PartitionImage, decide::leaderless::asks_for_log};
 use odradek_protocol::messages::alter_partition::{
-    AlterPartitionRequest, PartitionRequest, TopicRequest,
+    AlterPartitionRequest, PartitionRequest, RECOVERED, SYNCED, TopicRequest,
 };
 use odradek_replication::ReplicaState;
 use tokio::{sync::watch, time::sleep};
@@ -139,11 +139,12 @@ fn report(replicas: &Replicas, image: &MetadataImage, key: Key) -> Option<Partit
     let (me, broker_epoch) = (replicas.config.node_id, replicas.broker_epoch());
     let (partition, slot) = find(replicas, image, key)?;
     let (epoch, is_asked) = (partition.leader_epoch, asks_for_log(image, partition, me));
-    let log = match slot? {
-        Slot::Online(open) if is_asked || open.state(ReplicaState::disputes) == Some(epoch) => {
-            open.log_summary(epoch)?
-        }
-        Slot::Offline(offline) if is_asked => offline.stored.unreadable_log(),
+    let (log, is_synced) = match slot? {
+        Slot::Online(open) if is_asked || open.state(ReplicaState::disputes) == Some(epoch) => (
+            open.log_summary(epoch)?,
+            open.state(ReplicaState::is_synced),
+        ),
+        Slot::Offline(offline) if is_asked => (offline.stored.unreadable_log(), false),
         Slot::Online(_) | Slot::Offline(_) | Slot::NotHere => return None,
     };
     let known = partition
@@ -154,6 +155,7 @@ fn report(replicas: &Replicas, image: &MetadataImage, key: Key) -> Option<Partit
         leader_epoch: epoch.0,
         partition_epoch: partition.partition_epoch.0,
         log,
+        leader_recovery_state: if is_synced { SYNCED } else { RECOVERED },
         ..Default::default()
     })
 }

@@ -30,6 +30,7 @@ mod groups;
 mod leader_election;
 mod leaderless;
 mod log_dirs;
+mod lost_records;
 mod metadata_quorum;
 mod mirror;
 mod printing;
@@ -109,6 +110,7 @@ tools! {
     LeaderElection = "leader-election", leader_election;
     Leaderless = "leaderless", leaderless;
     LogDirs = "log-dirs", log_dirs;
+    LostRecords = "lost-records", lost_records;
     MetadataQuorum = "metadata-quorum", metadata_quorum;
     Mirror = "mirror", mirror;
     ProducerPerfTest = "producer-perf-test", producer_perf_test;
@@ -137,6 +139,7 @@ impl Tool {
                 | Self::Broker
                 | Self::Completions
                 | Self::Leaderless
+                | Self::LostRecords
                 | Self::Mirror
                 | Self::Rebalance
                 | Self::Redrive

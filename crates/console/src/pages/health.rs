@@ -3,7 +3,9 @@
 //! **Invariant:** a finding names only the topics that `sees` accepts.
 
 use crate::{
-    documents::{Cluster, FailedPartition, PartitionCounts, Status, TroubledPartition},
+    documents::{
+        Cluster, FailedPartition, LostRecords, PartitionCounts, Status, TroubledPartition,
+    },
     kafka::topics::{Partition, Topic},
     show::{
         Tone,
@@ -75,6 +77,7 @@ pub(super) fn from_metadata(topics: &[Topic], controller: Option<i32>) -> Cluste
         controllers: Vec::new(),
         partitions,
         troubled_partitions,
+        lost_records: LostRecords::default(),
     }
 }
 
@@ -140,7 +143,26 @@ pub(super) fn of_cluster(cluster: &Cluster, sees: Sees<'_>) -> Vec<Finding> {
             None => finding,
         });
     }
+    findings.extend(of_losses(&cluster.lost_records, sees));
     findings
+}
+
+fn of_losses(lost: &LostRecords, sees: Sees<'_>) -> Option<Finding> {
+    let (tone, title) = match (lost.total, lost.records) {
+        (0, _) => return None,
+        (_, 0) => (Tone::Warning, "Acknowledged records may be lost".to_owned()),
+        (_, records) => (
+            Tone::Bad,
+            format!("Lost: at least {}", plural(records, "acknowledged record")),
+        ),
+    };
+    let advice = format!(
+        "odradek lost-records lists {}, and can dismiss them.",
+        plural(lost.total, "report")
+    );
+    let visible = lost.reports.iter().filter(|it| sees(&it.topic));
+    let lines = visible.take(EXAMPLES_MAX).map(|it| it.message.clone());
+    Some(Finding::new(tone, title).detail(advice).details(lines))
 }
 
 pub(super) fn reasons(partition: &TroubledPartition) -> Vec<&str> {

@@ -14,7 +14,7 @@ use odradek_protocol::{
     BrokerId, ErrorCode,
     messages::alter_partition::{
         AlterPartitionRequest, AlterPartitionResponse, LogSummary, PartitionRequest,
-        PartitionResponse, RECOVERED, RECOVERING, TopicResponse,
+        PartitionResponse, RECOVERED, RECOVERING, SYNCED, TopicResponse,
     },
 };
 use uuid::Uuid;
@@ -25,6 +25,7 @@ use super::{
     leaderless::compares_logs,
 };
 use crate::{
+    features::DURABILITY,
     image::{MetadataImage, PartitionImage, partition_record},
     records::{Record, ReplicaLog},
 };
@@ -163,11 +164,21 @@ fn note_log(
         // The sender could not win the election, and would dispute the next leader too.
         return Err(ErrorCode::IneligibleReplica);
     }
-    let report = ReplicaLog {
+    let mut report = ReplicaLog {
         broker_id: sender.0,
         broker_epoch: broker.broker_epoch.cast_signed(),
         log: wanted.log.clone(),
+        ..ReplicaLog::default()
     };
+    if DURABILITY <= image.metadata_version() {
+        // A broker forgets a high watermark above its log end when it restarts.
+        let mut logs = partition.recovery().logs.iter();
+        let earlier = logs
+            .find(|it| it.broker_id == sender.0)
+            .map_or(0, |it| it.committed_end);
+        report.committed_end = earlier.max(wanted.log.high_watermark);
+        report.is_synced = wanted.leader_recovery_state == SYNCED;
+    }
     let event = Event::Reported(&report);
     let next = next_state(partition, event, &Brokers::of(image), rules);
     Ok(next.unwrap_or_else(|| partition.clone()))

@@ -159,21 +159,21 @@ fn follow_up(
     rules: ElectionRules,
 ) -> Option<PartitionImage> {
     let mut next = after_event(partition, event, brokers);
+    let enough = rules
+        .min_insync_replicas
+        .clamp(1, partition.replication_factor().max(1));
     if next.leader.is_none() {
         let unclean = match event {
             Event::UncleanElection => Unclean::ByPerson,
             _ if rules.allow_unclean => Unclean::BySetting,
             _ => Unclean::Forbidden,
         };
-        let elected = leaderless::elect(&mut next, brokers.image, unclean);
+        let elected = leaderless::elect(&mut next, brokers.image, unclean, enough);
         next.is_recovering |= elected.is_some_and(|it| it != Certainty::Complete);
     }
     if next.leader.is_some() {
         next.last_known_leader = None;
     }
-    let enough = rules
-        .min_insync_replicas
-        .clamp(1, partition.replication_factor().max(1));
     let has_enough = enough <= next.isr.len();
     next.elr.retain(|id| !has_enough && !next.isr.contains(id));
     let has_arrived = arrive(&mut next, brokers, rules);

@@ -7,6 +7,8 @@
 //!    ([`log_comparison`](super::log_comparison)).
 //! 3. If an unclean election is allowed, the most complete active replica leads.
 //!
+//! An election that may cost committed records adds a [`Loss`] to the partition.
+//!
 //! A partition with one replica has nothing to compare, and replicas report nothing below
 //! [`RECOVERY`]. Then the last leader takes the place of the most complete log.
 
@@ -14,8 +16,9 @@ use odradek_protocol::{BrokerId, TopicPartition};
 
 use super::log_comparison::{LogComparison, Obstacle};
 use crate::{
-    features::RECOVERY,
+    features::{DURABILITY, RECOVERY},
     image::{MetadataImage, PartitionImage, Recovery},
+    loss::{self, Cause, Loss},
     records::Record,
 };
 
@@ -46,14 +49,16 @@ pub(super) fn compares_logs(image: &MetadataImage, partition: &PartitionImage) -
 }
 
 /// Gives `partition`, which has neither a leader nor a replica in sync, a leader if possible. The
-/// leader is then the only in-sync replica.
+/// leader is then the only in-sync replica. A commit needs `enough` replicas.
 pub(super) fn elect(
     partition: &mut PartitionImage,
     image: &MetadataImage,
     unclean: Unclean,
+    enough: usize,
 ) -> Option<Certainty> {
     let comparison = LogComparison::of(image, partition);
-    let (leader, certainty) = choose(partition, image, &comparison, unclean)?;
+    let (leader, certainty) = choose(partition, image, &comparison, unclean, enough)?;
+    let loss = loss(partition, &comparison, leader, certainty);
     let others = || partition.replicas.iter().filter(|id| **id != leader);
     let mut recovery = Recovery::default();
     let mut elr = partition.elr.clone();
@@ -71,7 +76,32 @@ pub(super) fn elect(
     partition.leader = Some(leader);
     partition.isr = vec![leader];
     partition.elr = elr;
+    partition
+        .losses
+        .extend(loss.filter(|_| DURABILITY <= image.metadata_version()));
+    loss::keep_few(&mut partition.losses);
     Some(certainty)
+}
+
+/// The loss that the election of `leader` may cause. The leader adds the offsets.
+fn loss(
+    partition: &PartitionImage,
+    comparison: &LogComparison<'_>,
+    leader: BrokerId,
+    certainty: Certainty,
+) -> Option<Loss> {
+    let committed_end = comparison.committed_end_beyond(leader);
+    let cause = match certainty {
+        Certainty::Unclean => Cause::UncleanElection,
+        Certainty::MostComplete if !comparison.covers_synced(leader) => Cause::PowerLoss,
+        Certainty::MostComplete | Certainty::Complete => committed_end.map(|_| Cause::PowerLoss)?,
+    };
+    Some(Loss {
+        cause,
+        leader_epoch: partition.leader_epoch.next().0,
+        committed_end: committed_end.unwrap_or(-1),
+        ..Loss::default()
+    })
 }
 
 fn choose(
@@ -79,6 +109,7 @@ fn choose(
     image: &MetadataImage,
     comparison: &LogComparison<'_>,
     unclean: Unclean,
+    enough: usize,
 ) -> Option<(BrokerId, Certainty)> {
     let is_active = |id: &BrokerId| image.is_active(*id);
     let compares = compares_logs(image, partition);
@@ -96,6 +127,8 @@ fn choose(
         let complete = comparison.complete();
         let certainty = complete.map_or(Certainty::MostComplete, |_| Certainty::Complete);
         return Some((best, certainty));
+    } else if let Some(best) = comparison.synced_choice(enough) {
+        return Some((best, Certainty::Complete));
     }
     match unclean {
         Unclean::Forbidden => return None,

@@ -5,6 +5,10 @@
 //!
 //! **Invariant:** a safe choice has every record that any reported log knows as committed, and no
 //! replica that could have more is missing.
+//!
+//! A replica that synced each record before it acknowledged it has lost none in a power loss. But
+//! its volume may be an old snapshot. So absent replicas are dispensable only when as many such
+//! replicas have reported as a commit needs.
 
 use std::ops::Range;
 
@@ -96,6 +100,47 @@ impl<'a> LogComparison<'a> {
             best if self.image.is_active(best) => Ok(best),
             best => Err(Obstacle::WaitsFor(vec![best])),
         }
+    }
+
+    /// The replica that can lead without the absent ones, because `enough` synced replicas have
+    /// reported.
+    pub(super) fn synced_choice(&self, enough: usize) -> Option<BrokerId> {
+        let is_waiting = self.expects_report() || self.synced().count() < enough;
+        let ranked = self.ranked();
+        let (best, log) = ranked.first().filter(|_| !is_waiting)?;
+        (self.image.is_active(*best) && self.has_committed(log) && self.covers_synced(*best))
+            .then_some(*best)
+    }
+
+    /// Whether `leader` has all records of a replica that has lost none.
+    pub(super) fn covers_synced(&self, leader: BrokerId) -> bool {
+        self.readable_log(leader).is_some_and(|leaders| {
+            self.synced()
+                .any(|log| log.log_end <= agreed_end(log, leaders))
+        })
+    }
+
+    /// The end of the records that a report knows as committed, and that `leader` lacks or may lack.
+    pub(super) fn committed_end_beyond(&self, leader: BrokerId) -> Option<i64> {
+        let reports = self.partition.recovery().logs.iter();
+        let reports = reports.filter(|it| !self.is_overruled(BrokerId(it.broker_id)));
+        let committed_end = reports.map(|it| it.committed_end).max()?;
+        let log_end = self.readable_log(leader).map_or(0, |it| it.log_end);
+        (log_end < committed_end).then_some(committed_end)
+    }
+
+    /// The logs of the synced replicas that had all committed records.
+    fn synced(&self) -> impl Iterator<Item = &'a LogSummary> {
+        let reports = &self.partition.recovery().logs;
+        let is_synced = |id: BrokerId| {
+            reports
+                .iter()
+                .any(|it| it.broker_id == id.0 && it.is_synced)
+        };
+        let logs = self
+            .readable()
+            .filter(move |(id, _)| is_synced(*id) && self.was_complete(*id));
+        logs.map(|(_, log)| log)
     }
 
     /// Every replica with a readable log, the most complete one first.

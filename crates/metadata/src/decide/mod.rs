@@ -30,6 +30,7 @@
 //! Leaders and in-sync sets:
 //! - [`election`]: the rules, for every change of a partition
 //! - [`leaderless`], [`log_comparison`]: the election when no replica is in sync
+//! - [`losses`]: the reports of records that are gone
 //! - [`alter_partition`]: a leader proposes an in-sync set
 //! - [`elect_leaders`], [`reassign_partitions`]: an operator asks for another leader, or for other
 //!   replicas
@@ -55,6 +56,7 @@ mod founding;
 pub mod internal_topics;
 pub mod leaderless;
 pub mod log_comparison;
+pub mod losses;
 pub mod mirror;
 mod placement;
 pub mod producer_ids;

@@ -3,7 +3,8 @@
 use odradek_protocol::{
     BrokerId, ErrorCode,
     messages::alter_partition::{
-        AlterPartitionRequest, EpochStart, LogSummary, PartitionRequest, TopicRequest,
+        AlterPartitionRequest, EpochStart, LogSummary, PartitionRequest, RECOVERED, SYNCED,
+        TopicRequest,
     },
 };
 use uuid::Uuid;
@@ -171,8 +172,20 @@ impl Cluster {
 
     /// A replica reports its log.
     pub(crate) fn report_log(&mut self, partition: i32, broker: i32, log: LogSummary) {
+        self.report_synced_log(partition, broker, log, false);
+    }
+
+    /// The same, and whether it synced each record.
+    pub(crate) fn report_synced_log(
+        &mut self,
+        partition: i32,
+        broker: i32,
+        log: LogSummary,
+        is_synced: bool,
+    ) {
         let wanted = PartitionRequest {
             log,
+            leader_recovery_state: if is_synced { SYNCED } else { RECOVERED },
             ..Default::default()
         };
         self.alter(partition, broker, wanted);

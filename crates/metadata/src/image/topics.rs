@@ -7,7 +7,7 @@ use odradek_protocol::{BrokerId, LeaderEpoch, PartitionEpoch};
 use uuid::Uuid;
 
 use super::recovery::{self, Recovery};
-use crate::topic_name::collision_key;
+use crate::{loss::Loss, topic_name::collision_key};
 
 /// The metadata remembers the ids of this many deleted topics. Each adds about 50 bytes to a
 /// snapshot.
@@ -221,6 +221,8 @@ pub struct PartitionImage {
     pub moving: Option<Box<Move>>,
     /// `None` for a healthy partition. Read it with [`recovery`](Self::recovery).
     pub recovery: Option<Box<Recovery>>,
+    /// The oldest first.
+    pub losses: Vec<Loss>,
 }
 
 /// A move of a partition to other brokers (KIP-455). During the move, `replicas` has both the old
@@ -237,6 +239,11 @@ impl PartitionImage {
     /// The facts about the replicas since the partition had no replica in sync.
     pub fn recovery(&self) -> &Recovery {
         self.recovery.as_deref().unwrap_or(&recovery::NONE)
+    }
+
+    /// The last loss after which offsets were given to other records.
+    pub fn last_lost_end(&self) -> Option<&Loss> {
+        self.losses.iter().rfind(|it| it.reuses_offsets())
     }
 
     /// The replicas after the current move, if any, preferred leader first.
@@ -271,6 +278,7 @@ mod tests {
             partition_epoch: PartitionEpoch(0),
             moving: None,
             recovery: None,
+            losses: Vec::new(),
         }
     }
 

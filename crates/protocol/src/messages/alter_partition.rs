@@ -9,6 +9,8 @@ use crate::{ErrorCode, Uuid};
 pub const RECOVERED: i8 = 0;
 /// The leader was elected uncleanly and has not finished its recovery.
 pub const RECOVERING: i8 = 1;
+/// Not in Kafka, and only beside a `log`: the sender synced each record before it acknowledged it.
+pub const SYNCED: i8 = 2;
 
 message! {
     /// The in-sync replicas as their leaders see them.
@@ -39,7 +41,7 @@ message! {
         pub new_isr: Vec<i32>, in ..=2;
         /// Like `new_isr`, with the broker epoch in which each replica caught up (KIP-903).
         pub new_isr_with_epochs: Vec<BrokerState>, in 3..;
-        /// [`RECOVERED`] or [`RECOVERING`].
+        /// [`RECOVERED`], [`RECOVERING`] or [`SYNCED`].
         pub leader_recovery_state: i8;
         /// The partition epoch on which the proposal is based.
         pub partition_epoch: i32;

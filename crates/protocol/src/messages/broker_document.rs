@@ -23,6 +23,8 @@ pub const MIRROR_PROGRESS: i8 = 4;
 pub const MIRROR_STATUS: i8 = 5;
 /// The broker copies its groups from the source of a mirror, and reports on them.
 pub const MIRROR_GROUPS: i8 = 6;
+/// Which of the open transactions in `name`, a JSON list, the broker coordinates.
+pub const OPEN_TRANSACTIONS: i8 = 7;
 
 message! {
     /// Names one document.

@@ -140,7 +140,11 @@ impl ReplicaState {
             self.disputes() == Some(epoch) || self.leader.is_none() && self.copies_in(epoch);
         is_fixed.then(|| LogSummary {
             log_end: log.end(),
-            high_watermark: self.high_watermark,
+            high_watermark: if self.has_lost_end() && self.lost.start == log.end() {
+                self.lost.end
+            } else {
+                self.high_watermark
+            },
             epochs: log::last_epochs(log),
         })
     }
@@ -194,6 +198,10 @@ impl ReplicaState {
         self.tiered_copy = TieredCopy::InUse;
         if self.copies_in(epoch) && self.failure.is_none() {
             self.source_high_watermark = told.high_watermark;
+            // The leader has the lost records, or the metadata has the loss.
+            if self.following().is_some() {
+                self.loss_is_reported();
+            }
             let reached = told.high_watermark.min(log_end);
             if self.high_watermark < reached {
                 self.high_watermark = reached;

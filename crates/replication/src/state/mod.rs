@@ -13,6 +13,7 @@
 //! - [`gate`]: whether the replica serves a purpose.
 //! - [`permits`]: the only way to remove records.
 //! - [`repair`]: the remedy for a damaged log.
+//! - `loss`: the records that the last stop has cost.
 //!
 //! **Invariants:**
 //! - The leader epoch never goes back. Within one epoch, the leader's high watermark never goes
@@ -24,6 +25,7 @@
 pub mod follow;
 pub mod gate;
 pub mod lead;
+mod loss;
 pub mod mirror;
 pub mod permits;
 pub mod repair;
@@ -74,6 +76,10 @@ pub struct ReplicaState {
     missing_start: Range<i64>,
     failure: Option<Failure>,
     high_watermark: i64,
+    /// From the log end at the start up to the high watermark of the checkpoint, if that is higher.
+    lost: Range<i64>,
+    /// See [`Self::is_synced`].
+    was_synced: bool,
     /// The log end, without unfinished appends.
     log_end: i64,
     /// The high watermark of the log that this replica copies, as last heard in this epoch.
@@ -182,6 +188,12 @@ impl ReplicaState {
             missing_start: 0..0,
             failure: None,
             high_watermark: high_watermark.clamp(log.local_start(), log.end()),
+            lost: if log.end() < high_watermark {
+                log.end()..high_watermark
+            } else {
+                0..0
+            },
+            was_synced: false,
             log_end: log.end(),
             source_high_watermark: 0,
             truncations: permits::Truncations::default(),

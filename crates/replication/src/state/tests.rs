@@ -426,3 +426,35 @@ fn a_corrupt_follower_gives_its_records_up_only_for_an_intact_leader() {
         );
     }
 }
+
+#[test]
+fn a_high_watermark_above_the_log_end_is_evidence_of_a_loss() {
+    use odradek_metadata::loss::{Loss, Step};
+
+    let alone = |leader| Assignment {
+        leader,
+        others: SmallVec::new(),
+        ..led_by(1)
+    };
+    let pending = Loss {
+        leader_epoch: EPOCH.0,
+        ..Loss::default()
+    };
+    for (checkpoint, has_rebooted, step, records) in [
+        (150, true, Step::Settle, 30),
+        (120, true, Step::Withdraw, 0),
+        (120, false, Step::Settle, 0),
+    ] {
+        let open = |leader| ReplicaState::new(ME, &alone(leader), &Log, checkpoint, Instant::now());
+        assert_eq!(
+            open(None).log_summary(EPOCH, &Log).unwrap().high_watermark,
+            checkpoint
+        );
+        let mut state = open(Some(ME));
+        state.found_synced();
+        assert_eq!(state.settle_loss(&pending, has_rebooted, &Log), None);
+        state.epoch_began(EPOCH, 120);
+        let (found, loss) = state.settle_loss(&pending, has_rebooted, &Log).unwrap();
+        assert_eq!((found, loss.records()), (step, records));
+    }
+}

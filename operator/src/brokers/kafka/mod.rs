@@ -36,7 +36,7 @@ use tokio::{io::AsyncWriteExt, process::Command};
 
 use self::admin_port::send;
 use super::{
-    Backups, Brokers, Duty, Leaderless, Membership, Order, PendingElection, Quorum,
+    Backups, Brokers, Duty, Leaderless, LostRecords, Membership, Order, PendingElection, Quorum,
     RecordDeletions, Recovery, RestartSafety, Stall, Trouble, Voter, dynamic_configs,
     tier::Tier,
     topics::{Existing, Step},
@@ -233,6 +233,16 @@ impl Brokers for KafkaBrokers {
             })
         });
         Ok(leaderless.collect())
+    }
+
+    async fn lost_records(&self, address: &str) -> Result<LostRecords, kube::Error> {
+        #[derive(Deserialize)]
+        struct Cluster {
+            #[serde(default)]
+            lost_records: LostRecords,
+        }
+        let cluster: Cluster = self.ask(address, "/v1/cluster").await?;
+        Ok(cluster.lost_records)
     }
 
     async fn stalls(&self, address: &str) -> Result<Option<Vec<Stall>>, kube::Error> {

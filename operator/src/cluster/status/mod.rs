@@ -3,6 +3,7 @@
 //! - [`outcome`]: the results of the stages
 //! - [`unready`]: why brokers do not serve
 //! - [`elections`]: why partitions have no leader
+//! - [`losses`]: the records that the brokers report as lost
 //! - [`stalls`]: why requests make no progress
 //! - `tiering`, with [`bucket`] and [`restore`]: the bucket, the age of the backup, and a restore
 //! - `failures`: the obstacle for each error
@@ -15,6 +16,7 @@ pub mod bucket;
 pub mod conditions;
 pub mod elections;
 mod failures;
+pub mod losses;
 pub mod outcome;
 pub mod patience;
 mod pools;

@@ -8,7 +8,7 @@ use tokio::time::timeout;
 
 use super::{
     conditions::{self, StatusInput},
-    elections, failures,
+    elections, failures, losses,
     outcome::Outcome,
     patience, stalls,
     tiering::Tiering,
@@ -25,7 +25,7 @@ use crate::{
     },
     crd::cluster::{KafkaCluster, KafkaClusterStatus},
     kubernetes::{
-        events::{announce, warn},
+        events::{announce, warn, warn_distinctly},
         status::apply_status,
     },
 };
@@ -65,14 +65,20 @@ pub(crate) async fn outcome<B: Brokers>(
     let of_write = outcome.failed_write.iter().map(failures::of_write);
     outcome.obstacles.splice(..0, of_write);
     outcome.obstacles.extend(outcome.features.obstacle.take());
-    let (leaderless, stalls) = tokio::join!(
+    let earlier = input
+        .cluster
+        .status
+        .as_ref()
+        .map_or(&[][..], |it| &it.conditions);
+    let (leaderless, stalls, lost) = tokio::join!(
         elections::leaderless(context, input.observed),
-        stalls::enquire(context, input.observed)
+        stalls::enquire(context, input.observed),
+        losses::enquire(context, input.observed, earlier)
     );
     let partitions = leaderless.as_deref().unwrap_or_default();
     outcome.obstacles.extend(elections::obstacle(partitions));
     let leaders = leaderless.as_deref().map(elections::finding);
-    let reported = leaders.into_iter().chain([stalls]);
+    let reported = leaders.into_iter().chain([stalls]).chain(lost);
     let waiting = outcome.quorum.waiting.as_ref();
     let tiering = Tiering::enquire(context, input, &outcome).await;
     let mut reasons = Vec::from_iter(tiering.obstacle());
@@ -191,6 +197,9 @@ async fn write_status<B>(
         Ok(true) => {
             let reference = cluster.object_ref(&());
             announce(&context.recorder, &reference, earlier, &status.conditions).await;
+            if let Some(lost) = losses::news(earlier, &status.conditions) {
+                warn_distinctly(&context.recorder, &reference, &lost.reason, &lost.message).await;
+            }
             for (reason, note) in conditions::warnings(cluster.status.as_ref(), &status) {
                 warn(&context.recorder, &reference, reason, &note).await;
             }

@@ -1,0 +1,86 @@
+//! Opens one log, and tells its replica what recovery has found.
+
+use std::sync::Arc;
+
+use odradek_replication::ReplicaState;
+use odradek_storage::{log_dir::PreviousStop, recovery::Recovery};
+
+use super::local_log::{self, LogToOpen, OpenLogError};
+use crate::{
+    diagnostics::error_chain::ErrorChain,
+    replica::{
+        catalog::{OfflinePartition, Slot},
+        partition::{Partition, PartitionIdentity},
+        replicas::Replicas,
+    },
+};
+
+/// Opens a log, and returns its catalog slot: online, or offline after an error. Blocks.
+pub(super) fn open_log(replicas: &Replicas, to_open: &LogToOpen) -> (Slot, Recovery) {
+    let may_create = !replicas.checkpoints.may_list_deleted();
+    let opened = local_log::open(&replicas.logs, to_open, may_create, replicas.now_ms());
+    let partition = opened.and_then(|(log, recovery)| {
+        let partition = Partition::new(
+            to_open.identity.clone(),
+            replicas.services.clone(),
+            log,
+            &to_open.assignment,
+            &to_open.stored,
+        )?;
+        Ok((partition, recovery))
+    });
+    match partition {
+        Ok((partition, recovery)) => {
+            if recovery.was_synced {
+                partition.update(ReplicaState::found_synced);
+            }
+            if replicas.logs.dir.previous_stop() == PreviousStop::SyncFailed {
+                partition
+                    .update(|it| it.doubt_from(to_open.stored.recovery_point, partition.view()));
+            }
+            // An eviction leaves no other trace until the next checkpoint of the log starts.
+            let tiered_end = partition.pointer().map_or(0, |it| it.tiered_end);
+            let is_evicted = partition.local_start().0 <= tiered_end;
+            if let Some(offset) = recovery.missing_from.filter(|_| !is_evicted) {
+                if to_open.assignment.others.is_empty() {
+                    tracing::warn!(
+                        partition = %to_open.identity,
+                        offset,
+                        "the first segment files are missing"
+                    );
+                } else {
+                    partition.update(|it| it.lacks_start_from(offset, partition.view()));
+                }
+            }
+            if let Some(offset) = recovery.suspect_from {
+                partition.update(|it| it.suspect_from(offset, partition.view()));
+                let partition = &to_open.identity;
+                tracing::warn!(%partition, offset, "the disk may have changed the last records");
+            }
+            (Slot::Online(partition), recovery)
+        }
+        Err(error) => {
+            let reason = ErrorChain(&error).to_string();
+            let PartitionIdentity { topic, index, .. } = &to_open.identity;
+            let before = replicas.catalog.read().slot(topic, *index);
+            if matches!(before, Some(Slot::Offline(it)) if it.is_damaged == error.is_damage()
+                && it.needs_space == error.is_no_space())
+            {
+                tracing::debug!(partition = %to_open.identity, reason, "log is still offline");
+            } else if matches!(error, OpenLogError::DirectoryFailed) {
+                // The failure of the directory has been logged once, as an error.
+                tracing::warn!(partition = %to_open.identity, reason, "partition is offline");
+            } else {
+                tracing::error!(partition = %to_open.identity, reason, "partition is offline");
+            }
+            let partition = OfflinePartition {
+                reason,
+                needs_space: error.is_no_space(),
+                is_damaged: error.is_damage(),
+                open_in: None,
+                stored: to_open.stored,
+            };
+            (Slot::Offline(Arc::new(partition)), Recovery::default())
+        }
+    }
+}

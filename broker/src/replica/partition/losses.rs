@@ -1,0 +1,59 @@
+//! The records that replicas have given up, until the controller has heard of them.
+
+use std::{mem, ops::Range};
+
+use odradek_metadata::loss::{Cause, Loss, LossChange, Step};
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+use super::Partition;
+
+/// Without a controller, further losses are only in the log.
+const FOUND_MAX: usize = 100_000;
+
+/// See the module's documentation.
+#[derive(Debug, Default)]
+pub(crate) struct FoundLosses {
+    changes: Mutex<Vec<LossChange>>,
+    added: Notify,
+}
+
+impl FoundLosses {
+    pub(in crate::replica) fn take(&self) -> Vec<LossChange> {
+        mem::take(&mut self.changes.lock())
+    }
+
+    /// Resolves when a loss was added since the last call.
+    pub(in crate::replica) async fn added(&self) {
+        self.added.notified().await;
+    }
+}
+
+impl Partition {
+    /// The report that the committed records with these offsets are gone.
+    pub(crate) fn loss_of(&self, cause: Cause, offsets: Range<i64>) -> LossChange {
+        LossChange {
+            topic_id: self.identity.topic_id,
+            partition: self.identity.index,
+            step: Step::Found,
+            loss: Loss {
+                cause,
+                leader_epoch: self.leader_epoch().0,
+                first_offset: offsets.start,
+                committed_end: offsets.end,
+                time_ms: self.services.clock.now_ms(),
+                ..Loss::default()
+            },
+        }
+    }
+
+    /// Sends that report soon.
+    pub(crate) fn has_lost(&self, cause: Cause, offsets: Range<i64>) {
+        let (change, found) = (self.loss_of(cause, offsets), &self.services.found_losses);
+        let mut changes = found.changes.lock();
+        if changes.len() < FOUND_MAX {
+            changes.push(change);
+        }
+        found.added.notify_one();
+    }
+}
