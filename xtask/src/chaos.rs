@@ -3,7 +3,8 @@
 //! With `--nemesis operate` a simulated operator changes the cluster meanwhile ([`operate`]). With
 //! `--transactions` the clients move money in transactions ([`transactions`]). With `--queues`
 //! they are the members of a share group ([`queues`]). With `--bucket` their topic is tiered to a
-//! store that fails too ([`bucket`], [`overlap`]).
+//! store that fails too ([`bucket`], [`overlap`]). With `--power-cuts` all brokers lose power
+//! ([`power`]).
 //!
 //! The [`Witness`] does the checks. Data and logs of the brokers stay in `target/chaos` for
 //! debugging.
@@ -12,6 +13,7 @@ mod bucket;
 mod metadata_log;
 mod operate;
 mod overlap;
+mod power;
 mod queues;
 mod transactions;
 
@@ -89,6 +91,12 @@ pub(crate) struct Arguments {
     /// from the bucket.
     #[arg(long, conflicts_with_all = ["queues", "nemesis"])]
     bucket: bool,
+    /// All brokers lose power this many times, while clients write in transactions.
+    #[arg(long, conflicts_with_all = ["queues", "nemesis", "bucket", "transactions", "kills"])]
+    power_cuts: Option<u32>,
+    /// The topics have `flush.messages=1`, so a power cut must lose nothing.
+    #[arg(long, requires = "power_cuts")]
+    synced: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -114,6 +122,9 @@ enum Fault {
 }
 
 pub(crate) fn run(arguments: &Arguments) -> anyhow::Result<()> {
+    if let Some(cuts) = arguments.power_cuts {
+        return power::run(arguments, cuts);
+    }
     if arguments.queues {
         return queues::run(arguments);
     }

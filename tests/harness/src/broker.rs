@@ -305,6 +305,12 @@ impl Broker {
         })
     }
 
+    /// Whether the process is gone.
+    pub fn has_ended(&mut self) -> bool {
+        let status = self.process.exit_status();
+        status.expect("our own child can be waited for").is_some()
+    }
+
     /// See [`Running::signal`].
     pub fn signal(&self, signal: Signal) {
         self.process

@@ -6,6 +6,7 @@
 //! - [`server`]: how Odradek or Apache Kafka is started, and when it is ready
 //! - [`cluster`]: the voters of a new cluster, and a cluster into which faults are injected
 //! - [`http`]: single requests to loopback
+//! - [`power`]: what a power cut takes from the disk of a broker
 //! - [`log_errors`]: an unexpected error in a broker's log fails the run
 //!
 //! These modules serve tests, and mostly panic instead:
@@ -27,6 +28,7 @@ pub mod cluster;
 pub mod http;
 pub mod log_errors;
 pub mod port;
+pub mod power;
 pub mod process;
 pub mod program;
 pub mod server;

@@ -29,12 +29,12 @@ const ENDING: &str = "odradek_transactions_ending";
 const DECISION_LIMIT: Duration = Duration::from_mins(3);
 
 /// The compacted topic.
-const ACCOUNTS: &str = "accounts";
+pub(super) const ACCOUNTS: &str = "accounts";
 
 /// The topic that keeps every record, and its partitions.
-const JOURNAL: (&str, i32) = ("journal", 3);
+pub(super) const JOURNAL: (&str, i32) = ("journal", 3);
 
-const BROKER_SETTINGS: &[&str] = &[
+pub(super) const BROKER_SETTINGS: &[&str] = &[
     "log.cleaner.backoff.ms=1000",
     "offsets.topic.num.partitions=1",
     // Each broker coordinates one of the clients, or two.
@@ -52,9 +52,9 @@ const COMPACTION: &[&str] = &[
 
 /// The transactions of one client so far.
 #[derive(Debug, Deserialize)]
-struct Counts {
+pub(super) struct Counts {
     client: String,
-    committed: u64,
+    pub(super) committed: u64,
     aborted: u64,
     doubtful: u64,
 }
@@ -88,7 +88,9 @@ fn disturb(
     mut bucket: Option<Bucket>,
 ) -> anyhow::Result<()> {
     let mut cluster = site.start()?;
-    let mut clients = start_clients(&load, &cluster.bootstrap_servers(), bucket.is_some())?;
+    let tiering = bucket.as_ref().map(|_| bucket::QUIET_TOPIC_CONFIGS);
+    create_topics(&load, &cluster, &[], tiering.unwrap_or_default())?;
+    let mut clients = start_clients(&load, &cluster, &[])?;
     let (seed, begin) = (arguments.seed, Instant::now());
     let mut nemesis = Nemesis::new(seed, load, begin);
     let mut coordinator_kills = 0;
@@ -152,24 +154,35 @@ fn totals(counts: &[Counts]) -> [u64; 3] {
     ]
 }
 
-/// Creates the topics, and starts the clients.
-fn start_clients(load: &Path, servers: &str, is_tiered: bool) -> anyhow::Result<Dialogue> {
-    let tiering = if is_tiered {
-        bucket::QUIET_TOPIC_CONFIGS
-    } else {
-        &[]
-    };
-    for (topic, configs) in [(ACCOUNTS, COMPACTION), (JOURNAL.0, tiering)] {
+/// Both topics get the `common` configs.
+pub(super) fn create_topics(
+    load: &Path,
+    cluster: &Cluster,
+    common: &[&str],
+    of_journal: &[&str],
+) -> anyhow::Result<()> {
+    let servers = &cluster.bootstrap_servers();
+    for (topic, configs) in [(ACCOUNTS, COMPACTION), (JOURNAL.0, of_journal)] {
         let mut create = Command::new(load);
         create.args(["--broker", servers, "topics", "--name", topic]);
         create.args(["--partitions", &JOURNAL.1.to_string(), "--replicas", "3"]);
-        for config in configs {
+        for config in configs.iter().chain(common) {
             create.args(["--config", config]);
         }
         workspace::output(&mut create)?;
     }
+    Ok(())
+}
+
+pub(super) fn start_clients(
+    load: &Path,
+    cluster: &Cluster,
+    flags: &[&str],
+) -> anyhow::Result<Dialogue> {
     let mut clients = Command::new(load);
-    clients.args(["--broker", servers, "transfers"]);
+    clients
+        .args(["--broker", &cluster.bootstrap_servers(), "transfers"])
+        .args(flags);
     if let Some(missing) = Peer::missing() {
         println!("without Java's client: {missing}");
     } else {

@@ -415,6 +415,16 @@ impl Cluster {
             .1)
     }
 
+    /// Sends a POST to the node's admin port, and fails if it is refused.
+    pub fn post(&self, id: i32, path: &str) -> anyhow::Result<()> {
+        let (status, body) = http::post(self.node(id)?.admin_port(), path)?;
+        ensure!(
+            status == 200,
+            "broker {id} answers {path} with {status}: {body}"
+        );
+        Ok(())
+    }
+
     /// Fails when a broker that should run has ended.
     pub fn check_alive(&mut self) -> anyhow::Result<()> {
         let mut running = self.nodes.iter_mut().filter_map(|it| it.process.as_mut());

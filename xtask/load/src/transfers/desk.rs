@@ -154,6 +154,13 @@ impl Desk {
         }
     }
 
+    /// Takes the entries that were committed since the last call, and those that are in doubt.
+    pub(super) fn take_entries(&mut self) -> (Journal, Journal) {
+        let doubtful = self.doubtful.take().into_iter();
+        let doubtful = doubtful.flat_map(|it| it.keys.into_iter().zip(it.entries.map(|it| it.1)));
+        (std::mem::take(&mut self.journal), doubtful.collect())
+    }
+
     /// Compares the accounts with the committed records, and returns the differences. This also
     /// resolves a doubtful transfer, which must be there completely or not at all. `journal` has
     /// the entries of all desks since the last comparison. It shows faults that a later transfer

@@ -3,6 +3,7 @@
 //! - [`desk`]: the accounts of one client, and their expected records; no I/O.
 //! - [`teller`]: a client that moves money: librdkafka, Java's, or this project's own.
 //! - [`reader`]: reads the committed records.
+//! - [`losses`]: the comparison after a power cut, which may take records; no I/O.
 //!
 //! Each client has its own accounts. One transaction writes the new balances of two accounts, under
 //! the accounts' keys, to both [`TOPICS`]. For each line of standard input all clients pause, and
@@ -10,6 +11,7 @@
 //! whole journal is read again, and must be what the earlier reads have found.
 
 mod desk;
+mod losses;
 mod reader;
 mod teller;
 
@@ -28,6 +30,7 @@ use serde_json::{Value, json};
 
 use self::{
     desk::{Desk, Journal, Outcome},
+    losses::Losses,
     reader::Ends,
     teller::{Client, Teller},
 };
@@ -47,6 +50,9 @@ pub(crate) struct Arguments {
     /// The class path of `Teller.java`. Without it Java's client is left out.
     #[arg(long)]
     java_class_path: Option<String>,
+    /// Lost records are no failure: each report lists them.
+    #[arg(long)]
+    lossy: bool,
 }
 
 /// The state that the clients and their supervisor share.
@@ -85,7 +91,11 @@ pub(crate) fn run(broker: &str, arguments: &Arguments) -> anyhow::Result<Value> 
                 worked.with_context(|| format!("{} gave up", client.name()))
             }));
         }
-        let supervised = supervise(bank, broker);
+        let supervised = if arguments.lossy {
+            supervise_losses(bank, broker)
+        } else {
+            supervise(bank, broker)
+        };
         bank.is_closed.store(true, Ordering::Relaxed);
         for thread in threads {
             thread.join().map_err(|_| anyhow!("a client panicked"))??;
@@ -118,6 +128,17 @@ fn supervise(bank: &Bank, broker: &str) -> anyhow::Result<Value> {
     Ok(report)
 }
 
+/// Like [`supervise`], with the lost records in each report.
+fn supervise_losses(bank: &Bank, broker: &str) -> anyhow::Result<Value> {
+    let mut losses = Losses::default();
+    for line in std::io::stdin().lock().lines() {
+        line?;
+        println!("{}", bank.find_losses(broker, &mut losses)?);
+        bank.is_paused.store(false, Ordering::Relaxed);
+    }
+    bank.find_losses(broker, &mut losses)
+}
+
 impl Bank {
     /// Moves money until the bank is closed.
     fn work(&self, desk: &Mutex<Desk>, mut teller: Teller) -> anyhow::Result<()> {
@@ -139,16 +160,40 @@ impl Bank {
         Ok(())
     }
 
-    /// Pauses the clients, and compares the committed records with the clients' own state. The
-    /// clients stay paused.
-    fn audit(&self, broker: &str, audited: &mut Audited) -> anyhow::Result<Value> {
+    /// Waits until no client is in a transaction. The clients stay paused.
+    fn pause(&self) -> anyhow::Result<Vec<(&'static str, MutexGuard<'_, Desk>)>> {
         self.is_paused.store(true, Ordering::Relaxed);
-        let desks = self
-            .desks
-            .iter()
-            .map(|(client, desk)| (client.name(), lock(desk)));
-        let desks: Vec<_> = desks.collect();
+        let desks = self.desks.iter();
+        let desks = desks
+            .map(|(client, desk)| (client.name(), lock(desk)))
+            .collect();
         ensure!(!self.is_closed.load(Ordering::Relaxed), "a client gave up");
+        Ok(desks)
+    }
+
+    /// Pauses the clients, and looks for committed entries that the journal lacks.
+    fn find_losses(&self, broker: &str, losses: &mut Losses) -> anyhow::Result<Value> {
+        let mut desks = self.pause()?;
+        let [accounts, journal] = TOPICS;
+        // The read fails if a transaction hangs.
+        reader::read(broker, accounts, &mut Ends::new())?;
+        let journal = reader::read_with_positions(broker, journal, &mut Ends::new())?;
+        let (committed, doubtful): (Vec<_>, _) =
+            desks.iter_mut().map(|it| it.1.take_entries()).unzip();
+        let lost = losses.compare(journal, committed.concat(), doubtful)?;
+        let clients: Vec<_> = desks
+            .iter()
+            .map(|(client, desk)| counts(client, desk))
+            .collect();
+        let lost = lost
+            .iter()
+            .map(|it| json!({ "partition": it.partition, "offset": it.offset }));
+        Ok(json!({ "clients": clients, "lost": lost.collect::<Vec<_>>() }))
+    }
+
+    /// Pauses the clients, and compares the committed records with the clients' own state.
+    fn audit(&self, broker: &str, audited: &mut Audited) -> anyhow::Result<Value> {
+        let desks = self.pause()?;
         let [accounts, journal] = TOPICS;
         let balances = reader::read(broker, accounts, &mut Ends::new())?;
         let balances = balances.into_iter().collect();
@@ -162,16 +207,20 @@ impl Bank {
                     anomalies.len()
                 );
             }
-            report.push(json!({
-                "client": client,
-                "committed": desk.counts.committed,
-                "aborted": desk.counts.aborted,
-                "doubtful": desk.counts.doubtful,
-            }));
+            report.push(counts(client, &desk));
         }
         audited.journal.extend(journal);
         Ok(report.into())
     }
+}
+
+fn counts(client: &str, desk: &Desk) -> Value {
+    json!({
+        "client": client,
+        "committed": desk.counts.committed,
+        "aborted": desk.counts.aborted,
+        "doubtful": desk.counts.doubtful,
+    })
 }
 
 /// Ignores poisoning, because the join of the client's thread reports the panic.

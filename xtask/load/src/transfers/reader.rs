@@ -13,7 +13,10 @@ use rdkafka::{
     error::KafkaError,
 };
 
-use super::desk::{Journal, entry};
+use super::{
+    desk::{Entry, Journal, entry},
+    losses::Position,
+};
 use crate::client::{self, Detached};
 
 /// The time limit for the last markers to reach every partition, and for the read. A broker may
@@ -40,6 +43,16 @@ fn consumer(broker: &str, isolation: &str) -> anyhow::Result<Detached<BaseConsum
 /// Reads every partition from its offset in `next`, or from its beginning, and updates `next`.
 /// Fails if a last stable offset stays below its high watermark: a transaction hangs there.
 pub(super) fn read(broker: &str, topic: &str, next: &mut Ends) -> anyhow::Result<Journal> {
+    let entries = read_with_positions(broker, topic, next)?;
+    Ok(entries.into_iter().map(|(_, entry)| entry).collect())
+}
+
+/// Like [`read`].
+pub(super) fn read_with_positions(
+    broker: &str,
+    topic: &str,
+    next: &mut Ends,
+) -> anyhow::Result<Vec<(Position, (String, Entry))>> {
     let committed = consumer(broker, "read_committed")?;
     let everything = consumer(broker, "read_uncommitted")?;
     let deadline = Instant::now() + LIMIT;
@@ -62,7 +75,7 @@ pub(super) fn read(broker: &str, topic: &str, next: &mut Ends) -> anyhow::Result
     }
     committed.assign(&assignment)?;
     let mut left = partitions;
-    let mut entries = Journal::new();
+    let mut entries = Vec::new();
     while !left.is_empty() {
         ensure!(
             Instant::now() < deadline,
@@ -74,7 +87,8 @@ pub(super) fn read(broker: &str, topic: &str, next: &mut Ends) -> anyhow::Result
                 let value = message.payload().context("a record has no value")?;
                 let read = entry(std::str::from_utf8(value)?);
                 let read = read.context("a record has an invalid value")?;
-                entries.push((String::from_utf8(key.to_vec())?, read));
+                let position = (message.partition(), message.offset());
+                entries.push((position, (String::from_utf8(key.to_vec())?, read)));
                 next.insert(message.partition(), message.offset() + 1);
             }
             Some(Err(KafkaError::PartitionEOF(partition))) => left.retain(|it| *it != partition),

@@ -1,0 +1,94 @@
+//! Power cuts for real brokers.
+//!
+//! A preloaded library notes each sync. After the broker is killed, [`Power::cut`] takes away what
+//! no sync has covered, and makes the folder look as it does after a reboot.
+
+use std::{
+    collections::HashMap,
+    fs,
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+use anyhow::Context;
+use tempfile::TempDir;
+
+use crate::process;
+
+/// The record of the syncs of any number of brokers.
+#[derive(Debug)]
+pub struct Power {
+    folder: TempDir,
+}
+
+impl Power {
+    /// The environment variable that must name the [`library`](Self::library).
+    pub const VARIABLE: &str = "LD_PRELOAD";
+
+    /// Compiles the library with `cc`.
+    pub fn new() -> anyhow::Result<Self> {
+        let power = Self {
+            folder: TempDir::new()?,
+        };
+        let source = power.folder.path().join("power.c");
+        fs::write(&source, include_str!("power.c"))?;
+        let mut cc = Command::new("cc");
+        cc.args(["-Wall", "-Wextra", "-Werror", "-shared", "-fPIC"]);
+        cc.arg(format!("-DNOTES=\"{}\"", power.notes().display()));
+        process::output(cc.arg("-o").arg(power.library()).arg(source))?;
+        Ok(power)
+    }
+
+    /// The library that notes the syncs.
+    pub fn library(&self) -> PathBuf {
+        self.folder.path().join("power.so")
+    }
+
+    fn notes(&self) -> PathBuf {
+        self.folder.path().join("syncs")
+    }
+
+    /// Shortens the segments of a killed broker, and returns how many bytes they have lost.
+    /// `written_back` gets the unsynced bytes of a segment, and says how many of them survive.
+    pub fn cut(
+        &self,
+        log_dir: &Path,
+        mut written_back: impl FnMut(&Path, u64) -> u64,
+    ) -> anyhow::Result<u64> {
+        let notes = fs::read_to_string(self.notes()).context("the broker has noted no sync")?;
+        let synced: HashMap<_, _> = notes.lines().filter_map(note).collect();
+        let mut lost = 0;
+        for folder in entries(&log_dir.canonicalize()?)? {
+            let files = entries(&folder).unwrap_or_default().into_iter();
+            for segment in files.filter(|it| it.extension() == Some("log".as_ref())) {
+                let file = fs::File::options().write(true).open(&segment)?;
+                let (inode, size) = file.metadata().map(|it| (it.ino(), it.len()))?;
+                let unsynced = size.saturating_sub(*synced.get(&(inode, &*folder)).unwrap_or(&0));
+                let gone = unsynced.saturating_sub(written_back(&segment, unsynced));
+                file.set_len(size - gone)?;
+                lost += gone;
+            }
+        }
+        let identity = log_dir.join(".boot-identity");
+        if let Ok(text) = fs::read_to_string(&identity) {
+            fs::write(identity, text.replace("boot.id=", "boot.id=earlier-"))?;
+        }
+        Ok(lost)
+    }
+}
+
+/// The inode and the folder of a file, which a rename does not change, and its synced size.
+fn note(line: &str) -> Option<((u64, &Path), u64)> {
+    let mut fields = line.splitn(3, ' ');
+    let (inode, size) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
+    Some(((inode, Path::new(fields.next()?).parent()?), size))
+}
+
+/// In the order of their names, so that a seed decides the same way each time.
+fn entries(folder: &Path) -> anyhow::Result<Vec<PathBuf>> {
+    let paths = fs::read_dir(folder)?.map(|it| Ok(it?.path()));
+    let mut paths = paths.collect::<anyhow::Result<Vec<_>>>()?;
+    paths.sort();
+    Ok(paths)
+}
