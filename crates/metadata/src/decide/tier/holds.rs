@@ -40,10 +40,11 @@ pub fn at(image: &MetadataImage, now_ms: i64, hold_ms: i64) -> Vec<Hold> {
         if is_running(image, hold) {
             return true;
         }
-        if hold.since_ms == 0 {
+        // The clock of an earlier controller may have been ahead.
+        if hold.since_ms == 0 || now_ms < hold.since_ms {
             hold.since_ms = now_ms;
         }
-        now_ms.saturating_sub(hold.since_ms).max(0) < hold_ms
+        now_ms.saturating_sub(hold.since_ms) < hold_ms
     });
     holds
 }

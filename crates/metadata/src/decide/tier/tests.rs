@@ -379,7 +379,15 @@ fn a_hold_covers_its_topic_for_the_stated_time() {
     let mut cluster = owner();
     cluster.commit(vec![holds::add(&cluster.image, hold(1)).unwrap()]);
     assert!(!holds::covers_offsets(&cluster.image, "other"));
-    for (now_ms, is_held) in [(1000, true), (1099, true), (1100, false), (1000, false)] {
+    // The first controller's clock is ahead.
+    let ticks = [
+        (5000, true),
+        (1000, true),
+        (1099, true),
+        (1100, false),
+        (1000, false),
+    ];
+    for (now_ms, is_held) in ticks {
         step(
             &mut cluster,
             Step::AgeHolds {
