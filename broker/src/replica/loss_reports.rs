@@ -96,6 +96,10 @@ fn look(
         leader_epoch: partition.leader_epoch.0,
         ..Loss::default()
     }));
+    if let Some(replica) = replica.as_ref().filter(|_| !pending.is_empty()) {
+        // A full disk may have kept the epoch from beginning, and no append may come.
+        replica.update(ReplicaState::begin_again);
+    }
     for pending in &pending {
         let verdict = replica
             .as_ref()

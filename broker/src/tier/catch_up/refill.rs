@@ -9,6 +9,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use odradek_metadata::loss::Cause;
 use odradek_protocol::{
     LeaderEpoch,
     records::{BatchHeader, Batches},
@@ -270,6 +271,10 @@ impl Refill {
         if end <= from {
             return Ok(());
         }
+        let (replica, is_copy) = (&self.led.partition, self.led.pointer.is_copying());
+        if !is_copy && !replica.update(|it| it.may_give_up(self.led.epoch, from)) {
+            return Err(TierError::Outdated);
+        }
         let epoch = epoch
             .max(LeaderEpoch::to_wire(view.epoch_of_last_record()))
             .max(0);
@@ -295,6 +300,7 @@ impl Refill {
         // The next attempt would not see a gap that is filled, so the report comes first.
         tier.metadata.report_losses(notes).await?;
         tracing::error!("{note}");
+        replica.has_lost(Cause::Corruption, from..end);
         self.append(tier, batches.freeze()).await
     }
 

@@ -113,7 +113,10 @@ impl ReplicaState {
     /// The leader that this replica must fetch from, if there is one.
     pub fn following(&self) -> Option<Following> {
         let follows = matches!(self.role, Role::Follower { .. } | Role::Disputing);
-        let (leader, epoch) = (self.leader.filter(|_| follows)?, self.leader_epoch);
+        let (leader, epoch) = (
+            self.leader.filter(|it| follows && *it != self.me)?,
+            self.leader_epoch,
+        );
         Some(Following { leader, epoch })
     }
 

@@ -66,12 +66,34 @@ impl ReplicaState {
         }
     }
 
+    /// Tries again to begin the epoch, if the log could not note it.
+    pub fn begin_again(&mut self) {
+        if self.leading().is_some_and(|it| it.epoch_start().is_none()) {
+            self.effects.push(Effect::BeginEpoch(self.leader_epoch));
+        }
+    }
+
+    /// Whether a replica that restores in `epoch` may give up the offsets from `first` on, which
+    /// the bucket has lost. Another replica may have them, so it first lets the controller compare the
+    /// logs, and must be elected again.
+    pub fn may_give_up(&mut self, epoch: LeaderEpoch, first: i64) -> bool {
+        let Role::Restoring(leader) = &self.role else {
+            return false;
+        };
+        if self.leader_epoch == epoch && 1 < leader.replicas() && !self.has_asked_others {
+            (self.role, self.has_asked_others) = (Role::Disputing, true);
+            self.effects.push(Effect::Dispute(first));
+        }
+        self.restores_in() == Some(epoch)
+    }
+
     /// Lets a replica that restores in `epoch` lead, if its log is complete. Returns whether it
     /// did.
     pub fn restored(&mut self, epoch: LeaderEpoch, log: &impl LogFacts) -> bool {
         match &self.role {
             Role::Restoring(leader) if self.leader_epoch == epoch && !self.in_bucket.holds(log) => {
                 self.role = Role::leader(leader.clone(), self.access);
+                self.has_asked_others = false;
                 self.effects.push(Effect::BeginEpoch(epoch));
                 self.settle();
                 true

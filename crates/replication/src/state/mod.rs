@@ -80,6 +80,8 @@ pub struct ReplicaState {
     lost: Range<i64>,
     /// See [`Self::is_synced`].
     was_synced: bool,
+    /// Whether this replica has asked for a comparison of the logs, since it last was restored.
+    has_asked_others: bool,
     /// The log end, without unfinished appends.
     log_end: i64,
     /// The high watermark of the log that this replica copies, as last heard in this epoch.
@@ -194,6 +196,7 @@ impl ReplicaState {
                 0..0
             },
             was_synced: false,
+            has_asked_others: false,
             log_end: log.end(),
             source_high_watermark: 0,
             truncations: permits::Truncations::default(),

@@ -241,6 +241,25 @@ fn only_a_leader_that_lacks_records_of_the_bucket_may_drop_its_own() {
 }
 
 #[test]
+fn offsets_that_the_bucket_has_lost_are_given_up_only_after_a_comparison_of_the_logs() {
+    let mut assignment = led_by(1);
+    assignment.in_bucket.pointer = Some(Arc::new(Pointer {
+        end: 121,
+        ..Pointer::default()
+    }));
+    let mut state = replica(&assignment);
+    assert!(!state.may_give_up(EPOCH, 120));
+    assert_eq!(
+        (state.disputes(), state.following().is_some()),
+        (Some(EPOCH), false)
+    );
+    assignment.leader_epoch = EPOCH.next();
+    state.assign(&assignment, &Log, Instant::now());
+    assert!(!state.may_give_up(EPOCH, 120));
+    assert!(state.may_give_up(EPOCH.next(), 120));
+}
+
+#[test]
 fn a_deposed_leader_yields_to_a_process_that_was_in_sync_but_not_to_a_restarted_one() {
     for (live_epoch, yields) in [(1, true), (2, false)] {
         let mut assignment = Assignment {
