@@ -52,7 +52,8 @@ pub enum StartError {
     Log(#[from] LogError),
     /// The directory belongs to another voter.
     #[error(
-        "the metadata log in {} belongs to the voters {found:?}, but this voter is {expected:?}",
+        "the metadata log in {} belongs to the voters {found:?}, but this voter is {expected:?} \
+         according to meta.properties",
         directory.display()
     )]
     OtherMembers {

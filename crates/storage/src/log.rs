@@ -54,6 +54,10 @@ impl Log {
             writer,
         };
         recovery.was_synced = log.find_synced_mark()?;
+        if recovery.had_damaged_aborts {
+            // An idle log would be read again at each start. After a failure, the next flush saves them.
+            let _ = log.state.save_aborted(&mut log.state.flushing.lock());
+        }
         Ok((log, recovery))
     }
 

@@ -69,6 +69,8 @@ pub struct Recovery {
     pub missing_from: Option<i64>,
     /// The last process synced each append before it was acknowledged.
     pub was_synced: bool,
+    /// An index of aborted transactions was damaged, and the log was read in its place.
+    pub had_damaged_aborts: bool,
 }
 
 /// The error for a file that ends where a batch is expected.
@@ -375,6 +377,7 @@ impl Opening<'_> {
         self.trim_epochs(first_known..end_offset)?;
         let replayed = replay_producers(self.context, dir, &segments, end_offset)?;
         self.recovery.bytes_replayed = replayed.bytes;
+        self.recovery.had_damaged_aborts = replayed.has_damaged_index;
         let found = &replayed.epochs;
         let learned = learn_epochs(&mut self.epochs, found, log_start_offset, *recovery_point);
         if let Some(offset) = learned.suspect_from {

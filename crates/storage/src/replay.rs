@@ -35,6 +35,8 @@ pub(crate) struct Replayed {
     pub(crate) aborted: AbortedTransactions,
     /// The indexes of aborted transactions that are on the disk.
     pub(crate) transaction_indexes: TransactionIndexFiles,
+    /// Whether one of them is damaged.
+    pub(crate) has_damaged_index: bool,
     /// The offset of the snapshot at which the replay began.
     pub(crate) snapshot_offset: Option<i64>,
     /// The leader epochs of the replayed batches, oldest first.
@@ -91,6 +93,7 @@ pub(crate) fn replay_producers(
         replayed.bytes += earlier.bytes;
     }
     replayed.transaction_indexes = loaded.files;
+    replayed.has_damaged_index = loaded.torn_from.is_some();
     let replayed_from = replayed.snapshot_offset.unwrap_or(0);
     replayed.transaction_indexes.distrust_from(replayed_from);
     Ok(replayed)
@@ -127,6 +130,7 @@ fn start_at_snapshot(
         producers: ProducerState::new(context.producers),
         aborted,
         transaction_indexes: TransactionIndexFiles::default(),
+        has_damaged_index: false,
         snapshot_offset: None,
         epochs: Vec::new(),
         bytes: 0,
