@@ -5,6 +5,8 @@
 //! - [`failover`]: how clients find the next leader, and when the old one leads again.
 //! - [`degraded`]: the responses to clients and operators while replicas are missing.
 //! - [`disks`]: replicas that are damaged, deleted or without space.
+//! - [`file_sweep`]: each kind of damage to each kind of file.
+//! - [`power_loss`]: all replicas lose what they have not synced.
 //! - [`damaged_coordinators`]: a changed bit in the log of a coordinator.
 //! - [`host_names`]: voters whose name gets another address.
 //! - [`coordination`]: groups and new topics while a coordinator or the controller is gone.
@@ -43,6 +45,7 @@ mod degraded;
 mod disks;
 mod encryption;
 mod failover;
+mod file_sweep;
 mod followers;
 mod grey_failures;
 mod host_names;
@@ -56,6 +59,7 @@ mod monitoring;
 mod moves;
 mod operating;
 mod overload;
+mod power_loss;
 mod protected;
 mod proxy;
 mod queues;

@@ -7,6 +7,7 @@ use odradek_harness::{broker::Broker, wait};
 use super::{Cluster, NODES, followers::create_on};
 use crate::{
     broker::admin_port::metric,
+    librdkafka::client,
     raw::{self, produce::batch_of, wire::Wire},
 };
 
@@ -171,4 +172,20 @@ async fn first_files_that_a_person_has_deleted_everywhere_stay_deleted() {
         .iter_mut()
         .for_each(Broker::wait_until_ready);
     wait_for_repair(&cluster, &rest).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_consumer_that_checks_no_crc_gets_no_corrupt_batch() {
+    let settings = NODES.map(|it| (it, "log.scrub.max.bytes.per.second", "0"));
+    let mut cluster = Cluster::start_with(&settings);
+    cluster.broker_mut(1).allow_error("records are damaged");
+    create_on(cluster.broker(1), "t", &NODES).await;
+    let written = client::values("value", 100);
+    client::send_all(&cluster.producer(), "t", Some(0), &written).await;
+    let at = log(&cluster, 1).windows(8).position(|it| it == b"value-50");
+    open(&cluster, 1, 0)
+        .write_all_at(b"V", at.unwrap() as u64)
+        .unwrap();
+    let read = client::read_to_end(cluster.broker(1), "t", 0, &[("check.crcs", "false")]);
+    assert!(read.iter().eq(written.iter().map(|it| &it.1)), "{read:?}");
 }

@@ -33,7 +33,7 @@ use crate::{
 
 const PATIENCE: Duration = wait::PATIENCE;
 
-fn transactional(cluster: &Cluster, id: &str) -> Closable<FutureProducer> {
+pub(super) fn transactional(cluster: &Cluster, id: &str) -> Closable<FutureProducer> {
     let producer = client::producer(
         cluster.broker(1),
         &[
@@ -65,7 +65,7 @@ fn coordinator(cluster: &Cluster, transactional_id: &str) -> i32 {
 }
 
 /// Every value of a topic's only partition, for readers of committed records.
-fn committed(cluster: &Cluster, topic: &str) -> Vec<String> {
+pub(super) fn committed(cluster: &Cluster, topic: &str) -> Vec<String> {
     let settings = [
         ("bootstrap.servers", &*cluster.bootstrap()),
         ("isolation.level", "read_committed"),

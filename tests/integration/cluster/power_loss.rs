@@ -1,0 +1,249 @@
+//! All replicas lose what they have not synced.
+
+use std::fs;
+
+use odradek_client::{TopicPartition, admin::topics::NewTopic};
+use odradek_harness::{broker::Broker, http, power::Power, wait};
+use odradek_protocol::ErrorCode;
+use rdkafka::producer::Producer as _;
+use serde_json::Value;
+
+use super::{
+    Cluster, NODES,
+    transactions::{committed, transactional},
+};
+use crate::{
+    broker::admin_port::metric,
+    cli,
+    librdkafka::client::{send_all, values},
+    raw::{self, offsets::Position, wire::Wire},
+};
+
+/// A cluster with the topic `t`, whose syncs are noted.
+struct Site {
+    cluster: Cluster,
+    power: Power,
+}
+
+impl Site {
+    async fn start(topic_configs: &[(&str, &str)]) -> Self {
+        let checkpoints = "replica.high.watermark.checkpoint.interval.ms";
+        let mut cluster = Cluster::start_with(&NODES.map(|it| (it, checkpoints, "100")));
+        let power = Power::new().unwrap();
+        for broker in &mut cluster.brokers {
+            broker.set_variable(Power::VARIABLE, power.library().as_os_str());
+        }
+        let mut site = Self { cluster, power };
+        site.cluster.brokers.iter_mut().for_each(Broker::kill);
+        site.boot(&NODES);
+        let configs = topic_configs.iter().map(|it| (it.0.into(), it.1.into()));
+        let topic = NewTopic {
+            assignments: vec![NODES.to_vec()],
+            configs: configs.collect(),
+            ..NewTopic::new("t")
+        };
+        let created = site.cluster.admin().create_topics(vec![topic]).await;
+        created.unwrap().remove(0).1.unwrap();
+        site.cluster.wait_for("t", |it| it.isr.len() == 3).await;
+        site
+    }
+
+    fn boot(&mut self, nodes: &[i32]) {
+        for &node in nodes {
+            self.cluster.broker_mut(node).launch_again();
+        }
+        for &node in nodes {
+            self.cluster.broker_mut(node).wait_until_ready();
+        }
+    }
+
+    /// The kernel has written back the logs of the topics that begin with `kept`.
+    async fn cut(&mut self, nodes: &[i32], kept: Option<&str>) {
+        for &node in nodes {
+            self.cluster
+                .broker(node)
+                .signal(rustix::process::Signal::STOP);
+        }
+        for &node in nodes {
+            let broker = self.cluster.broker_mut(node);
+            broker.kill();
+            let cut = self.power.cut(&broker.log_dir(), |segment, unsynced| {
+                let folder = segment.parent().unwrap().file_name().unwrap();
+                let is_kept = kept.is_some_and(|it| folder.to_string_lossy().starts_with(it));
+                if is_kept { unsynced } else { 0 }
+            });
+            cut.unwrap();
+        }
+        self.boot(nodes);
+        let count = nodes.len();
+        self.cluster.wait_for("t", |it| it.isr.len() == count).await;
+    }
+
+    /// A clean stop syncs everything.
+    async fn restart(&mut self) {
+        for broker in &self.cluster.brokers {
+            broker.signal(rustix::process::Signal::TERM);
+        }
+        for broker in &mut self.cluster.brokers {
+            assert!(broker.wait_for_end().success());
+        }
+        self.boot(&NODES);
+        self.cluster.wait_for("t", |it| it.isr.len() == 3).await;
+    }
+
+    async fn write(&self, prefix: &str, count: usize) {
+        send_all(
+            &self.cluster.producer(),
+            "t",
+            Some(0),
+            &values(prefix, count),
+        )
+        .await;
+    }
+
+    fn reports_of_t(&self) -> Vec<Value> {
+        let port = self.cluster.broker(1).admin_port();
+        let body = http::get(port, "/v1/lost-records").unwrap().1;
+        let document: Value = serde_json::from_str(&body).unwrap();
+        let reports = document["reports"].as_array().unwrap().iter();
+        reports.filter(|it| it["topic"] == "t").cloned().collect()
+    }
+
+    fn settled_report(&self) -> Value {
+        wait::until("the loss is reported", || {
+            let mut reports = self.reports_of_t().into_iter();
+            reports.find(|it| it["first_offset"].is_i64())
+        })
+    }
+
+    async fn committed_offset(&self) -> i64 {
+        let offsets = self.cluster.admin().group_offsets("g").await.unwrap();
+        offsets[&TopicPartition::new("t", 0)].offset
+    }
+
+    fn commit(&self, offset: i64) {
+        wait::until("the offset is committed", || {
+            let positions = [Position::at("t", 0, offset)];
+            let mut wires = self.cluster.brokers.iter().map(Wire::connect);
+            let is_done =
+                |mut it| raw::offsets::commit(&mut it, "g", &positions) == [ErrorCode::None];
+            wires.any(is_done).then_some(())
+        });
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_loss_is_reported_until_it_is_dismissed_and_no_group_skips_the_new_records() {
+    let mut site = Site::start(&[]).await;
+    site.write("synced", 100).await;
+    site.cluster.admin().group_offsets("g").await.unwrap();
+    site.restart().await;
+    site.write("lost", 1000).await;
+    site.commit(1050);
+    for broker in &site.cluster.brokers {
+        let path = broker.log_dir().join("replication-offset-checkpoint");
+        wait::until("the high watermark is on the disk", || {
+            fs::read_to_string(&path).ok()?.find("t 0 1100")
+        });
+    }
+    site.cut(&NODES, Some("__consumer_offsets")).await;
+
+    let report = site.settled_report();
+    assert_eq!(report["first_offset"], 100, "{report}");
+    assert_eq!(report["records"], 1000, "{report}");
+    let warning = "offsets 100 to 1099 are lost";
+    wait::until("a broker warns", || {
+        let mut printed = site.cluster.brokers.iter().map(Broker::printed);
+        printed.any(|it| it.contains(warning)).then_some(())
+    });
+    site.write("new", 1000).await;
+    assert_eq!(site.committed_offset().await, 100);
+    site.commit(1060);
+    assert_eq!(site.committed_offset().await, 1060);
+
+    site.restart().await;
+    assert_eq!(site.reports_of_t(), [report]);
+    assert_eq!(site.committed_offset().await, 1060);
+    let counted = |site: &Site| -> f64 {
+        let brokers = site.cluster.brokers.iter();
+        brokers.map(|it| metric(it, "odradek_lost_records")).sum()
+    };
+    wait::until("the metric counts the records", || {
+        (1000.0 <= counted(&site)).then_some(())
+    });
+    let tool =
+        |flags: &str| cli::said(site.cluster.broker(1), &format!("lost-records {flags}"), "");
+    let (_, listed, _) = tool("");
+    assert!(listed.contains(warning), "{listed}");
+    assert_eq!(tool("--dismiss --all").0, 0);
+    wait::until("the report is gone", || {
+        (site.reports_of_t().is_empty() && counted(&site) == 0.0).then_some(())
+    });
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn killed_processes_report_no_loss() {
+    let mut site = Site::start(&[]).await;
+    site.write("kept", 100).await;
+    site.cluster.brokers.iter_mut().for_each(Broker::kill);
+    site.boot(&NODES);
+    site.cluster.wait_for("t", |it| it.isr.len() == 3).await;
+    assert_eq!(committed(&site.cluster, "t").len(), 100);
+    assert_eq!(site.reports_of_t(), [(); 0].map(|()| Value::Null));
+}
+
+/// Cuts the power during the second of three transactions, and returns what consumers see.
+async fn transactions_around_a_cut(site: &mut Site, kept: Option<&str>) -> Vec<String> {
+    let producer = transactional(&site.cluster, "shop");
+    for value in ["committed", "open"] {
+        producer.begin_transaction().unwrap();
+        send_all(&producer, "t", Some(0), &values(value, 1)).await;
+        if value == "committed" {
+            producer.commit_transaction(wait::PATIENCE).unwrap();
+        }
+    }
+    site.cut(&NODES, kept).await;
+    let producer = transactional(&site.cluster, "shop");
+    producer.begin_transaction().unwrap();
+    send_all(&producer, "t", Some(0), &values("after", 1)).await;
+    producer.commit_transaction(wait::PATIENCE).unwrap();
+    wait::until("no transaction is open", || {
+        let seen = committed(&site.cluster, "t");
+        seen.contains(&"after-0".to_owned()).then_some(seen)
+    })
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn transactions_on_a_synced_topic_are_durable_as_a_whole() {
+    let mut site = Site::start(&[("flush.messages", "1")]).await;
+    let seen = transactions_around_a_cut(&mut site, None).await;
+    assert_eq!(seen, ["committed-0", "after-0"]);
+    assert!(site.reports_of_t().is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_transaction_that_its_coordinator_has_lost_is_aborted() {
+    let mut site = Site::start(&[]).await;
+    let seen = transactions_around_a_cut(&mut site, Some("t-")).await;
+    assert_eq!(seen, ["committed-0", "after-0"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_transaction_that_its_partition_has_lost_does_not_hang() {
+    let mut site = Site::start(&[]).await;
+    let seen = transactions_around_a_cut(&mut site, Some("__transaction_state")).await;
+    assert_eq!(seen, ["after-0"]);
+    assert_eq!(site.settled_report()["first_offset"], 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn synced_replicas_elect_a_leader_without_the_replica_that_is_away() {
+    let mut site = Site::start(&[("flush.messages", "1")]).await;
+    site.write("three", 10).await;
+    site.cluster.broker_mut(3).kill();
+    site.cluster.wait_for("t", |it| it.isr.len() == 2).await;
+    site.write("two", 10).await;
+    site.cut(&[1, 2], None).await;
+    assert_eq!(committed(&site.cluster, "t").len(), 20);
+    assert!(site.reports_of_t().is_empty());
+}
