@@ -16,8 +16,8 @@ mod image;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::path::Path;
-use std::sync::Arc;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 
@@ -61,6 +61,8 @@ struct State {
     clock: Option<(i64, i64)>,
     /// The time of each file's last write since the clock was set.
     written_ms: BTreeMap<NodeId, i64>,
+    /// The files that were opened. Some of them are closed again.
+    opened: Vec<Weak<MemoryFile>>,
 }
 
 impl Default for MemoryDisk {
@@ -99,6 +101,7 @@ impl MemoryDisk {
             sync_caller: None,
             clock: None,
             written_ms: BTreeMap::new(),
+            opened: Vec::new(),
         };
         Self {
             state: Arc::new(Mutex::new(state)),
@@ -215,6 +218,16 @@ impl MemoryDisk {
         let state = self.state.lock();
         let failed = |event: &&Event| matches!(event, Event::FailedSync { .. });
         state.events.iter().filter(failed).count()
+    }
+
+    /// The files that have no name any more, and occupy the disk because they are still open.
+    pub fn deleted_but_open(&self) -> Vec<PathBuf> {
+        let state = self.state.lock();
+        let named = state.live.named_nodes();
+        let open = state.opened.iter().filter_map(Weak::upgrade);
+        open.filter(|it| !named.contains(&it.node))
+            .map(|it| it.path.clone())
+            .collect()
     }
 
     /// Flips the bits of `mask` in one byte of a file, to simulate silent corruption.
@@ -350,13 +363,17 @@ impl Disk for MemoryDisk {
             Err(error) => return Err(error),
         };
         state.live.file(node)?;
-        let file = MemoryFile {
+        let file = Arc::new(MemoryFile {
             state: Arc::clone(&self.state),
             node,
             path: path.to_owned(),
             writable: mode != OpenMode::Read,
-        };
-        Ok(Arc::new(file))
+        });
+        if state.opened.len() == state.opened.capacity() {
+            state.opened.retain(|it| 0 < it.strong_count());
+        }
+        state.opened.push(Arc::downgrade(&file));
+        Ok(file)
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {

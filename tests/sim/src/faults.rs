@@ -123,6 +123,8 @@ pub(crate) enum Event {
     UncleanElection,
     /// A partition lost committed records in an unclean election.
     UncleanLoss,
+    /// A committed record is lost, and the cluster has reported it.
+    ReportedLoss,
     /// An accident of this kind struck.
     Accident(AccidentKind),
     Mirror(MirrorEvent),
@@ -190,6 +192,8 @@ pub(crate) enum AccidentKind {
     ChangedAddress,
     /// A bit changes in the log of a partition.
     FlippedBit,
+    /// A bit changes in an index, a checkpoint or another file that has no records.
+    FlippedFile,
     /// A bit changes in a metadata log.
     FlippedMetadata,
 }
@@ -204,6 +208,7 @@ impl AccidentKind {
             Self::ClockJump => "jumps of a clock",
             Self::ChangedAddress => "voters that got another address",
             Self::FlippedBit => "flipped bits in partitions",
+            Self::FlippedFile => "flipped bits in derived files",
             Self::FlippedMetadata => "flipped bits in metadata logs",
         }
     }
@@ -333,6 +338,7 @@ impl fmt::Display for Event {
             Self::Removal => "brokers that were told to leave",
             Self::VoterChange => "changes of the voters",
             Self::HangingDisk => "disks that answered nothing for a while",
+            Self::ReportedLoss => "lost records with a report",
             Self::Blackout => "power losses of all machines at once",
             Self::Move => "partitions that were moved",
             Self::Replacement => "brokers taken out and replaced by new ones",

@@ -8,6 +8,7 @@
 //! - [`simulation`], [`cluster`]: the main loop for one broker, and for several: clients, network,
 //!   brokers, checks.
 //! - [`cluster::mirror`]: two clusters and a mirror between them, with `--mirror`.
+//! - [`cluster::blackouts`]: power losses that take committed records, with `--blackouts`.
 //! - [`clients`]: requests and the handling of responses; [`peer`]: the choice of the broker.
 //! - [`workloads`]: the clients that only some seeds have.
 //! - [`link`]: a client's connection, with delays.
@@ -57,7 +58,7 @@ use anyhow::{bail, ensure};
 use clap::{Parser, ValueEnum};
 use parking_lot::Mutex;
 
-use cluster::{Cluster, mirror};
+use cluster::{Cluster, blackouts, mirror};
 use faults::{AccidentKind, Event};
 use outcome::Outcome;
 use simulation::Simulation;
@@ -90,6 +91,9 @@ struct Arguments {
     /// Runs two clusters, and moves an application from one to the other with a mirror.
     #[arg(long, conflicts_with_all = ["bucket", "controllers", "workloads"])]
     mirror: bool,
+    /// All machines lose power several times, mostly with records that are not synced.
+    #[arg(long, conflicts_with_all = ["mirror", "accidents", "workloads"])]
+    blackouts: bool,
     /// How many seeds. The default is 100, unless --seconds is given.
     #[arg(long)]
     seeds: Option<u64>,
@@ -121,7 +125,7 @@ impl Arguments {
     /// The kinds of accidents that may happen.
     fn accidents(&self) -> &[AccidentKind] {
         match &self.accidents {
-            _ if self.brokers == 1 => &[],
+            _ if self.brokers == 1 || self.blackouts => &[],
             Some(kinds) => kinds,
             None if self.mirror => mirror::ACCIDENTS,
             None => AccidentKind::value_variants(),
@@ -131,7 +135,7 @@ impl Arguments {
     /// The workloads that may run.
     fn workloads(&self) -> &[Workload] {
         match &self.workloads {
-            _ if self.brokers == 1 || self.mirror => &[],
+            _ if self.brokers == 1 || self.mirror || self.blackouts => &[],
             Some(kinds) => kinds,
             None => Workload::value_variants(),
         }
@@ -153,8 +157,9 @@ fn brokers(text: &str) -> Result<usize, String> {
 fn main() -> anyhow::Result<()> {
     let arguments = Arguments::parse();
     ensure!(
-        !(arguments.bucket || arguments.controllers || arguments.mirror) || 1 < arguments.brokers,
-        "--bucket, --controllers and --mirror need --brokers 3 or 5"
+        !(arguments.bucket || arguments.controllers || arguments.mirror || arguments.blackouts)
+            || 1 < arguments.brokers,
+        "--bucket, --controllers, --mirror and --blackouts need --brokers 3 or 5"
     );
     ensure!(
         !arguments.mirror
@@ -220,6 +225,7 @@ fn print_events(arguments: &Arguments, events: &BTreeMap<Event, u64>) -> Vec<Str
     let brokers = arguments.brokers;
     let possible = match brokers {
         1 => Event::OF_ONE,
+        _ if arguments.blackouts => blackouts::EVENTS,
         _ if arguments.mirror => Event::OF_MIRROR,
         _ => Event::OF_SEVERAL,
     };
@@ -238,7 +244,7 @@ fn print_events(arguments: &Arguments, events: &BTreeMap<Event, u64>) -> Vec<Str
             Event::OF_BUCKET
                 .iter()
                 .copied()
-                .filter(|_| arguments.bucket),
+                .filter(|_| arguments.bucket && !arguments.blackouts),
         )
         .chain(has_flips.then_some(Event::Repair));
     let mut missing = Vec::new();
@@ -266,16 +272,22 @@ fn live(arguments: &Arguments, seed: u64, trace: Trace) -> Outcome {
     match arguments.brokers {
         1 => Simulation::new(seed, trace).run(),
         brokers if arguments.mirror => mirror::run(brokers, arguments.accidents(), seed, trace),
-        brokers => Cluster::new(
-            brokers,
-            if arguments.controllers { 3 } else { 0 },
-            arguments.accidents(),
-            arguments.bucket,
-            seed,
-            trace,
-        )
-        .with_workloads(arguments.workloads_of(seed))
-        .run(),
+        brokers => {
+            let controllers = if arguments.controllers { 3 } else { 0 };
+            let cluster = Cluster::new(
+                brokers,
+                controllers,
+                arguments.accidents(),
+                arguments.bucket,
+                seed,
+                trace,
+            );
+            if arguments.blackouts {
+                blackouts::run(cluster)
+            } else {
+                cluster.with_workloads(arguments.workloads_of(seed)).run()
+            }
+        }
     }
 }
 
@@ -298,7 +310,12 @@ fn replay(arguments: &Arguments, seed: u64) -> String {
     let brokers = arguments.brokers;
     format!(
         "  again: cargo xtask sim --brokers {brokers} --seeds 1 --seed {seed} \
-         --allow-missing-events --trace{}{}{}{}{}",
+         --allow-missing-events --trace{}{}{}{}{}{}",
+        if arguments.blackouts {
+            " --blackouts"
+        } else {
+            ""
+        },
         if arguments.mirror { " --mirror" } else { "" },
         if arguments.bucket { " --bucket" } else { "" },
         if arguments.controllers {

@@ -37,8 +37,13 @@ use crate::{
     faults::Event,
     history::{History, Place},
     invariants::{
-        Start, consumer_group::ConsumerGroup, positions::Positions, queue::Queue,
-        transactions::Ledger, unclean_elections::UncleanElections,
+        Start,
+        consumer_group::ConsumerGroup,
+        positions::Positions,
+        queue::Queue,
+        reported_losses::{Losable, Reports},
+        transactions::Ledger,
+        unclean_elections::UncleanElections,
     },
 };
 
@@ -70,6 +75,9 @@ pub(crate) struct World {
     pub(crate) replication_factor: i16,
     /// Whether some topics are tiered.
     pub(crate) has_bucket: bool,
+    pub(crate) losable: Losable,
+    /// Whether the topic of the transactions has `flush.messages=1`.
+    pub(crate) syncs_ledger: bool,
     /// The broker that the current client talks to.
     pub(crate) asked: usize,
     /// The leader of each partition, as far as clients know.
@@ -117,6 +125,8 @@ impl World {
             damage: Damage::default(),
             replication_factor,
             has_bucket: false,
+            losable: Losable::Nothing,
+            syncs_ledger: false,
             asked: 0,
             leaders: BTreeMap::new(),
             is_healing: false,
@@ -150,6 +160,12 @@ impl World {
         if disk.is_some_and(|it| !it.lost.is_nil()) {
             self.count(Event::LostDisk);
         }
+    }
+
+    /// See [`Ledger::check_end`].
+    pub(crate) fn check_ledger(&self) -> Result<usize, String> {
+        let (image, losable) = (&*self.metadata, self.losable);
+        self.ledger.check_end(Reports { image, losable })
     }
 
     /// The keys of a topic that is tiered if there is a bucket.

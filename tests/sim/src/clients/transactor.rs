@@ -16,7 +16,10 @@ use super::{Client, World, administrator, updater};
 use crate::{
     faults::Event,
     history::PARTITIONS,
-    invariants::transactions::{Commit, TOPIC},
+    invariants::{
+        reported_losses::{Losable, Written},
+        transactions::{Commit, TOPIC},
+    },
 };
 
 const TRANSACTIONS_TOPIC: &str = "__transaction_state";
@@ -116,11 +119,16 @@ impl Transactor {
                 TOPIC,
                 PARTITIONS,
                 world.replication_factor,
-                world.tiered_keys(),
+                if world.syncs_ledger {
+                    &[("flush.messages", "1")]
+                } else {
+                    world.tiered_keys()
+                },
             ));
         }
-        let is_missing = world.metadata.topic(TRANSACTIONS_TOPIC).is_none();
-        is_missing.then(|| self.session.find_coordinator())
+        let mut internal = [(TRANSACTIONS_TOPIC, 1), (OFFSETS_TOPIC, 0)].into_iter();
+        let (_, key_type) = internal.find(|it| world.metadata.topic(it.0).is_none())?;
+        Some(self.session.find_coordinator(key_type))
     }
 
     fn host_for(&self, step: Step, world: &World) -> Option<usize> {
@@ -198,9 +206,22 @@ impl Client for Transactor {
                     Event::Abort
                 });
             }
+            (Step::Produce(partition), ErrorCode::None) => {
+                let state = world
+                    .metadata
+                    .topic(TOPIC)
+                    .and_then(|it| it.partition(partition));
+                let record = Written {
+                    offset: self.session.last_offset,
+                    leader_epoch: state.map_or(0, |it| it.leader_epoch.0),
+                };
+                world
+                    .ledger
+                    .note_record(self.session.number, partition, record);
+            }
             (_, ErrorCode::None) => {}
             (Step::Produce(_) | Step::Update(_), ErrorCode::InvalidTxnState)
-                if self.session.is_newer =>
+                if self.session.is_newer && world.losable != Losable::Records =>
             {
                 return Err(format!(
                     "a correct batch got a fatal error: {:?}",

@@ -69,6 +69,16 @@ impl Bucket {
     }
 
     /// Advances the store by a millisecond.
+    pub(super) fn serve(&mut self, world: &mut World, trace: &mut Trace) {
+        if world.is_healing {
+            self.cloud.calm_down();
+        }
+        for event in self.cloud.tick(world.now_ms, world.host_names.len(), trace) {
+            world.count(event);
+        }
+    }
+
+    /// The same with the losses of objects, and the checks.
     pub(super) fn tick(
         &mut self,
         hosts: &[Host],
@@ -77,12 +87,7 @@ impl Bucket {
         trace: &mut Trace,
     ) -> Result<(), String> {
         let (now_ms, objects) = (world.now_ms, self.cloud.objects());
-        if world.is_healing {
-            self.cloud.calm_down();
-        }
-        for event in self.cloud.tick(now_ms, world.host_names.len(), trace) {
-            world.count(event);
-        }
+        self.serve(world, trace);
         if now_ms == self.disaster_ms {
             self.remains = Some(objects.copy());
         }

@@ -109,6 +109,23 @@ impl Checks {
         Ok(())
     }
 
+    /// Like [`look`](Self::look), for runs in which committed records may be lost.
+    pub(crate) fn look_at_metadata(
+        &mut self,
+        hosts: &[Host],
+        network: &Network,
+        world: &mut World,
+    ) -> Result<(), String> {
+        self.majority.check(hosts, network, world)?;
+        let running = hosts.iter().filter(|it| it.has_worked());
+        for broker in running.filter_map(Host::broker) {
+            for (before, now) in self.images.follow(broker) {
+                count_changes(&before, &now, world);
+            }
+        }
+        Ok(())
+    }
+
     /// The replicas of a broker that have changed since the last check, or all if that `is_due`.
     fn changed_replicas(
         &mut self,

@@ -5,6 +5,7 @@
 //! a [`GreyFailure`], and heal again. Last comes the final read of all records.
 
 mod accidents;
+pub(crate) mod blackouts;
 mod bucket;
 mod checks;
 mod failed_operation;
@@ -37,7 +38,7 @@ use crate::{
     faults::{AccidentKind, Event},
     history::{History, PARTITIONS},
     host::{Host, News},
-    invariants::{Start, acknowledged_records, error_lines},
+    invariants::{Start, acknowledged_records, error_lines, freed_space},
     logged,
     network::{self, Network},
     outcome::Outcome,
@@ -246,7 +247,8 @@ impl Cluster {
 
     /// This must succeed some time after the final read has begun.
     fn check_end(&self) -> Result<(), String> {
-        self.world.ledger.check_end()?;
+        self.world.check_ledger()?;
+        freed_space::check_end(&self.hosts)?;
         self.world.queue.check_end(&self.world.history)?;
         self.world
             .group
@@ -263,12 +265,17 @@ impl Cluster {
     fn step(&mut self) -> Result<(), String> {
         self.go_on()?;
         self.work()?;
+        self.deliver();
+        self.observe()
+    }
+
+    /// The network works for a millisecond.
+    fn deliver(&mut self) {
         let now_ms = self.world.now_ms;
         let machines: Vec<_> = self.hosts.iter().chain(&self.copies).collect();
         for event in self.network.tick(now_ms, &machines, &mut self.trace) {
             self.world.count(event);
         }
-        self.observe()
     }
 
     /// Clients send, and the machines run for a millisecond.

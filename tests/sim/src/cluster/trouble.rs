@@ -129,12 +129,7 @@ impl Trouble {
                 self.kill(at, host, fault == Fault::PowerLoss, world);
             }
             Fault::ProcessDeath | Fault::PowerLoss => {}
-            Fault::Blackout => {
-                for (at, host) in hosts.iter().enumerate() {
-                    self.kill(at, host, true, world);
-                }
-                world.count(Event::Blackout);
-            }
+            Fault::Blackout => self.cut_all_power(hosts, world),
             Fault::FullDisk => {
                 host.fill_disk();
                 self.full_until_ms[at] = Some(now_ms + world.random.u64(200..3000));
@@ -223,6 +218,14 @@ impl Trouble {
                 self.lose_disk(at, &mut hosts[at], world);
             }
         }
+    }
+
+    /// Each machine loses its power at one of its next disk operations.
+    pub(super) fn cut_all_power(&mut self, hosts: &[Host], world: &mut World) {
+        for (at, host) in hosts.iter().enumerate() {
+            self.kill(at, host, true, world);
+        }
+        world.count(Event::Blackout);
     }
 
     /// Makes the process, if one runs, die at one of its next disk operations.

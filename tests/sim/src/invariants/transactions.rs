@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::reported_losses::{Reports, Written};
 use crate::history::PARTITIONS;
 
 /// The topic to which transactions write.
@@ -28,6 +29,7 @@ struct Transaction {
     producer: char,
     commit: Commit,
     visible_in: BTreeSet<i32>,
+    written: BTreeMap<i32, Written>,
 }
 
 /// The progress of a commit, as its producer sees it.
@@ -46,6 +48,7 @@ impl Ledger {
             producer,
             commit: Commit::NotSent,
             visible_in: BTreeSet::new(),
+            written: BTreeMap::new(),
         });
         self.transactions.len() - 1
     }
@@ -56,6 +59,10 @@ impl Ledger {
 
     pub(crate) fn producer_of(&self, number: usize) -> char {
         self.transactions[number].producer
+    }
+
+    pub(crate) fn note_record(&mut self, number: usize, partition: i32, record: Written) {
+        self.transactions[number].written.insert(partition, record);
     }
 
     pub(crate) fn note_commit(&mut self, number: usize, commit: Commit) {
@@ -92,10 +99,11 @@ impl Ledger {
         Ok(())
     }
 
-    /// This must succeed some time after the producers have stopped.
-    pub(crate) fn check_end(&self) -> Result<(), String> {
+    /// This must succeed some time after the producers have stopped. Returns the number of records that
+    /// are lost, and reported.
+    pub(crate) fn check_end(&self, reports: Reports<'_>) -> Result<usize, String> {
         if self.transactions.is_empty() {
-            return Ok(());
+            return Ok(0);
         }
         if let Some(partition) = (0..PARTITIONS).find(|it| !self.drained.contains(it)) {
             return Err(format!("a transaction hangs in {TOPIC}-{partition}"));
@@ -103,24 +111,40 @@ impl Ledger {
         if let Some(group) = self.unchecked_groups.first() {
             return Err(format!("a transaction hangs in group {group}"));
         }
+        let mut lost = 0;
         for (number, transaction) in self.transactions.iter().enumerate() {
-            let visible = transaction.visible_in.len();
-            let is_committed = 0 < visible || transaction.commit == Commit::Acknowledged;
-            if is_committed && visible < PARTITIONS as usize {
-                return Err(format!(
-                    "transaction {number} is torn or lost: {transaction:?}"
-                ));
+            let visible_in = &transaction.visible_in;
+            let is_committed = !visible_in.is_empty() || transaction.commit == Commit::Acknowledged;
+            for partition in (0..PARTITIONS).filter(|it| is_committed && !visible_in.contains(it)) {
+                let written = transaction.written.get(&partition);
+                if !written.is_some_and(|it| reports.cover(TOPIC, partition, *it)) {
+                    let state = reports
+                        .image
+                        .topic(TOPIC)
+                        .and_then(|it| it.partition(partition));
+                    return Err(format!(
+                        "transaction {number} is torn or lost: {transaction:?}; {state:?}"
+                    ));
+                }
+                lost += 1;
             }
         }
+        let has_loss = reports.any();
         for (&(group, count), &told) in &self.offsets {
             let counts = |it: &Transaction| it.producer == group && !it.visible_in.is_empty();
             let last = self.transactions[..count].iter().rposition(counts);
-            if told != last.map_or(-1, |number| number as i64) {
+            let told_one = usize::try_from(told)
+                .ok()
+                .map(|it| self.transactions.get(it));
+            let is_possible = has_loss
+                && told_one.is_none_or(|it| it.is_some_and(|it| it.commit != Commit::NotSent))
+                || reports.lower_to(TOPIC, told);
+            if told != last.map_or(-1, |number| number as i64) && !is_possible {
                 return Err(format!(
                     "group {group} returned offset {told} after the commit of {last:?}"
                 ));
             }
         }
-        Ok(())
+        Ok(lost)
     }
 }

@@ -67,6 +67,8 @@ pub(super) struct Session {
     pub(super) number: usize,
     /// The index in [`updater::TOPICS`] of the topic that the present transaction updates.
     pub(super) updated: Option<usize>,
+    /// The offset of the last record that was acknowledged.
+    pub(super) last_offset: i64,
     sequences: [i32; PARTITIONS as usize],
     update_sequences: [i32; updater::TOPICS.len()],
 }
@@ -91,10 +93,10 @@ impl Session {
         if self.is_newer { newer } else { older }
     }
 
-    pub(super) fn find_coordinator(&self) -> Bytes {
+    pub(super) fn find_coordinator(&self, key_type: i8) -> Bytes {
         let request = FindCoordinatorRequest {
             key: self.name.into(),
-            key_type: 1,
+            key_type,
             ..Default::default()
         };
         encode(&request, 3)
@@ -144,6 +146,7 @@ impl Session {
                 let partition = &answer.responses[0].partition_responses[0];
                 if !partition.error_code.is_error() {
                     self.sequences[partition.index as usize] += 1;
+                    self.last_offset = partition.base_offset;
                 }
                 partition.error_code
             }

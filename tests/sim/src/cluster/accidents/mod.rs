@@ -9,6 +9,7 @@ mod changed_address;
 mod clock_jump;
 mod cloned_folder;
 mod flipped_bit;
+mod flipped_file;
 mod flipped_metadata;
 mod long_absence;
 mod restored_leader;
@@ -23,6 +24,7 @@ use changed_address::ChangedAddress;
 use clock_jump::ClockJump;
 use cloned_folder::ClonedFolder;
 use flipped_bit::FlippedBit;
+use flipped_file::FlippedFile;
 use flipped_metadata::FlippedMetadata;
 use long_absence::LongAbsence;
 use restored_leader::RestoredLeader;
@@ -118,6 +120,7 @@ fn begin(kind: AccidentKind, scene: &mut Scene<'_>) -> Option<Box<dyn Accident>>
         _ if !may_lose_copy => return None,
         AccidentKind::RestoredVolume => Box::new(RestoredVolume::begin(scene)?),
         AccidentKind::RestoredLeader => Box::new(RestoredLeader::begin(scene)?),
+        AccidentKind::FlippedFile => Box::new(FlippedFile::begin(scene)),
         AccidentKind::FlippedMetadata => Box::new(FlippedMetadata::default()),
     })
 }

@@ -2,7 +2,7 @@
 //! brokers keep all their records. The machines reboot, or only the processes start again.
 
 use super::{Accident, Progress, Scene, restored_volume::Snapshot};
-use crate::faults::AccidentKind;
+use crate::{faults::AccidentKind, invariants::reported_losses::Losable};
 
 /// See the module's documentation. The snapshot is gone once it is restored.
 #[derive(Debug)]
@@ -23,6 +23,7 @@ impl Accident for RestoredLeader {
         if let Some(snapshot) = self.0.take() {
             let world = &mut *scene.world;
             world.unclean.note_restore(snapshot.host, &world.metadata);
+            world.losable = Losable::Commits;
             scene.strike(AccidentKind::RestoredLeader, || {
                 format!("broker {}", snapshot.host + 1)
             });

@@ -1,0 +1,137 @@
+//! One seed in which all machines lose power several times, with `--blackouts`.
+//!
+//! Only the transactional producers write. In a third of the seeds their topic has
+//! `flush.messages=1`, and nothing may be lost. In the others each log loses its end independently.
+//! Then no uncommitted record may show, no transaction may hang, and each lost record is reported.
+
+use super::{
+    Cluster, HEALING_MS_MAX, PATIENCE_MS, READING_MS_MAX, TRANSACTORS, TROUBLE_MS,
+    accidents::Progress, trouble::Trouble,
+};
+use crate::{
+    clients::{auditor::Auditor, transactor::Transactor},
+    faults::Event,
+    history::PARTITIONS,
+    invariants::reported_losses::Losable,
+    outcome::Outcome,
+    panics,
+    peer::Peer,
+};
+
+/// The events of such a run.
+pub(crate) const EVENTS: &[Event] = &[
+    Event::Blackout,
+    Event::Commit,
+    Event::Abort,
+    Event::UnansweredEnd,
+    Event::ReportedLoss,
+];
+
+/// Runs the seed to its end, or until a check fails.
+pub(crate) fn run(mut cluster: Cluster) -> Outcome {
+    let transactor = |(name, is_newer)| {
+        Peer::of_any(
+            format!("transactor {name}"),
+            Transactor::new(name, is_newer),
+        )
+    };
+    cluster.peers = TRANSACTORS.map(transactor).into();
+    cluster.trouble = Trouble::new(cluster.hosts.len(), true);
+    let world = &mut cluster.world;
+    world.syncs_ledger = world.random.u32(..3) == 0;
+    if !world.syncs_ledger && !cluster.settings.is_synced {
+        world.losable = Losable::Records;
+    }
+    panics::forget();
+    let result = disturb(&mut cluster).and_then(|()| heal(&mut cluster));
+    Outcome::new(result, cluster.world, cluster.trace)
+}
+
+fn disturb(cluster: &mut Cluster) -> Result<(), String> {
+    let random = &mut cluster.world.random;
+    let (mut next_ms, mut off_ms, has_other_faults) = (random.u64(1000..5000), 0, random.bool());
+    while cluster.world.now_ms < TROUBLE_MS {
+        let Cluster {
+            world,
+            hosts,
+            trouble,
+            network,
+            trace,
+            ..
+        } = cluster;
+        if world.now_ms == next_ms {
+            trace.note(next_ms, || "fault: Blackout".to_owned());
+            trouble.cut_all_power(hosts, world);
+            off_ms = next_ms + world.random.u64(..100);
+            next_ms += world.random.u64(300..7000);
+        }
+        if world.now_ms == off_ms {
+            // A machine whose disk is idle goes off too.
+            trouble.cause(Progress::Alone, hosts, network, world, trace);
+        } else if has_other_faults {
+            trouble.cause(Progress::AmongFaults, hosts, network, world, trace);
+        }
+        step(cluster)?;
+    }
+    Ok(())
+}
+
+fn heal(cluster: &mut Cluster) -> Result<(), String> {
+    cluster.network.calm_down();
+    cluster.trouble.end(&mut cluster.hosts, &mut cluster.world);
+    cluster.world.is_healing = true;
+    until(cluster, HEALING_MS_MAX, |cluster| {
+        // A machine may be about to lose its power.
+        let is_early = cluster.world.now_ms < TROUBLE_MS + PATIENCE_MS;
+        let missing = cluster
+            .checks
+            .missing(&cluster.hosts)
+            .or_else(|| cluster.trouble.unfinished());
+        missing
+            .or_else(|| is_early.then(String::new))
+            .map_or(Ok(()), Err)
+    })?;
+    let auditors = (0..PARTITIONS).map(|it| Peer::of_any("auditor", Auditor::new(it)));
+    cluster.peers.extend(auditors);
+    for _ in 0..until(cluster, READING_MS_MAX, |it| it.world.check_ledger())? {
+        cluster.world.count(Event::ReportedLoss);
+    }
+    Ok(())
+}
+
+/// Runs the cluster until `check` succeeds, at most for `limit_ms`.
+fn until<T>(
+    cluster: &mut Cluster,
+    limit_ms: u64,
+    check: impl Fn(&Cluster) -> Result<T, String>,
+) -> Result<T, String> {
+    let until_ms = cluster.world.now_ms + limit_ms;
+    loop {
+        step(cluster)?;
+        let checked = check(cluster);
+        if checked.is_ok() || until_ms < cluster.world.now_ms {
+            return checked;
+        }
+    }
+}
+
+fn step(cluster: &mut Cluster) -> Result<(), String> {
+    cluster.world.now_ms += 1;
+    cluster.work()?;
+    cluster.deliver();
+    cluster.serve_clients()?;
+    let Cluster {
+        world,
+        hosts,
+        network,
+        trace,
+        bucket,
+        checks,
+        ..
+    } = cluster;
+    if let Some(bucket) = bucket {
+        bucket.serve(world, trace);
+    }
+    checks.look_at_metadata(hosts, network, world)?;
+    panics::last().map_or(Ok(()), Err)
+}
