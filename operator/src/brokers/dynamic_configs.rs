@@ -43,6 +43,7 @@ const DYNAMIC_KEYS: &[(&str, &str)] = &[
     ("log.read.verify.enable", "true"),
     ("log.remote.copy.lag.bytes", "-1"),
     ("log.remote.copy.lag.ms", "0"),
+    ("log.read.verify.enable", "true"),
     ("log.retention.bytes", "-1"),
     ("log.retention.ms", "604800000"),
     ("log.roll.jitter.ms", "0"),

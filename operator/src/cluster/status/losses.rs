@@ -9,8 +9,10 @@ use crate::{
     crd::conditions::{Condition, Finding},
 };
 
-/// `RecordsLost`: acknowledged records are lost, or may be. Without a report it is absent.
+/// `RecordsLost`: acknowledged records are lost, or may be. It is absent until the first report.
 pub const RECORDS_LOST: &str = "RecordsLost";
+
+const DISMISSED: &str = "Dismissed";
 
 /// The message names only the first reports.
 const REPORTS_MAX: usize = 3;
@@ -28,7 +30,7 @@ pub(crate) async fn enquire<B: Brokers>(
         None => None,
     };
     let (is_certain, message) = match lost {
-        Some(lost) if lost.total == 0 => return None,
+        Some(lost) if lost.total == 0 => return find(earlier).map(|_| dismissed()),
         Some(lost) => {
             let first = lost.reports.iter().take(REPORTS_MAX);
             let mut parts: Vec<_> = first.map(|it| it.message.clone()).collect();
@@ -38,10 +40,7 @@ pub(crate) async fn enquire<B: Brokers>(
             ));
             (0 < lost.records, parts.join(". "))
         }
-        None => {
-            let known = find(earlier)?;
-            (known.reason == RECORDS_LOST, known.message.clone())
-        }
+        None => return None,
     };
     let reason = if is_certain {
         RECORDS_LOST
@@ -53,7 +52,18 @@ pub(crate) async fn enquire<B: Brokers>(
 
 /// The condition, if it is new or has another message. That is worth an event.
 pub(crate) fn news<'a>(earlier: &[Condition], present: &'a [Condition]) -> Option<&'a Condition> {
-    find(present).filter(|it| find(earlier).is_none_or(|known| known.message != it.message))
+    find(present).filter(|it| {
+        it.reason != DISMISSED && find(earlier).is_none_or(|known| known.message != it.message)
+    })
+}
+
+fn dismissed() -> Finding {
+    Finding::new(
+        RECORDS_LOST,
+        false,
+        DISMISSED,
+        "all reports of lost records are dismissed",
+    )
 }
 
 fn find(conditions: &[Condition]) -> Option<&Condition> {
