@@ -8,11 +8,11 @@ use std::{
     sync::{Arc, Weak},
 };
 
-use super::{offset::OffsetEntry, time::TimeEntry};
 use crate::{
     config::LogConfig,
     error::{IoError, LogError, ReadError},
     file_cache::FileCache,
+    index::{offset::OffsetEntry, time::TimeEntry},
     read::LogView,
     scan::{BatchAt, BatchWalk},
     segment::{NO_TIMESTAMP, Segment},

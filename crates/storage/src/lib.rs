@@ -19,7 +19,7 @@
 //! - [`purge_point`], `copy`: whether a follower can continue to copy a compacted log
 //! - [`recovery`], `scan`, `replay`: opening a log after a clean stop or a crash
 //! - `verify`, [`damage`]: finding and repairing batches that the disk has changed
-//! - [`index::audit`]: compares the indexes with the batches, and rebuilds them
+//! - [`index_audit`]: compares the indexes with the batches, and rebuilds them
 //! - [`scrub`]: finds corrupt batches and lost files, and overwrites batches with sound copies
 //! - [`leader_epoch`], [`producer_state`]: a log's leader epochs and producer state
 //! - [`checkpoint`], [`log_dir`]: small files, and the directory that holds all logs
@@ -40,6 +40,7 @@ pub mod file_cache;
 pub mod flush;
 pub mod history;
 pub mod index;
+pub mod index_audit;
 pub mod leader_epoch;
 pub mod log;
 pub mod log_dir;

@@ -55,7 +55,7 @@ impl Log {
         };
         recovery.was_synced = log.find_synced_mark()?;
         if recovery.had_damaged_aborts {
-            // An idle log would be read again at each start. After a failure, the next flush saves them.
+            // Otherwise an idle log is read at each start. After a failure, a flush saves them.
             let _ = log.state.save_aborted(&mut log.state.flushing.lock());
         }
         Ok((log, recovery))

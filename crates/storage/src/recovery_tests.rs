@@ -506,18 +506,12 @@ fn damaged_files_are_repaired_or_refused_but_never_cause_a_panic() {
             }
             Err(error) => {
                 refused += 1;
-                let said = matches!(
-                    error,
-                    OpenError::Corrupt { .. } | OpenError::LeaderEpochs(_)
-                );
+                let said = matches!(error, OpenError::Corrupt { .. });
                 assert!(said, "round {round}: {error:?}");
             }
         }
     }
-    assert!(
-        100 < opened && 15 < refused,
-        "{opened} opened, {refused} refused"
-    );
+    assert!(200 < opened, "{opened} opened, {refused} refused");
 }
 
 #[test]

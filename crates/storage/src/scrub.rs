@@ -11,7 +11,7 @@ use odradek_protocol::records::RecordBatch;
 
 use crate::{
     error::{LogError, ReadError},
-    index::audit::IndexAudit,
+    index_audit::IndexAudit,
     log::Log,
     read::LogView,
     segment::Segment,

@@ -17,12 +17,11 @@
 //! files.
 //!
 //! No checksum covers an index. Entries that have vanished read as zeros, like any other damage.
-//! [`audit`] compares the entries with the batches.
+//! [`crate::index_audit`] compares the entries with the batches.
 //!
 //! **Invariant:** an entry is written after the records it points to. So the entries in the file
 //! are still valid after the process dies.
 
-pub mod audit;
 pub mod offset;
 pub mod time;
 pub mod transaction;

@@ -18,7 +18,7 @@ use std::{
 };
 
 use odradek_metadata::MetadataImage;
-use odradek_storage::{error::ReadError, index::audit::IndexAudit, read::LogView};
+use odradek_storage::{error::ReadError, index_audit::IndexAudit, read::LogView};
 use rustix::io::Errno;
 use tokio::{
     sync::{Mutex, watch},
