@@ -399,9 +399,7 @@ fn decide(
             Decided::new(if_not(validate_only, records), outcome, reply)
         }
         Request::AllocateProducerIds { reply } => allocate_producer_ids(image, reply),
-        Request::Tier(_) | Request::ChangeMirrors { .. } | Request::ChangeLosses { .. } => {
-            unreachable!("the caller has these")
-        }
+        _ => unreachable!("the caller has the other requests"),
     }
 }
 

@@ -47,7 +47,7 @@ pub(crate) fn gauges(metadata: &MetadataHandle) -> [Gauge; 9] {
         },
         Gauge {
             name: "odradek_lost_records",
-            help: "Committed records of the cluster that are certainly lost, until they are dismissed",
+            help: "Committed records that are certainly lost, until their reports are dismissed",
             value: records,
         },
         Gauge {

@@ -77,8 +77,8 @@ message! {
         /// Not in Kafka. -1 if a mirror copied the offset. For a client's commit in a mirror topic,
         /// the generation of that topic.
         pub mirror_origin: i32, tag 20001 in 4..;
-        /// Not in Kafka. The leader epoch of the partition's last loss of records at the time of the
-        /// commit, or 0.
+        /// Not in Kafka. The leader epoch of the partition's last loss of records at the time of
+        /// the commit, or 0.
         pub loss_epoch: i32, tag 20002 in 4..;
     }
 

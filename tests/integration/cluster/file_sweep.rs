@@ -77,7 +77,7 @@ struct Case {
     damage: Damage,
 }
 
-/// What a `read_committed` consumer gets: the batches, and the starts of aborted transactions.
+/// The batches that a `read_committed` consumer gets, and the starts of aborted transactions.
 type Served = (Vec<Vec<u8>>, Vec<i64>);
 
 struct Sweep {

@@ -115,8 +115,22 @@ async fn a_last_attempt_is_the_only_record_of_its_member_on_all_brokers() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_batch_that_is_rejected_because_of_damage_comes_from_another_replica() {
-    let settings = NODES.map(|node| (node, "share.coordinator.state.topic.num.partitions", "1"));
-    let mut cluster = Cluster::start_with(&settings);
+    a_corrupt_batch_comes_from_another_replica("false").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_share_consumer_gets_no_corrupt_batch() {
+    a_corrupt_batch_comes_from_another_replica("true").await;
+}
+
+async fn a_corrupt_batch_comes_from_another_replica(verifies: &'static str) {
+    let settings = NODES.map(|node| {
+        [
+            (node, "share.coordinator.state.topic.num.partitions", "1"),
+            (node, "log.read.verify.enable", verifies),
+        ]
+    });
+    let mut cluster = Cluster::start_with(settings.as_flattened());
     cluster.create_topic("jobs").await;
     let leader = cluster.leader("jobs").await;
     cluster.broker_mut(leader).allow_error("jobs");
@@ -136,8 +150,12 @@ async fn a_batch_that_is_rejected_because_of_damage_comes_from_another_replica()
         .write_all_at(b"!", 100)
         .unwrap();
     let mut ann = Member::new(broker, id, "ann");
-    assert_eq!(ann.fetch().acquired_records.len(), 1);
-    assert_ne!(ann.try_tell(0..10, REJECT), ErrorCode::None);
+    if verifies == "true" {
+        assert_eq!(ann.fetch().acquired_records, []);
+    } else {
+        assert_eq!(ann.fetch().acquired_records.len(), 1);
+        assert_ne!(ann.try_tell(0..10, REJECT), ErrorCode::None);
+    }
     assert_eq!(
         acquired(&fetch_from_successor(&cluster, leader, id)),
         [(0..10, 1)]

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use odradek_harness::broker::Broker;
+use odradek_harness::{broker::Broker, wait};
 use odradek_protocol::messages::fetch::FetchResponse;
 
 use crate::{
@@ -28,8 +28,31 @@ fn returned(line: &str) -> u64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_hot_consume_reads_no_log_data_into_memory() {
+async fn a_consumer_that_keeps_up_reads_no_log_data_into_memory() {
     let broker = Broker::start();
+    create_topic(&broker, "hot", 1, &[]).await;
+    let mut wire = Wire::connect(&broker);
+    let (id, mut offset) = (topic_id(&mut wire, "hot"), 0);
+    // The first round is verified, and so is one that a busy machine delays by a second.
+    wait::until("a round without a read", || {
+        let Some(trace) = Trace::begin(&broker, &format!("sendfile,{READS}")) else {
+            return Some(());
+        };
+        produce(&mut wire, id, 0, batch_of(10, 20_000)).unwrap();
+        assert_eq!(
+            batches(&raw::fetch::fetch(&mut wire, id, 0, offset)).len(),
+            1
+        );
+        offset += 10;
+        let lines = trace.end();
+        let of_log: Vec<_> = lines.iter().filter(|it| it.contains(".log>")).collect();
+        (!of_log.is_empty() && of_log.iter().all(|it| it.contains("sendfile("))).then_some(())
+    });
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_verification_no_consumer_reads_log_data_into_memory() {
+    let broker = Broker::start_with(&[("log.read.verify.enable", "false")]);
     create_topic(&broker, "hot", 3, &[]).await;
     let mut wire = Wire::connect(&broker);
     let id = topic_id(&mut wire, "hot");

@@ -120,7 +120,7 @@ impl<'a> LogComparison<'a> {
         })
     }
 
-    /// The end of the records that a report knows as committed, and that `leader` lacks or may lack.
+    /// The end of the records that a report knows as committed, if `leader` may lack some.
     pub(super) fn committed_end_beyond(&self, leader: BrokerId) -> Option<i64> {
         let reports = self.partition.recovery().logs.iter();
         let reports = reports.filter(|it| !self.is_overruled(BrokerId(it.broker_id)));

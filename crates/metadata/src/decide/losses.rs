@@ -9,7 +9,7 @@ use crate::{
     records::Record,
 };
 
-/// Applies the changes. Those of deleted partitions are dropped.
+/// Applies the changes, except for deleted partitions.
 pub fn change_losses(image: &MetadataImage, changes: &[LossChange]) -> Vec<Record> {
     let (mut image, mut records) = (image.clone(), Vec::new());
     if image.metadata_version() < DURABILITY {

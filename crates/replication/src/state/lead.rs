@@ -74,8 +74,8 @@ impl ReplicaState {
     }
 
     /// Whether a replica that restores in `epoch` may give up the offsets from `first` on, which
-    /// the bucket has lost. Another replica may have them, so it first lets the controller compare the
-    /// logs, and must be elected again.
+    /// the bucket has lost. Another replica may have them, so it first lets the controller compare
+    /// the logs, and must be elected again.
     pub fn may_give_up(&mut self, epoch: LeaderEpoch, first: i64) -> bool {
         let Role::Restoring(leader) = &self.role else {
             return false;

@@ -1,5 +1,4 @@
-//! What a replica knows about the records that its last stop has cost it, and how a leader settles
-//! a [`Loss`].
+//! The records that the last stop has cost a replica, and how a leader settles a [`Loss`].
 
 use odradek_metadata::loss::{Cause, Loss, Step};
 use odradek_protocol::LeaderEpoch;

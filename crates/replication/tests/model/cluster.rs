@@ -208,19 +208,23 @@ impl Cluster {
                     .reader_found_damage(offset, &broker.log);
             }
             Event::Survey(at) => self.survey(at, &controller.versions[self.metadata])?,
-            Event::Patch(at) => {
-                let offset = self.brokers[at].log.rotten.take()?;
-                let record = self.brokers[at].log.sound(offset);
-                let mut others = self.brokers.iter().enumerate().filter(|(it, _)| *it != at);
-                others.find(|(_, it)| it.replica.is_some() && it.log.sound(offset) == record)?;
-                let broker = &mut self.brokers[at];
-                broker.survey = None;
-                broker.replica.as_mut()?.keep_records(offset);
-                broker.replica.as_mut()?.repair_ended();
-            }
+            Event::Patch(at) => self.patch(at)?,
             Event::Reassign(to) => _ = self.ask(Request::Reassign(to), controller),
             Event::UncleanElection => _ = self.ask(Request::UncleanElection, controller),
         }
+        Some(())
+    }
+
+    /// Overwrites a rotten record with the copy of another running replica.
+    fn patch(&mut self, at: usize) -> Option<()> {
+        let offset = self.brokers[at].log.rotten.take()?;
+        let record = self.brokers[at].log.sound(offset);
+        let mut others = self.brokers.iter().enumerate().filter(|(it, _)| *it != at);
+        others.find(|(_, it)| it.replica.is_some() && it.log.sound(offset) == record)?;
+        let broker = &mut self.brokers[at];
+        broker.survey = None;
+        broker.replica.as_mut()?.keep_records(offset);
+        broker.replica.as_mut()?.repair_ended();
         Some(())
     }
 

@@ -19,7 +19,7 @@ pub(crate) struct Reports<'a> {
     pub(crate) losable: Losable,
 }
 
-/// What the faults of a run can take.
+/// The data that the faults of a run can take.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Losable {
     /// Every record is synced.

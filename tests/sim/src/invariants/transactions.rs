@@ -99,8 +99,8 @@ impl Ledger {
         Ok(())
     }
 
-    /// This must succeed some time after the producers have stopped. Returns the number of records that
-    /// are lost, and reported.
+    /// This must succeed some time after the producers have stopped. Returns the number of
+    /// lost records with a report.
     pub(crate) fn check_end(&self, reports: Reports<'_>) -> Result<usize, String> {
         if self.transactions.is_empty() {
             return Ok(0);

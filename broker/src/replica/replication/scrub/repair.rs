@@ -337,7 +337,11 @@ impl Repair<'_> {
                 self.fetched_bytes = 0;
                 if !std::mem::replace(&mut self.is_replaced, true) {
                     let partition = partition.identity();
-                    tracing::warn!(%partition, %broker, "scrub: {problem}: another replica is intact");
+                    tracing::warn!(
+                        %partition,
+                        %broker,
+                        "scrub: {problem}: another replica is intact"
+                    );
                 }
             }
             return remedy;
