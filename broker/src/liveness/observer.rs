@@ -67,6 +67,8 @@ pub(crate) struct Observer {
     sessions: Mutex<Sessions>,
     /// The busy partitions in the last heartbeat of each broker.
     busy: Mutex<BTreeMap<BrokerId, Vec<(Uuid, i32)>>>,
+    /// The connection of each broker's last registration, and when that came.
+    registered_on: Mutex<BTreeMap<BrokerId, (u64, Instant)>>,
     life_lines: Arc<LifeLines>,
     isolation: Isolation,
     leaders: Leaders,
@@ -185,6 +187,7 @@ impl Observer {
             sessions: Mutex::new(Sessions::new(config.session_timeout, LOOK_INTERVAL, 0, now)),
             config,
             busy: Mutex::default(),
+            registered_on: Mutex::default(),
             life_lines: Arc::default(),
         }
     }
@@ -341,6 +344,29 @@ impl Observer {
         } else {
             last.may_live_at_same_address(&self.dialler).await
         }
+    }
+
+    /// Like [`register`](Self::register), for a request on `connection`. A request of a dead process
+    /// may arrive after that of its successor, and then has the older connection. If its sender
+    /// lives, it asks again.
+    pub(crate) async fn register_from(
+        &self,
+        connection: u64,
+        mut registration: Registration,
+    ) -> Result<(), ChangeError> {
+        let id = BrokerId(registration.broker.broker_id);
+        let last = self.registered_on.lock().get(&id).copied();
+        if last.is_some_and(|(newer, at)| {
+            connection < newer && at.elapsed() < self.config.session_timeout
+        }) {
+            registration.predecessor = Predecessor::Alive;
+            return self.metadata.register(registration).await;
+        }
+        self.register(registration).await?;
+        self.registered_on
+            .lock()
+            .insert(id, (connection, Instant::now()));
+        Ok(())
     }
 
     /// Commits the registration of a broker, if this broker is the active controller. Its field

@@ -56,7 +56,11 @@ pub(in crate::api) async fn handle(
         previous_broker_epoch: u64::try_from(request.previous_broker_epoch).ok(),
         predecessor: Predecessor::Disconnected,
     };
-    if let Err(error) = ctx.services.observer.register(registration).await {
+    let registered = ctx
+        .services
+        .observer
+        .register_from(ctx.connection.id, registration);
+    if let Err(error) = registered.await {
         let refusal = error_code::of_change(&error);
         if refusal.code != ErrorCode::NotController
             && let Some(left_out) = ctx.services.refused_peers.permit()
