@@ -84,7 +84,7 @@ pub(super) fn change(led: &Led, has_store: bool, has_orphans: bool) -> Option<Po
         return None;
     } else if led.uploads != Uploads::All && has_copy {
         FORGET
-    } else if follows_disk(led) && pointer.start < local_start {
+    } else if follows_disk(led) && pointer.start < local_start && !may_be_evicted(led) {
         RAISE_START
     } else if (has_tails && led.uploads != Uploads::All) || (!has_tails && has_orphans) {
         FORGET_TAILS
@@ -92,6 +92,12 @@ pub(super) fn change(led: &Led, has_store: bool, has_orphans: bool) -> Option<Po
         return None;
     };
     Some(led.change(kind, local_start))
+}
+
+/// Whether an upload after the pointer of `led` may have let the log evict. Ask after the local
+/// start is read.
+fn may_be_evicted(led: &Led) -> bool {
+    led.partition.in_bucket().history_start().is_some()
 }
 
 /// Whether the pointer's start follows the leader's disk. For a tiered partition that holds while
