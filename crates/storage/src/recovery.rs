@@ -368,7 +368,7 @@ impl Opening<'_> {
             position: active.size(),
         });
         self.rebuild_lost_epochs(&segments, end_offset);
-        let first_known = self.first_known(segments.first().base_offset())?;
+        let first_known = self.first_known(segments.first().base_offset(), end_offset)?;
         // The next start must find a missing start again.
         let first_known = match self.options.history_start {
             None => first_known.min(self.recovery.missing_from.unwrap_or(first_known)),
@@ -414,13 +414,15 @@ impl Opening<'_> {
         Ok((state, writer, self.recovery))
     }
 
-    /// The first offset whose epoch the log keeps. The epochs of the history count only together
-    /// with the producers at the first segment.
-    fn first_known(&self, first_offset: i64) -> Result<i64, IoError> {
+    /// The first offset whose epoch the log keeps. A crash may have interrupted a restart at the
+    /// end of a history. So the history's epochs count only together with the producers at the first
+    /// segment, or with later records: a full disk may have had no room for those producers.
+    fn first_known(&self, first_offset: i64, end_offset: i64) -> Result<i64, IoError> {
         let Some(start) = self.options.history_start.filter(|it| *it < first_offset) else {
             return Ok(first_offset);
         };
-        let is_whole = list_snapshots(self.disk(), &self.options.dir)?.contains(&first_offset);
+        let is_whole = first_offset < end_offset
+            || list_snapshots(self.disk(), &self.options.dir)?.contains(&first_offset);
         Ok(if is_whole { start } else { first_offset })
     }
 

@@ -154,7 +154,20 @@ pub(super) fn open(
         previous_stop: logs.dir.previous_stop(),
         now_ms,
     };
-    let (mut opened, recovery) = Log::open(&logs.context, options)?;
+    let (mut opened, recovery) = match Log::open(&logs.context, options.clone()) {
+        // Only another replica has the epochs of a history. The batches have the others.
+                Err(OpenError::LeaderEpochs(CheckpointError::Malformed { .. }))
+            if log.assignment.others.is_empty() =>
+
+        {
+            let _ = logs
+                .dir
+                .disk()
+                .remove_file(&path.join(odradek_storage::leader_epoch::FILE_NAME));
+            Log::open(&logs.context, options)?
+        }
+        opened => opened?,
+    };
     if log.config.flush_messages == 1 && opened.view().has_unflushed() {
         // The last process may have died between a write and its sync. If the topic asks for a sync
         // before each acknowledgement, readers must not see records that a power loss could remove.

@@ -41,6 +41,7 @@ impl FlippedFile {
 impl Accident for FlippedFile {
     fn go_on(&mut self, scene: &mut Scene<'_>) -> Result<Progress, String> {
         if self.has_struck {
+            scene.hosts[self.host].note_damage();
             return Ok(scene.recover());
         }
         if !scene.bring_down(self.host, self.is_clean) {
