@@ -66,7 +66,7 @@ impl Transactor {
     }
 
     fn plan_transaction(&mut self, world: &mut World) {
-        self.session.number = world.ledger.begin(self.session.name);
+        self.session.number = world.ledger.begin(self.session.name, self.session.is_newer);
         let is_commit = world.random.u32(..4) > 0;
         let is_late = world.random.u32(..3) == 0;
         // The topic may not exist yet.

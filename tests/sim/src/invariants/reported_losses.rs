@@ -34,9 +34,20 @@ impl Reports<'_> {
     fn counts(self, loss: &Loss) -> bool {
         match self.losable {
             Losable::Nothing => false,
-            Losable::Commits => loss.cause == Cause::Transaction,
+            Losable::Commits => loss.cause == Cause::Transaction || 0 <= loss.open_from,
             Losable::Records => true,
         }
+    }
+
+    /// The reports that can concern a transaction. The newer protocol can prove its commits.
+    pub(crate) fn of_protocol(self, is_newer: bool) -> Self {
+        let is_safe = is_newer && self.losable == Losable::Commits;
+        let losable = if is_safe {
+            Losable::Nothing
+        } else {
+            self.losable
+        };
+        Self { losable, ..self }
     }
 
     /// Whether anything is reported as lost.
@@ -69,9 +80,9 @@ impl Reports<'_> {
         losses.any(|loss| {
             let is_later = !loss.reuses_offsets() || record.leader_epoch < loss.leader_epoch;
             let is_named = |first: i64| (0..=record.offset).contains(&first);
-            self.counts(loss)
-                && is_later
-                && (is_named(loss.first_offset) || is_named(loss.open_from))
+            let is_lost = is_named(loss.first_offset)
+                && (self.losable == Losable::Records || !loss.reuses_offsets());
+            self.counts(loss) && is_later && (is_lost || is_named(loss.open_from))
         })
     }
 }

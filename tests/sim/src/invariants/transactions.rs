@@ -27,6 +27,7 @@ pub(crate) struct Ledger {
 #[derive(Debug)]
 struct Transaction {
     producer: char,
+    is_newer: bool,
     commit: Commit,
     visible_in: BTreeSet<i32>,
     written: BTreeMap<i32, Written>,
@@ -42,10 +43,11 @@ pub(crate) enum Commit {
 
 impl Ledger {
     /// Returns the number of the new transaction.
-    pub(crate) fn begin(&mut self, producer: char) -> usize {
+    pub(crate) fn begin(&mut self, producer: char, is_newer: bool) -> usize {
         self.unchecked_groups.insert(producer);
         self.transactions.push(Transaction {
             producer,
+            is_newer,
             commit: Commit::NotSent,
             visible_in: BTreeSet::new(),
             written: BTreeMap::new(),
@@ -116,7 +118,10 @@ impl Ledger {
             let visible_in = &transaction.visible_in;
             let is_committed = !visible_in.is_empty() || transaction.commit == Commit::Acknowledged;
             for partition in (0..PARTITIONS).filter(|it| is_committed && !visible_in.contains(it)) {
-                let written = transaction.written.get(&partition);
+                let (written, reports) = (
+                    transaction.written.get(&partition),
+                    reports.of_protocol(transaction.is_newer),
+                );
                 if !written.is_some_and(|it| reports.cover(TOPIC, partition, *it)) {
                     let state = reports
                         .image
