@@ -105,7 +105,9 @@ step_sim() {
   simulate $((seeds / 5)) 180 --brokers 3 --bucket --allow-missing-events
   simulate $((seeds / 16)) 90 --brokers 3 --controllers --bucket --allow-missing-events
   simulate $((seeds / 10)) 120 --brokers 3 --mirror --allow-missing-events
-  simulate $((seeds * 3 / 5)) 270 --brokers 5
+    simulate $((seeds * 3 / 5)) 270 --brokers 5
+  simulate $((seeds / 2)) 60 --brokers 3 --blackouts --allow-missing-events
+
 }
 
 step_sim_quorum() { cargo xtask sim-quorum --jobs 2 --seeds "${SIM_SEEDS:-100}" --twice; }
@@ -113,6 +115,7 @@ step_sim_quorum() { cargo xtask sim-quorum --jobs 2 --seeds "${SIM_SEEDS:-100}" 
 # A chaos run names its folder after its port. Its nftables rules are in its own network namespace.
 step_chaos() { cargo xtask chaos --port 21192 --kills 20 --rate 2000; }
 step_chaos_transactions() { cargo xtask chaos --port 21292 --transactions --kills 20; }
+step_chaos_power() { cargo xtask chaos --port 21592 --power-cuts 5 --synced; }
 step_chaos_queues() { cargo xtask chaos --port 21392 --queues --kills 8 --rate 1000; }
 
 need_s3_server() { cargo xtask bucket --install || skip "install SeaweedFS or micromamba"; }
