@@ -32,6 +32,7 @@ use crate::{
     error::IoError,
     index::transaction::AbortedTransaction,
     producer_state::EndedTransaction,
+    restored::Aborted,
     segment::{TRANSACTION_INDEX_SUFFIX, base_offset_in, segment_path},
     segments::Segments,
 };
@@ -153,6 +154,40 @@ impl AbortedTransactions {
             };
             block.iter().skip(skipped)
         })
+    }
+
+    /// Adds the transactions of restored `offsets` whose markers are in the log now.
+    pub(crate) fn learn(&mut self, aborted: &[Aborted], offsets: &Range<i64>) {
+        for (producer_id, range) in aborted.iter().filter(|it| it.1.start() < it.1.end()) {
+            let (first_offset, last_offset) = (*range.start(), *range.end());
+            match self
+                .entries
+                .binary_search_by_key(&last_offset, |it| it.last_offset)
+            {
+                Ok(at) => {
+                    self.entries[at].first_offset = first_offset.min(self.entries[at].first_offset)
+                }
+                Err(at) if offsets.start <= last_offset && first_offset < offsets.end => {
+                    let entry = AbortedTransaction {
+                        version: 0,
+                        producer_id: *producer_id,
+                        first_offset,
+                        last_offset,
+                        last_stable_offset: last_offset + 1,
+                    };
+                    self.entries.insert(at, entry);
+                }
+                Err(_) => {}
+            }
+        }
+        // No later transaction may begin below the last stable offset of an entry.
+        let mut lowest = i64::MAX;
+        for entry in self.entries.iter_mut().rev() {
+            entry.last_stable_offset = entry.last_stable_offset.min(lowest);
+            lowest = entry.last_stable_offset.min(entry.first_offset);
+        }
+        self.find_block_starts();
+        self.is_outdated = true;
     }
 
     /// Must be called after every change of the entries other than [`note`](Self::note).

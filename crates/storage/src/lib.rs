@@ -50,6 +50,7 @@ pub mod promoted;
 pub mod purge_point;
 pub mod read;
 pub mod recovery;
+pub mod restored;
 pub mod retention;
 pub mod scrub;
 pub mod timestamps;
