@@ -18,6 +18,7 @@ use uuid::Uuid;
 use crate::{
     formats::{
         checkpoint::Checkpoint,
+        ending::Ending,
         manifest::{Entry, Manifest},
         segment::{Block, SegmentIndex, SegmentState},
         tail::TailIndex,
@@ -306,6 +307,26 @@ impl Bucket {
         let range = tail.index_position as u64..tail.size as u64;
         self.cached(&tail.id, &names::tail(&tail.id), Some(range))
             .await
+    }
+
+    /// The intact endings of a deleted topic, in the order of their names.
+    pub async fn endings(&self, topic_id: Uuid) -> Result<Vec<Ending>, StoreError> {
+        let listed = self.store.list(&names::endings(topic_id)).await?.objects;
+        let ids = listed.iter().filter_map(|it| names::parse(&it.name));
+        let keys: BTreeSet<_> = ids.map(|it| names::ending(topic_id, &it)).collect();
+        let mut endings = Vec::new();
+        for key in keys {
+            match self
+                .store
+                .read(&key, None)
+                .await
+                .and_then(|it| unseal(&it, &key))
+            {
+                Err(error) if error.is_loss() => {}
+                read => endings.push(read?),
+            }
+        }
+        Ok(endings)
     }
 
     /// The checkpoints, oldest first.

@@ -1,8 +1,9 @@
 //! The objects of a cluster in a bucket. `docs/internals/bucket-format.md` shows their layout.
 //!
 //! The metadata decides which objects count. This crate reads and checks them, and finds those that
-//! no longer count. The broker decides when to write them.
+//! no longer count. The broker carries out its plans.
 //!
+//! - [`plan`]: what a broker uploads, expires and evicts; the permits to remove records
 //! - [`store`]: the few operations that a store must have; [`memory`] and `cloud` implement them
 //! - [`settings`]: where the store is, and how to log in
 //! - [`names`], [`formats`]: the names and the bytes of objects, without I/O
@@ -26,6 +27,7 @@ pub mod formats;
 pub mod memory;
 pub mod names;
 pub mod owners;
+pub mod plan;
 pub mod rebuild;
 pub mod restore_points;
 pub mod settings;

@@ -6,6 +6,7 @@
 //! tails/<id>.tail
 //! topics/<topic id>/<partition>/<id>.segment
 //! topics/<topic id>/<partition>/<id>.manifest
+//! topics/<topic id>/end/<id>.manifest
 //! <id> = <generation>-<checkpoint>-<leader epoch>-<sequence>-<32 hex digits>
 //! ```
 //! A name is recognised only if this module would write it in exactly that way. Nothing else is
@@ -67,6 +68,16 @@ impl fmt::Display for Folder {
         let topic = uuid_text::encode(self.topic_id);
         write!(f, "{TOPICS}/{topic}/{}", self.partition)
     }
+}
+
+/// The folder with the [endings](crate::formats::ending) of a deleted topic.
+pub fn endings(topic_id: Uuid) -> String {
+    format!("{TOPICS}/{}/end", uuid_text::encode(topic_id))
+}
+
+/// The key of an ending. It has the suffix of a manifest, so that each build sweeps it.
+pub fn ending(topic_id: Uuid, id: &ObjectId) -> String {
+    format!("{}/{}", endings(topic_id), name(id, Kind::Manifest))
 }
 
 /// The key of a tail.

@@ -30,7 +30,9 @@ const CRATES: &[(&str, &[&str])] = &[
         &[
             "odradek-metadata",
             "odradek-protocol",
+            "odradek-replication",
             "odradek-security",
+            "odradek-storage",
             "odradek-text",
         ],
     ),

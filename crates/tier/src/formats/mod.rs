@@ -4,11 +4,13 @@
 //! - [`manifest`]: the list of a partition's segment objects
 //! - [`tail`]: the newest batches of many partitions
 //! - [`checkpoint`]: the metadata at one moment, the root of a restore
+//! - [`ending`]: the last records of a deleted topic
 //!
 //! Every structure is *sealed*: `ODRK`, a format byte, fields in Kafka's flexible form, and the
 //! CRC-32C of all this. Additions that older readers may ignore become tagged fields.
 
 pub mod checkpoint;
+pub mod ending;
 pub mod manifest;
 pub mod segment;
 pub mod tail;
